@@ -7,7 +7,6 @@ import { runCommand, writeSection } from "@holdfast/testkit";
 import { InputRunner } from "./engine/attempt.ts";
 import { supervise, type TargetReport } from "./engine/supervisor.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
-import { formatResults } from "./report.ts";
 import { findTarget, targets } from "./targets.ts";
 
 const MINUTE_MS = 60_000;
@@ -69,4 +68,18 @@ async function replay(name: string, file: string): Promise<number> {
   const found = await attempts.runAlone(new Uint8Array(readFileSync(file)));
   console.log(found ?? "no findings");
   return found === undefined ? 0 : 1;
+}
+
+// Formats the results of a run as the table in docs/internals/testing.md.
+
+function formatResults(reports: readonly TargetReport[]): string {
+  const rows = reports.map(
+    ({ name, executions, corpusFiles, blocks, findings }) =>
+      `| ${name} | ${executions.toLocaleString("en-US")} | ${corpusFiles} | ${blocks} | ${findings} |`,
+  );
+  return [
+    "| Target | Executions | Corpus size | Blocks covered | Findings |",
+    "|---|---:|---:|---:|---:|",
+    ...rows,
+  ].join("\n");
 }

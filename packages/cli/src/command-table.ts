@@ -1,9 +1,88 @@
 /** The table of all commands. Each command is loaded on demand, so that the CLI does not load commands that it will not run. */
 import { ACTION_HELP, ACTION_NAMES } from "@holdfast/protocol";
 
-import type { Command } from "./command.ts";
-import { eventCommands, listCommands, streamCommands } from "./stream-commands.ts";
-import { webhookQueue } from "./webhook-commands.ts";
+import type { Command, Subcommand } from "./command.ts";
+
+// The subcommands for lists, streams and events. See `command-table.ts`.
+
+const listCommands: readonly Subcommand[] = [
+  {
+    name: "list",
+    summary: "list the lists and their sizes",
+    load: async () => (await import("./commands/lists/list.ts")).list,
+  },
+  {
+    name: "read",
+    summary: "print the items of a list",
+    load: async () => (await import("./commands/lists/read.ts")).read,
+  },
+  {
+    name: "delete",
+    summary: "delete a list",
+    load: async () => (await import("./commands/lists/delete.ts")).remove,
+  },
+];
+
+const streamCommands: readonly Subcommand[] = [
+  {
+    name: "list",
+    summary: "list streams and their sizes",
+    load: async () => (await import("./commands/streams/list.ts")).list,
+  },
+  {
+    name: "delete",
+    summary: "delete the items of streams",
+    load: async () => (await import("./commands/streams/delete.ts")).remove,
+  },
+  {
+    name: "read",
+    summary: "print the items of a stream as they are written",
+    load: async () => (await import("./commands/streams/read.ts")).read,
+  },
+];
+
+const eventCommands: readonly Subcommand[] = [
+  {
+    name: "send",
+    summary: "send an event to its subscribers and to the invocations that are waiting for it",
+    load: async () => (await import("./commands/events/send.ts")).send,
+  },
+  {
+    name: "list",
+    summary: "list retained events and the handlers that received them",
+    load: async () => (await import("./commands/events/list.ts")).list,
+  },
+  {
+    name: "redeliver",
+    summary: "deliver retained events to one subscriber",
+    load: async () => (await import("./commands/events/redeliver.ts")).redeliver,
+  },
+  {
+    name: "delete",
+    summary: "delete retained events, also from batches that have not started",
+    load: async () => (await import("./commands/events/delete.ts")).remove,
+  },
+];
+
+// The subcommands for the webhook queue. See `command-table.ts`.
+
+const webhookQueue: readonly Subcommand[] = [
+  {
+    name: "list",
+    summary: "list the deliveries that are waiting for verification or were rejected",
+    load: async () => (await import("./commands/webhook-queue.ts")).list,
+  },
+  {
+    name: "retry",
+    summary: "verify rejected deliveries again",
+    load: async () => (await import("./commands/webhook-queue.ts")).retry,
+  },
+  {
+    name: "delete",
+    summary: "delete queued deliveries",
+    load: async () => (await import("./commands/webhook-queue.ts")).remove,
+  },
+];
 
 export type CommandEntry = {
   readonly name: string;

@@ -1,4 +1,5 @@
-import { rm } from "node:fs/promises";
+import { createReadStream } from "node:fs";
+import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
@@ -19,7 +20,6 @@ import { findDockerfile } from "./dockerfile/dockerfile.ts";
 import type { ImageBuilder } from "./dockerfile/image-build.ts";
 import type { FolderCaches } from "./folder-caches.ts";
 import type { BuildStep } from "./language-plan.ts";
-import { treeContainsAny } from "./mentions.ts";
 import { explainMissingFiles } from "./missing-files.ts";
 import { type BuildPlan, planBuild } from "./plan.ts";
 import { runBuildStep } from "./run-step.ts";
@@ -266,4 +266,24 @@ function tooLarge({ message }: TerminalError): TerminalError {
     code: "build_too_large",
     status: 422,
   });
+}
+
+/**
+ * Returns whether any file in the tree contains one of the names. Ignores case, because Python settings spell variable names
+ * in lowercase.
+ */
+async function treeContainsAny(root: string, names: readonly string[]): Promise<boolean> {
+  const requested = names.map((name) => name.toLowerCase());
+  const longest = Math.max(...requested.map(({ length }) => length));
+  for (const entry of await readdir(root, { withFileTypes: true })) {
+    const path = join(root, entry.name);
+    if (entry.isDirectory() && (await treeContainsAny(path, names))) return true;
+    if (!entry.isFile()) continue;
+    let text = "";
+    for await (const chunk of createReadStream(path, "latin1") as AsyncIterable<string>) {
+      text = text.slice(-longest) + chunk.toLowerCase();
+      if (requested.some((name) => text.includes(name))) return true;
+    }
+  }
+  return false;
 }

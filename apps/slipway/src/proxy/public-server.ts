@@ -2,14 +2,14 @@ import { Agent, createServer, type IncomingMessage, type Server, type ServerResp
 import { createServer as createSecureServer } from "node:https";
 import type { BlockList, Server as NetServer } from "node:net";
 import type { Duplex, Readable } from "node:stream";
-import { Server as TlsServer } from "node:tls";
+import { createSecureContext, type SecureContext, Server as TlsServer } from "node:tls";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { LISTEN_BACKLOG, listen, listenOnFreePort, stopListening } from "../network/listen.ts";
 import { BodyStallMonitor } from "./body-watch.ts";
-import type { Certificate } from "./certificate.ts";
+import { type Certificate, findForHost } from "./certificate.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { requestPath, SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
 import { LISTENER_DEFAULTS, type EdgeListener, type ListenerSettings, type EdgePorts } from "./front.ts";
@@ -26,10 +26,31 @@ import { proxyUpgrade, rejectUpgrade } from "./proxy-upgrade.ts";
 import type { CloseStream } from "./relay.ts";
 import { lacksAsset } from "./request-purpose.ts";
 import { RequestRouter, type RoutedRequest } from "./routing.ts";
-import { TlsContexts } from "./secure-hosts.ts";
 import type { RoutingSnapshot } from "./snapshot.ts";
 import { CLIENT_CLOSED, TrafficCounter } from "./traffic.ts";
 import { InFlightTracker } from "./under-way.ts";
+
+/** The TLS contexts for all certificates, by host name. */
+class TlsContexts {
+  readonly #contexts: ReadonlyMap<string, SecureContext>;
+
+  /** Skips unusable certificates and reports them to `onProblem`. */
+  constructor(all: readonly Certificate[], onProblem: (message: string) => void) {
+    const contexts = new Map<string, SecureContext>();
+    for (const { host, certificate, key } of all) {
+      try {
+        contexts.set(host.toLowerCase(), createSecureContext({ cert: certificate, key }));
+      } catch (error) {
+        onProblem(`The certificate for ${host} cannot be used: ${String(error)}`);
+      }
+    }
+    this.#contexts = contexts;
+  }
+
+  find(host: string): SecureContext | undefined {
+    return findForHost(this.#contexts, host.toLowerCase());
+  }
+}
 
 /**
  * The idle timeout for connections to instances. It is short because many servers close idle connections after a few seconds

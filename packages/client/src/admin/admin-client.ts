@@ -1,8 +1,6 @@
 /** The client for the admin API. */
 import {
-  REASON_HEADER,
-  reasonText,
-  SEARCH_LENGTH_MAX,
+  type AcknowledgeRequest,
   type AlertTestReport,
   type AlertTestRequest,
   type AuditEntry,
@@ -17,31 +15,33 @@ import {
   type DeploymentInfo,
   type Duration,
   type FlowControl,
-  type QueueOptions,
   type HealthInfo,
   type HistoryFilter,
   type HistoryInfo,
-  type AcknowledgeRequest,
+  type Identity,
   type Incident,
   type IncidentDetail,
   type IncidentReport,
-  type Identity,
   type LimitInfo,
   type OpenDecision,
   type Page,
   type PromiseInfo,
   type QueryRequest,
   type QueryResponse,
+  type QueueOptions,
+  REASON_HEADER,
+  reasonText,
   type RegisterDeploymentRequest,
   type RegisterDeploymentResponse,
-  type SearchResults,
-  type Schedules,
-  type SendResponse,
-  type ServerCounts,
-  type ServiceInfo,
   type ReleaseHistory,
   type RollBack,
   type RollBackRequest,
+  type Schedules,
+  SEARCH_LENGTH_MAX,
+  type SearchResults,
+  type SendResponse,
+  type ServerCounts,
+  type ServiceInfo,
   type SinceName,
   type VersionInfo,
 } from "@holdfast/protocol";
@@ -49,7 +49,7 @@ import {
 import { formatQueueOptions } from "../address.ts";
 import { errorFromResponse, HoldfastClientError } from "../errors.ts";
 import { PromiseHandle } from "../promise-handle.ts";
-import { utf8Header, jsonBody, type Transport } from "../transport.ts";
+import { jsonBody, type Transport, utf8Header } from "../transport.ts";
 import { followChanges, type Change, type ChangeOptions } from "./changes.ts";
 import { EventAdmin } from "./event-admin.ts";
 import { handOver } from "./hand-over.ts";
@@ -58,7 +58,6 @@ import { KafkaClusterAdmin, SubscriptionAdmin } from "./kafka-admin.ts";
 import { LimitRuleAdmin } from "./limit-rule-admin.ts";
 import { listItems, type ListResponse } from "./listed.ts";
 import { toBodyStream } from "./response-body.ts";
-import { scheduleAdmin } from "./schedule-admin.ts";
 import { StateAdmin } from "./state-admin.ts";
 import { ListAdmin, StreamAdmin } from "./stream-admin.ts";
 import { TagAdmin } from "./tag-admin.ts";
@@ -518,4 +517,20 @@ class ServiceAdmin {
 function keepLargeIntegers(_name: string, value: unknown, written?: { readonly source?: string }): unknown {
   const isRounded = typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value);
   return isRounded && /^-?\d+$/.test(written?.source ?? "") ? written?.source : value;
+}
+
+function scheduleAdmin(transport: Transport): Schedules {
+  const toJson = transport.values.scheduleJson;
+  return {
+    create: async (name, { service, handler }, options) =>
+      transport.exchange("POST", ["schedules"], { ...toJson(options), name, service, handler }),
+    get: (name) => transport.json(["schedules", name]),
+    list: (filter = {}) => transport.json(["schedules"], { query: { ...filter } }),
+    update: async (name, changes) => transport.exchange("PATCH", ["schedules", name], toJson(changes)),
+    pause: (name, reason) => transport.exchange("POST", ["schedules", name, "pause"], { reason }),
+    resume: (name) => transport.exchange("POST", ["schedules", name, "resume"], {}),
+    run: (name, options = {}) => transport.exchange("POST", ["schedules", name, "run"], options),
+    backfill: (name, request) => transport.exchange("POST", ["schedules", name, "backfill"], request),
+    delete: (name) => transport.json(["schedules", name], { method: "DELETE" }),
+  };
 }

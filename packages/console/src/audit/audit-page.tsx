@@ -1,7 +1,7 @@
 /** The audit log page, which shows who changed what and why. Its filters are stored in the URL. */
 
 import type { AuditEntry, AuditFilter, Page as ListPage } from "@holdfast/client";
-import { auditActionText, countNoun } from "@holdfast/protocol";
+import { auditActionText, countNoun, DAY, HOUR } from "@holdfast/protocol";
 import {
   EmptyState,
   errorText,
@@ -19,7 +19,50 @@ import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useFetch } from "../frame/use-answer.ts";
 import { Timestamp } from "../parts/names.tsx";
-import { auditCliArgs, AUDIT_PERIODS, readAuditQuery, type AuditQuery } from "./audit-query.ts";
+
+// The filters of the audit page, as stored in the URL.
+
+type AuditQuery = {
+  readonly name?: string;
+  readonly action?: string;
+  readonly contains?: string;
+  /** One of `AUDIT_PERIODS`. */
+  readonly since?: string;
+};
+
+/** The selectable periods. Each value is a duration that the CLI also accepts. */
+const AUDIT_PERIODS = [
+  { value: "1h", text: "Last hour", ms: HOUR },
+  { value: "1d", text: "Last 24 hours", ms: DAY },
+  { value: "7d", text: "Last 7 days", ms: 7 * DAY },
+] as const;
+
+function readAuditQuery({
+  name,
+  action,
+  contains,
+  since,
+  cursor,
+}: Readonly<Record<string, string>>): AuditQuery & { readonly cursor?: string } {
+  return {
+    ...(name === undefined ? {} : { name }),
+    ...(action === undefined ? {} : { action }),
+    ...(contains === undefined ? {} : { contains }),
+    ...(AUDIT_PERIODS.some(({ value }) => value === since) && since !== undefined ? { since } : {}),
+    ...(cursor === undefined ? {} : { cursor }),
+  };
+}
+
+/** Returns the arguments of the equivalent `holdfast` command. */
+function auditCliArgs({ name, action, contains, since }: AuditQuery): readonly string[] {
+  const options = [
+    ...(name === undefined ? [] : [`--name=${name}`]),
+    ...(action === undefined ? [] : [`--action=${action}`]),
+    ...(since === undefined ? [] : [`--after=${since}`]),
+  ];
+  if (contains === undefined) return ["audit", ...options];
+  return ["audit", ...options, ...(contains.startsWith("-") ? ["--"] : []), contains];
+}
 
 const PATH = ["audit"];
 const EVERY_MS = 10_000;

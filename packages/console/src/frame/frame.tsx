@@ -1,5 +1,16 @@
+import type { HealthInfo } from "@holdfast/client";
+import type { ServerCounts } from "@holdfast/protocol";
 /** The frame around every page: navigation, server health and sign-in. */
-import { EmptyState, linkTo, UserText, AppShell, SignIn, useRoute, type Route } from "@holdfast/ui";
+import {
+  AppShell,
+  EmptyState,
+  linkTo,
+  type NavigationCount,
+  type Route,
+  SignIn,
+  useRoute,
+  UserText,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
@@ -7,7 +18,6 @@ import { IncidentsChangeContext } from "../incidents/use-incidents.ts";
 import { consoleSearch } from "../search/console-search.ts";
 import { RemediationProvider } from "../services/ways-out.tsx";
 import { LiveUpdates } from "./live.ts";
-import { navigationCounts } from "./navigation-counts.ts";
 import { Page } from "./page.tsx";
 import { PAGES } from "./pages.tsx";
 import { ServerProblems, ServerStatus } from "./server-status.tsx";
@@ -134,4 +144,26 @@ function CurrentPage({ place: { path, query } }: { readonly place: Route }): JSX
       </EmptyState>
     </Page>
   );
+}
+
+/** Returns the counts that the navigation shows, by section. */
+function navigationCounts(
+  counts: ServerCounts | undefined,
+  health: HealthInfo | undefined,
+): Readonly<Record<string, NavigationCount>> {
+  const { urgent = 0, canWait = 0, acknowledged = 0 } = health?.incidents ?? {};
+  const tone = urgent > 0 ? "stop" : canWait > 0 ? "retry" : "calm";
+  return {
+    incidents: { value: urgent + canWait + acknowledged, meaning: "open", tone },
+    health: { value: health?.problems.length ?? 0, meaning: "unresolved", tone: "stop" },
+    ...(counts && {
+      invocations: { value: counts.inFlight, meaning: "in flight" },
+      failures: { value: counts.backingOff, meaning: "retrying", tone: "retry" },
+      decisions: { value: counts.decisions, meaning: "pending", tone: "ask" },
+      services: { value: counts.services, meaning: "registered" },
+      schedules: { value: counts.schedules, meaning: "defined" },
+      limits: { value: counts.limitRules, meaning: "defined" },
+      jobs: { value: counts.runningJobs, meaning: "running", tone: "run" },
+    }),
+  };
 }

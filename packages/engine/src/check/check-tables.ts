@@ -5,18 +5,66 @@
  */
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
 import { isInBacklog } from "../rules/backlog.ts";
+import { callGroupKey } from "../rules/call-groups.ts";
+import { areBucketsOpen, bucketPath, heldSlotBuckets, scopeBuckets } from "../rules/limit-buckets.ts";
+import { claimPosition, queuedId, queuePosition } from "../rules/limit-queues.ts";
+import { isWithinRate } from "../rules/limit-rates.ts";
 import { isSliceTimer } from "../rules/slices.ts";
 import { isDeliveryTask } from "../rules/tasks.ts";
 import { hasUnclaimedPromise } from "../rules/unclaimed-promises.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
-import { inboxKey, toObjectKey, splitObjectKey, type Tables } from "../tables/tables.ts";
-import { BucketCounts } from "./bucket-counts.ts";
+import { outboxMessageKey } from "../tables/partition-tables.ts";
+import {
+  HANDLERS_BUCKET,
+  inboxKey,
+  ROOT_BUCKET,
+  splitObjectKey,
+  type Tables,
+  toObjectKey,
+} from "../tables/tables.ts";
 import { BacklogCheck } from "./check-backlog.ts";
 import { checkEvents } from "./check-events.ts";
-import { checkOutboxes } from "./check-outboxes.ts";
-import { checkReadyInvocation } from "./check-ready.ts";
 import { SequenceCheck } from "./check-sequences.ts";
 import { SliceTimers } from "./slice-timers.ts";
+
+// Recounts the running and waiting invocations of each bucket from the invocation rows, to verify the bucket rows.
+
+type Count = { running: number; waiting: number; promised: number };
+
+const NONE: Readonly<Count> = { running: 0, waiting: 0, promised: 0 };
+
+class BucketCounts {
+  /**
+   * The recomputed counts by bucket. The root buckets are always included, because a slot that leaks in any descendant also
+   * shows up in their counts.
+   */
+  readonly #counts = new Map([ROOT_BUCKET, HANDLERS_BUCKET].map((bucket) => [bucket, { ...NONE }]));
+
+  add(row: Readonly<Invocation>): void {
+    this.#count(heldSlotBuckets(row), "running");
+    if (isInBacklog(row)) this.#count(heldSlotBuckets(row), "promised");
+    if (row.status !== "ready" || row.inboxSeq === 0) return;
+    this.#count(bucketPath(queuePosition(row).bucket), "waiting");
+    if (row.hasSlot) this.#count(heldSlotBuckets(row), "promised");
+    else this.#count(bucketPath(row.extras?.claim?.bucket), "waiting");
+  }
+
+  #count(buckets: readonly string[], what: keyof Count): void {
+    for (const bucket of buckets) {
+      const count = this.#counts.get(bucket) ?? { ...NONE };
+      count[what] += 1;
+      this.#counts.set(bucket, count);
+    }
+  }
+
+  /** Yields the buckets whose stored counts differ from the recount. */
+  *wrongIn(tables: Tables): Generator<string, void, undefined> {
+    for (const [bucket, { running, waiting, promised }] of this.#counts) {
+      const row = tables.buckets.get(bucket) ?? NONE;
+      if (row.running !== running || row.waiting !== waiting || row.promised !== promised) yield bucket;
+    }
+  }
+}
 
 export type TableProblem = {
   /** Invocation id, object, or timer key. */
@@ -265,4 +313,63 @@ function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): str
       : `belongs to a sleep of ${row.id} that has ended`;
   }
   return row.timer === key ? undefined : `belongs to a ${timer.kind} of ${row.id} that has ended`;
+}
+
+// Checks that each outbox has the messages that its link lists.
+
+function checkOutboxes({ partitions }: Tables, report: (subject: string, problem: string) => void): void {
+  for (const to of partitions.others) {
+    const subject = `the outbox for partition ${to}`;
+    const link = partitions.link(to);
+    let bytes = 0;
+    for (let number = link.head; number < link.tail; number++) {
+      const message = partitions.messages.get(outboxMessageKey(to, number));
+      if (message === undefined) report(subject, `lacks message ${number}`);
+      bytes += message?.length ?? 0;
+    }
+    if (bytes !== link.bytes) report(subject, `has ${bytes} bytes, expected ${link.bytes}`);
+  }
+}
+
+// Checks that a ready invocation will eventually be started or completed.
+
+/** Returns a description of the problem, if there is one. */
+function checkReadyInvocation(tables: Tables, row: Readonly<Invocation>): string | undefined {
+  if (tables.restarts.ids.includes(row.id)) return undefined;
+  const { handlerBucket, claim, expiry } = row.extras ?? {};
+  if (row.inboxSeq === 0 && (expiry !== undefined || isNextOfGroup(tables, row))) return undefined;
+  const isQueued = row.target.scope !== undefined || handlerBucket !== undefined;
+  if (
+    !isQueued ||
+    queuedId(tables, queuePosition(row)) !== row.id ||
+    (claim && queuedId(tables, claimPosition(claim)) !== row.id)
+  )
+    return "is ready, but not in the queue for a concurrency slot, so it would never start";
+  // The queue is parked if an earlier invocation in it holds a claim. Checking that earlier invocation is then sufficient.
+  const isParked = bucketPath(queuePosition(row).bucket).some(
+    (bucket) => tables.buckets.get(bucket)?.isParked,
+  );
+  if (isParked && claim === undefined) return undefined;
+  const isAtHandler = handlerBucket !== undefined && (claim === undefined || row.hasSlot);
+  const awaited = isAtHandler ? bucketPath(handlerBucket) : scopeBuckets(row.target);
+  if (awaited.some((bucket) => hasPendingSlice(tables, bucket))) return undefined;
+  if (areBucketsOpen(tables, awaited))
+    return "is ready although a concurrency slot is free, so it would never start";
+  const isForgotten = awaited.some((bucket) => {
+    const { timer = "", promised = 0 } = tables.buckets.get(bucket) ?? {};
+    return !isWithinRate(tables, bucket) && promised === 0 && tables.timers.get(timer) === undefined;
+  });
+  return isForgotten ? "is waiting for a rate limit without a timer, so it would never start" : undefined;
+}
+
+function hasPendingSlice(tables: Tables, bucket: string): boolean {
+  const row = tables.buckets.get(bucket);
+  return (row?.isDraining ?? row?.sweep) !== undefined;
+}
+
+function isNextOfGroup(tables: Tables, row: Readonly<Invocation>): boolean {
+  const key = callGroupKey(row);
+  const group = key === undefined ? undefined : tables.groups.get(key);
+  const status = group?.next === row.id ? tables.invocations.get(group.active)?.status : undefined;
+  return status !== undefined && status !== "completed";
 }

@@ -12,31 +12,39 @@
  *
  * An unknown format or kind stops recovery. A newer program wrote that record, and skipping it would change the history.
  */
-import { parseExactJson, type EndpointManifest, type FlowControl } from "@holdfast/protocol";
+import {
+  type EndpointManifest,
+  type FlowControl,
+  KNOWN_OUTCOMES,
+  type KnownOutcome,
+  parseExactJson,
+} from "@holdfast/protocol";
 
 import { defaultApplySettings, type ApplySettings } from "../limits.ts";
 import type { Placement } from "../placement.ts";
 import {
   ACTION_KINDS,
   ACTION_RECORDS,
+  type ActionFieldTypes,
+  actionRecord,
   type ActionRecord,
-  type RestartCarryOver,
+  actionRecordFields,
   type DocumentChange,
   type LimitRuleChange,
   type LogRecord,
+  type MoveRecord,
   type PatchStateRecord,
   type RecordBody,
   type ReleaseRequest,
+  type RestartCarryOver,
   type RestartRecord,
   type SessionMessage,
 } from "../record.ts";
 import type { CallExtras, ServiceOverrides } from "../rows.ts";
 import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
 import { RECORD_FORMAT_VERSION } from "../versions.ts";
-import { readActionRecord, writeActionRecord } from "./action-codec.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";
-import { readMoveRecord, writeMoveRecord } from "./move-codec.ts";
 import { readReceiveRecord, writeReceiveRecord } from "./partition-codec.ts";
 import { readRestartSlice, writeRestartSlice } from "./restart-slice-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";
@@ -596,4 +604,62 @@ function readPatchState(reader: BinaryReader): RecordBody {
   const entries: Array<readonly [string, Uint8Array]> = [];
   for (let i = 0; i < count; i++) entries.push([reader.string(), reader.bytes()]);
   return { kind: "patch-state", service, key, expectedVersion, entries };
+}
+
+function writeMoveRecord(writer: BinaryWriter, body: MoveRecord): void {
+  writer.string(body.id);
+  writer.string(body.deployment);
+  writer.uint(body.revision);
+  writer.uint(body.journalLength);
+  writer.bool(body.resumes);
+}
+
+function readMoveRecord(reader: BinaryReader): MoveRecord {
+  return {
+    kind: "move",
+    id: reader.string(),
+    deployment: reader.string(),
+    revision: reader.uint(),
+    journalLength: reader.uint(),
+    resumes: reader.bool(),
+  };
+}
+
+// Encodes the records of operator actions, from their layouts in `ACTION_RECORDS`.
+
+function writeActionRecord(writer: BinaryWriter, record: ActionRecord): void {
+  const write: { readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type]) => void } = {
+    text: (value) => writer.string(value),
+    flag: (value) => writer.bool(value),
+    count: (value) => writer.uint(value),
+    time: (value) => writer.uint(value),
+    duration: (value) => writer.uint(value),
+    deployment: (value) => writer.optionalString(value),
+    completion: (value) => writer.uint(value),
+    result: (value) => writeResult(writer, value),
+    outcome: (value) => writer.byte(KNOWN_OUTCOMES.indexOf(value)),
+  };
+  writer.string(record.id);
+  for (const { type, value } of actionRecordFields(record)) write[type](value as never);
+}
+
+function readActionRecord(reader: BinaryReader, kind: ActionRecord["kind"]): ActionRecord {
+  return actionRecord(kind, reader.string(), {
+    text: () => reader.string(),
+    flag: () => reader.bool(),
+    count: () => reader.uint(),
+    time: () => reader.uint(),
+    duration: () => reader.uint(),
+    deployment: () => reader.optionalString(),
+    completion: () => reader.uint(),
+    result: () => readResult(reader),
+    outcome: () => readOutcome(reader),
+  });
+}
+
+function readOutcome(reader: BinaryReader): KnownOutcome {
+  const code = reader.byte();
+  const outcome = KNOWN_OUTCOMES[code];
+  if (outcome === undefined) throw new DecodeError(`Unknown step outcome ${code}`);
+  return outcome;
 }

@@ -7,14 +7,16 @@ import { StateMachine } from "../apply.ts";
 import { must } from "../assert.ts";
 import { checkTables } from "../check/check-tables.ts";
 import { evenLayout, PARTITIONS_MAX, type PartitionLayout, type Placement } from "../placement.ts";
+import type { HandlerTarget } from "../rows.ts";
+import { callGroupKey } from "../rules/call-groups.ts";
 import { scheduleWaitProbe } from "../rules/ending-state.ts";
 import { editBucket } from "../rules/limit-buckets.ts";
 import { scheduleRateTimer } from "../rules/limit-rates.ts";
+import { resolveQueueing } from "../rules/limit-rules.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import type { RowSource } from "../tables/table.ts";
 import { Tables } from "../tables/tables.ts";
-import { requireNoGroupRules } from "./group-rules.ts";
 import { GrowthError } from "./growth-error.ts";
 import { changeTables, quiescePartitions } from "./settle.ts";
 import { checkpointWrites, QuiescedRows } from "./settled-rows.ts";
@@ -123,4 +125,22 @@ function* rebuild(
     if (tables.dirtyCount >= BATCH_ROWS) yield* commit();
   }
   yield* commit();
+}
+
+// Rejects the rules under which `rejectSplitGroup` would fail calls that work with one partition.
+
+function requireNoGroupRules(tables: Tables): void {
+  const names: string[] = [];
+  for (const { manifest } of tables.services.values())
+    for (const { name: handler, kind } of manifest.handlers) {
+      const target: HandlerTarget = { service: manifest.name, handler, kind, key: "" };
+      const queueing = kind === "plain" ? resolveQueueing(tables, target, undefined) : undefined;
+      if (queueing !== undefined && callGroupKey({ target, extras: { queueing } }) !== undefined)
+        names.push(`${manifest.name}/${handler}`);
+    }
+  if (names.length === 0) return;
+  throw new GrowthError(
+    `A debounce or singleton rule applies to ${names.join(", ")}. With several partitions, calls under such a rule are rejected if they have an idempotency key but no scope`,
+    "Start the server, remove these rules, and repeat the command. Set them again afterwards if every call with an idempotency key also has a scope.",
+  );
 }

@@ -1,6 +1,7 @@
 /** Assigns each row of one old partition to new partitions. A row of an unknown kind is rejected, so none is lost. */
 import { must } from "../assert.ts";
-import { BATCH_CODEC, jsonCodec } from "../codec/event-codec.ts";
+import { scanPrefix } from "../check/prefix-rows.ts";
+import { BATCH_CODEC, CANCEL_LINK_CODEC, jsonCodec } from "../codec/event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
 import { journalChunkKey } from "../codec/journal-codec.ts";
 import {
@@ -28,10 +29,11 @@ import { isWaitingForCallees } from "../rules/ending-state.ts";
 import { setExtras } from "../rules/fold.ts";
 import { resolveQueueing } from "../rules/limit-rules.ts";
 import { streamRoutingKey } from "../rules/remote-streams.ts";
+import { CANCEL_LINK_PREFIX, cancelLink, cancelLinkKey, splitCancelLinkKey } from "../tables/cancel-lists.ts";
+import type { EventTables } from "../tables/event-tables.ts";
 import { invocationColumns } from "../tables/invocation-table.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import { documentKey, CALL_GROUP_PREFIX, splitObjectKey, type Tables } from "../tables/tables.ts";
-import { splitCancelLists } from "./cancel-lists.ts";
 import { GrowthError } from "./growth-error.ts";
 import type { QuiescedRows } from "./settled-rows.ts";
 
@@ -387,4 +389,31 @@ function isGrouped(row: Readonly<Invocation>): boolean {
 
 function unknownRow(what: string): GrowthError {
   return new GrowthError(`This version cannot assign ${what} to a partition`, "Report this as a bug.");
+}
+
+// Divides the cancel lists of an old partition among its parts, and keeps their order.
+
+function* splitCancelLists(
+  events: EventTables,
+  partitionOf: (id: string) => number,
+): Generator<readonly [partition: number, write: CheckpointWrite], void, void> {
+  for (const [key, head] of scanPrefix(events.cancelLinks, CANCEL_LINK_PREFIX)) {
+    const { topic, id: owner } = splitCancelLinkKey(key);
+    // The heads sort before all other links.
+    if (owner !== "") return;
+    const lists = new Map<number, string[]>();
+    for (let id = head.next; id !== ""; id = cancelLink(events, topic, id).next) {
+      const to = partitionOf(id);
+      if (!lists.has(to)) lists.set(to, [""]);
+      lists.get(to)?.push(id);
+    }
+    for (const [to, ids] of lists)
+      for (const [index, id] of ids.entries()) {
+        const value = CANCEL_LINK_CODEC.encode({
+          previous: ids.at(index - 1) ?? "",
+          next: ids[index + 1] ?? "",
+        });
+        yield [to, { table: "meta", key: cancelLinkKey(topic, id), value }];
+      }
+  }
 }

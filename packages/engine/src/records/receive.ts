@@ -6,20 +6,22 @@ import { REPLY_BYTES_MAX } from "../limits.ts";
 import type { PartitionMessage, ReceiveRecord, TaskMessage } from "../partition-rows.ts";
 import type { ApplyContext } from "../rules/fold.ts";
 import { applyPermitGrant, applyPermitReport } from "../rules/limit-reports.ts";
-import { removeAcknowledged } from "../rules/partition-outbox.ts";
+import { removeAcknowledged, sendToPartition } from "../rules/partition-outbox.ts";
+import { confirmStreamWriter } from "../rules/remote-streams.ts";
 import { toLocalTask } from "../rules/remote-tasks.ts";
 import { runTask, runTasks } from "../rules/run-tasks.ts";
 import { reportEventPressure } from "../rules/shared-events.ts";
 import { spendBudget } from "../rules/slices.ts";
+import { appendStreamItems, closeLocalStepOutput, endLocalStream } from "../rules/streams.ts";
 import type { TaskStack } from "../rules/tasks.ts";
 import { continueWaitProbe } from "../rules/wait-probe.ts";
+import type { StreamMessage } from "../sequence-rows.ts";
 import { applyRemoteReply } from "./attempt-messages/remote.ts";
 import { applySignalMessage } from "./attempt-messages/signal.ts";
 import { applyConfigureMessage } from "./configuration.ts";
 import { applyEventMessage } from "./event-messages.ts";
 import { serveRemoteInvoke, serveRemoteLookup } from "./remote-requests.ts";
 import { applyStartMessage, serveRemoteStart } from "./remote-starts.ts";
-import { applyStreamMessage } from "./stream-messages.ts";
 
 /**
  * Ignores the messages that were already applied. The proposer bounds the number of messages, but each small request can cause
@@ -105,4 +107,20 @@ function applyTask(context: ApplyContext, message: TaskMessage): void {
   spendBudget(context);
   runTask(context, stack, task, message);
   runTasks(context, stack.top);
+}
+
+// Applies the writes of invocations in other partitions. See `rules/remote-streams.ts`.
+
+function applyStreamMessage(context: ApplyContext, from: number, message: StreamMessage): void {
+  if (message.kind === "stream-joined") return confirmStreamWriter(context, message);
+  const { key, writer } = message;
+  if (message.kind === "stream-close")
+    return closeLocalStepOutput(context, key, writer, message.outcome, message.step);
+  if (message.kind === "stream-end") return endLocalStream(context, key, writer, message.outcome);
+  const { lengths, bytes, request, step } = message;
+  let end = 0;
+  const items = lengths.map((length) => bytes.subarray(end, (end += length)));
+  const written = appendStreamItems(context, key, writer, { ...message, items }, step);
+  if (written !== undefined && request !== undefined)
+    sendToPartition(context, from, { kind: "stream-joined", writer, request, written });
 }

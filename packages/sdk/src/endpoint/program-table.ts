@@ -1,18 +1,21 @@
 /** Looks up the handler for an attempt and calls it with its validated input. */
 import {
   decodeValue,
-  missingHandlerFinding,
-  INPUT_REJECTED,
-  VERIFY_SUFFIX,
-  type EngineSessionPort,
   type EngineMessage,
+  type EngineSessionPort,
+  findRoundedInteger,
+  INPUT_REJECTED,
   type InputCommand,
+  type Interceptor,
+  missingHandlerFinding,
+  roundedIntegerMessage,
   type SdkSessionPort,
   type StartMessage,
   type Verdict,
-  type Interceptor,
+  VERIFY_SUFFIX,
 } from "@holdfast/protocol";
 
+import type { Log } from "../context.ts";
 import { decodeEvents, triggerEvents, isEventBatch, eventInputSchema } from "../context/event-input.ts";
 import { HandlerContext } from "../context/handler-context.ts";
 import { validateStoredValue, pauseForMismatch } from "../context/schema-value.ts";
@@ -31,17 +34,35 @@ import type { Environment, ValuePlace } from "../replay/environment.ts";
 import { markIncompatible } from "../replay/failure.ts";
 import { InterceptedAttempt } from "../replay/interceptors/intercepted-attempt.ts";
 import { collectHooks, type InterceptorHooks } from "../replay/interceptors/interceptor-options.ts";
-import { Session, type HandlerProgram } from "../replay/session.ts";
+import { type HandlerProgram, Session } from "../replay/session.ts";
 import { scopeField } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 import { decodeFailedInvocation, readFailureHeader } from "./failure-input.ts";
 import { failInvalidEvents, undecodableBatchError } from "./invalid-batch.ts";
 import { NonDurableWaitMonitor } from "./outside-waits.ts";
 import { reportTags } from "./report-tags.ts";
-import { warnOfRoundedInput } from "./rounded-input.ts";
 import { decodeScheduledInput } from "./scheduled-input.ts";
 import { openReplayCheck, runReplayCheck, type ReplayCheck } from "./trial.ts";
 import { openVerification, requireVerified } from "./verification.ts";
+
+// Warns when a handler's input contains an integer that was rounded. The call still proceeds, because many inputs have a
+// 64-bit id that the handler never reads, and in-flight invocations must replay with their original values.
+
+const warnedHandlers = new WeakSet<object>();
+
+function warnOfRoundedInput(
+  { environment, isReplaying }: Session,
+  handler: object,
+  input: Uint8Array,
+  context: { readonly log: Log },
+): void {
+  // A custom codec may preserve every digit.
+  if (isReplaying || environment.codec.decode !== decodeValue || warnedHandlers.has(handler)) return;
+  const rounded = findRoundedInteger(input);
+  if (rounded === undefined) return;
+  warnedHandlers.add(handler);
+  context.log.warn(`${roundedIntegerMessage("The input", rounded)} This is logged once for each handler.`);
+}
 
 export class HandlerTable {
   readonly #programs = new Map<string, Map<string, ReplayCheck["program"]>>();

@@ -5,13 +5,15 @@
 import { MessageType, type Command, type Result } from "@holdfast/protocol";
 
 import {
-  findInCauses,
-  CancelledError,
-  toReadableError,
   asTerminalError,
+  CancelledError,
+  findInCauses,
+  PauseError,
   type TerminalError,
+  toReadableError,
+  UnawaitedOperationError,
 } from "../errors.ts";
-import type { StandardSchema } from "../standard-schema.ts";
+import { describeIssues, type StandardSchema } from "../standard-schema.ts";
 import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
 import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import { cancelledOutcome, toStorableFailure, type Cancellations } from "./cancellations.ts";
@@ -26,15 +28,45 @@ import {
   withFailedUndos,
   type LogContext,
 } from "./failure.ts";
-import { findUnawaited, throwIfUnawaited } from "./forgotten.ts";
 import type { OperationTable } from "./operation-table.ts";
-import { Operation } from "./operations.ts";
-import { validateOutput } from "./result-check.ts";
+import { describeOperation, Operation, type OperationKind } from "./operations.ts";
 import type { RunStep } from "./run-step.ts";
 import type { SchemaNotes } from "./schema-notes.ts";
 import type { PendingSteps } from "./steps.ts";
 import type { StrictCancellation } from "./strict-rule.ts";
 import { undoAll, type RunUndoStep, type UndoableStep } from "./undo.ts";
+
+// Finds an operation that a handler started but never awaited.
+
+/**
+ * Operations that must either finish or be awaited before the handler returns. Otherwise their outcome would be lost, and an
+ * `await` is probably missing.
+ */
+const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
+  "run",
+  "sleep",
+  "call",
+  "promise",
+  "signal",
+  "waitFor",
+  "attach",
+]);
+
+function findUnawaited(unsettled: readonly Operation[]): Operation | undefined {
+  return unsettled.find(
+    ({ kind, promise, isPaused }) => MUST_BE_AWAITED.has(kind) && !isPaused && !promise.awaited,
+  );
+}
+
+function throwIfUnawaited(forgotten: Operation | undefined): void {
+  if (forgotten === undefined) return;
+  const what = describeOperation(forgotten);
+  const instead =
+    forgotten.kind === "call" ? "add `await`, or use ctx.send if you do not need the result" : "add `await`";
+  throw new UnawaitedOperationError(
+    `the handler returned while ${what} was still running and had never been awaited: ${instead}.`,
+  );
+}
 
 /** The completion id of `EndCalls`. It is fixed, so that the ids and keys of undo steps do not depend on that command. */
 const END_CALLS_ID = 999_999_999;
@@ -333,4 +365,20 @@ export class InvocationFinalizer {
         .catch((error: unknown) => host.failWith(error));
     }
   }
+}
+
+// Checks the result of a handler against its output schema.
+
+/** Resolves with the output of the schema. Rejects with a PauseError if the schema rejects the result. */
+async function validateOutput(
+  notes: SchemaNotes,
+  schema: StandardSchema,
+  value: unknown,
+): Promise<{ readonly value: unknown }> {
+  const result = notes.validate(schema, value);
+  const checked = await (result instanceof Promise ? notes.withTimeout(result, "the result") : result);
+  if (checked.issues === undefined) return checked;
+  throw new PauseError(
+    `the result does not match the handler's output schema: ${describeIssues(checked.issues)}`,
+  );
 }

@@ -56,10 +56,22 @@ import {
 import type { InterruptedAttempts } from "./interruptions.ts";
 import { keptResult } from "./kept-commands.ts";
 import type { Operation } from "./operations.ts";
-import { stepStartValue } from "./start-values.ts";
-import type { StepDefinition, StepState } from "./step-definition.ts";
-import { ENDS_ATTEMPT } from "./step-options.ts";
+import { ENDS_ATTEMPT, type StepOptions } from "./step-options.ts";
 import type { SessionCodec } from "./stored-values.ts";
+
+// Looks up the values of individual steps in the lists of a Start message.
+
+type StepValues = ReadonlyArray<readonly [completionId: number, value: number]>;
+
+const indexes = new WeakMap<StepValues, ReadonlyMap<number, number>>();
+
+/** Returns a step's value, or 0 if it has none. */
+function stepStartValue(values: StepValues | undefined, completionId: number): number {
+  if (values === undefined || values.length === 0) return 0;
+  let index = indexes.get(values);
+  if (index === undefined) indexes.set(values, (index = new Map(values)));
+  return index.get(completionId) ?? 0;
+}
 
 /** The members of `Steps` that a step uses. */
 interface Attempt extends StartingAttempt {
@@ -521,3 +533,37 @@ export class RunStep {
 }
 
 const FAILED_EARLIER = new Error("the step failed in an earlier attempt and is still backing off");
+
+// The states of a step, and the data from which a session creates one.
+
+/**
+ * - held: The replay is not over.
+ * - waiting: An earlier execution must finish first.
+ * - put off: The attempt is draining, so the next attempt executes the step.
+ * - failed: The step's error ends the attempt, after other running steps have had time to finish.
+ * - proposed: The result has been sent but not yet recorded.
+ */
+type StepState =
+  | "held"
+  | "waiting"
+  | "running"
+  | "put off"
+  | "backing off"
+  | "failed"
+  | "proposed"
+  | "dropped";
+
+interface StepDefinition<Step> {
+  readonly run: (step: StepContext) => unknown;
+  readonly options: StepOptions | undefined;
+  readonly place: ValuePlace;
+  readonly completionId: number;
+  readonly commandIndex: number;
+  /** The value of `Receipts.position` when the handler started the step. */
+  readonly receivedPosition: number;
+  readonly undoIfUnknown: boolean;
+  /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */
+  readonly context: CapturedContext | undefined;
+  /** For an undo, the step that it undoes. That step's executions must finish first. */
+  readonly undoes: Step | undefined;
+}

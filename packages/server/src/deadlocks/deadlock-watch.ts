@@ -3,8 +3,9 @@
  * that share the failed call lose no second call. Nothing is stored until a call fails, so a crash only repeats the search.
  */
 
-import type { BreakDeadlockRecord } from "@holdfast/engine";
+import { type BreakDeadlockRecord, type Invocation, needsLock, waitTargets } from "@holdfast/engine";
 
+import type { EngineAccess } from "../engine/engine-access.ts";
 import type { Engine } from "../engine/engine.ts";
 import { serveJob, tryJobOnAll, tryJob, type PartitionJob } from "../engine/partition-jobs.ts";
 import {
@@ -15,8 +16,55 @@ import {
   type WaitEdge,
   type CycleMember,
 } from "./cycles.ts";
-import { DeadlockCandidates } from "./suspects.ts";
-import { collectWaits, disjointCycles, ownerPartition, readLocalWaits, type WaitsJob } from "./wait-graph.ts";
+import {
+  collectWaits,
+  disjointCycles,
+  ownerPartition,
+  readLocalWaits,
+  WaitSample,
+  type WaitsJob,
+} from "./wait-graph.ts";
+
+// Chooses the invocations of one partition from which the search for deadlocks starts.
+
+/** A suspect is searched at these ages, in polls. The repetitions cover late replies and unavailable partitions. */
+const AGES = [0, 1, 2, 4, 8, 16, 32];
+const SUSPECTS_PER_POLL_MAX = 10_000;
+/** Suspects are volatile and limited, so one of this many polls adds a sample of all stored waits. */
+const POLLS_PER_SAMPLE = 10;
+
+class DeadlockCandidates {
+  readonly #engine: EngineAccess;
+  readonly #sample = new WaitSample();
+  /** Indexed by age. */
+  #generations: Array<Set<string>> = [new Set()];
+  #polls = 0;
+
+  constructor(engine: EngineAccess) {
+    this.#engine = engine;
+  }
+
+  /** Takes the target of a new wait. A cycle through a queue also passes through the lock holder, so one suspect covers the queue. */
+  add(target: Readonly<Invocation>): void {
+    const [newest] = this.#generations;
+    if (newest === undefined || newest.size >= SUSPECTS_PER_POLL_MAX) return;
+    if (needsLock(target)) for (const holder of waitTargets(this.#engine.tables, target)) newest.add(holder);
+    else if (target.open.size > 0) newest.add(target.id);
+  }
+
+  async poll(): Promise<string[]> {
+    const engine = this.#engine;
+    const due = AGES.flatMap((age) => this.#generations[age] ?? []);
+    this.#generations = [new Set(), ...this.#generations.slice(0, AGES.at(-1))];
+    for (const ids of due)
+      for (const id of ids) {
+        await engine.pause();
+        if ((engine.tables.invocations.get(id)?.open.size ?? 0) === 0) ids.delete(id);
+      }
+    const sample = this.#polls++ % POLLS_PER_SAMPLE === 0 ? await this.#sample.next(engine) : [];
+    return [...new Set([...due.flatMap((ids) => [...ids]), ...sample])];
+  }
+}
 
 const POLL_MS = 1_000;
 /** The number of suspects that share the row limits of one search. */

@@ -2,59 +2,62 @@
 
 import { toObjectKey, latestWorkflowRun, type ObjectName, type RecordBody } from "@holdfast/engine";
 import {
-  decodeValue,
-  encodeMessage,
-  encodeValue,
-  FIRST_AWAKEABLE_SIGNAL,
-  HoldfastError,
-  MessageType,
-  parseAwakeableId,
-  reasonText,
-  readQueueOptions,
-  CANCEL_STREAM_OPTIONS,
-  durationOption,
-  EVENT_OPTIONS,
-  FLOW_OPTIONS,
-  readFlowOptions,
-  headersOption,
-  idempotencyKeyOption,
-  isFirstWarning,
-  READ_STREAM_OPTIONS,
-  STREAM_TOKEN_OPTIONS,
-  warnOfUnknownOptions,
   type AnyHandlerRef,
   type AnyWorkflowRef,
   type ArgsOf,
+  CANCEL_STREAM_OPTIONS,
   type CancelStreamOptions,
+  decodeValue,
+  durationOption,
   type EmitResponse,
   type EmitResult,
+  encodeMessage,
+  encodeValue,
+  EVENT_OPTIONS,
   type EventList,
   type EventRef,
-  type ReadStreamOptions,
-  type SendEventOptions,
-  type StreamEvent,
-  type StreamTokenOptions,
+  FIRST_AWAKEABLE_SIGNAL,
+  FLOW_OPTIONS,
   type FlowControl,
-  type QueueOptions,
   type HandlerKind,
+  headersOption,
+  HoldfastError,
+  idempotencyKeyOption,
   type InvocationAction,
   type InvocationActionRequest,
   type InvocationActionResponse,
   type InvocationFilter,
   type InvocationSummary,
+  isFirstWarning,
+  MessageType,
+  type OptionNames,
   type OutputOfRef,
+  parseAwakeableId,
   type PayloadOf,
   type PromiseNames,
+  type QueueOptions,
+  READ_STREAM_OPTIONS,
+  readFlowOptions,
+  readQueueOptions,
+  type ReadStreamOptions,
+  reasonText,
   type Result,
   type Schedules,
+  type SendEventOptions,
   type SendResponse,
+  STREAM_TOKEN_OPTIONS,
+  type StreamEvent,
+  type StreamTokenOptions,
   type SubmitArgs,
-  type OptionNames,
+  warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
 import { readAction } from "../admin/actions/action-request.ts";
 import { performActionById } from "../admin/actions/judge-moves.ts";
+import { eachMatch, matchingRow, readFilter, withReasons } from "../admin/invocations/invocation-search.ts";
+import { invocationSummary } from "../admin/invocations/invocation-view.ts";
 import { checkEncoded } from "../bodies/input-check.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
 import {
   changeRules,
@@ -80,7 +83,6 @@ import {
   prepareLocalInput,
   warnOfServerHeaders,
 } from "./local-input.ts";
-import { describeInvocation, eachInvocation } from "./local-invocations.ts";
 import { LocalPromise } from "./local-promise.ts";
 import { localSchedules } from "./local-schedules.ts";
 import { localStreamName, LocalStreams } from "./local-streams.ts";
@@ -575,5 +577,33 @@ export class LocalClient {
         resolve(result);
       });
     });
+  }
+}
+
+// Describes and lists the invocations of an in-process engine, in the same format as the admin API.
+
+/**
+ * Returns a snapshot of an invocation. The snapshot is read from the tables only: a running handler is not asked what it is
+ * waiting for.
+ */
+function describeInvocation(engine: EngineAccess, id: string): InvocationSummary | undefined {
+  const { tables } = engine;
+  const row = tables.invocations.get(id);
+  if (row === undefined) return undefined;
+  const unreachable = new Set(engine.health().deploymentsUnreachable);
+  return invocationSummary({ tables, now: engine.now(), unreachable, awaited: new Map() }, row);
+}
+
+async function* eachInvocation(
+  engine: EngineAccess,
+  filter: InvocationFilter,
+): AsyncGenerator<InvocationSummary, void, undefined> {
+  const wanted = await withReasons(engine, readFilter(filter, ""));
+  for await (const matches of eachMatch(engine, wanted)) {
+    for (const { id } of matches) {
+      // Check the filter again, because the caller may have changed the invocation since the search.
+      const summary = (await matchingRow(engine, wanted, id)) && describeInvocation(engine, id);
+      if (summary !== undefined) yield summary;
+    }
   }
 }

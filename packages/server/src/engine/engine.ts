@@ -53,16 +53,15 @@ import type { RetentionSweeper } from "../partition/retention.ts";
 import type { StreamListener } from "../partition/stream-watchers.ts";
 import { declaredRejection } from "../schedules/schedule-review.ts";
 import { dueTimerRecords } from "../schedules/ticks.ts";
-import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
+import { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { CheckedRelease } from "./checked-release.ts";
 import type { DeployedCode, EngineAccess, EngineHealth, PartitionCalls } from "./engine-access.ts";
 import { engineHealth } from "./engine-health.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
-import type { EngineOptions, EngineEnvironment } from "./engine-options.ts";
+import type { EngineEnvironment, EngineOptions } from "./engine-options.ts";
 import { openLinks, requirePlacement, warnOfHeldSteps, whenConfigured } from "./engine-partitions.ts";
 import { createRetention, localDiskSpace, measureUsage } from "./engine-retention.ts";
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
-import { createTracer } from "./engine-tracer.ts";
 import { ExpiredEventSweep } from "./expired-events.ts";
 import {
   measureDeployments,
@@ -596,4 +595,15 @@ function addressOf({ url, headers, manifest }: DeploymentRow): string {
 export function outcomeError(outcome: Extract<ApplyOutcome, { ok: false }>): HoldfastError {
   const code = isErrorCode(outcome.code) ? outcome.code : "request-invalid";
   return new HoldfastError(code, {}, { message: outcome.message });
+}
+
+/** Creates the tracer of an engine, if it exports spans. */
+function createTracer(
+  { clock, spans }: EngineOptions,
+  processor: PartitionProcessor,
+): InvocationTracer | undefined {
+  if (spans === undefined) return undefined;
+  const tracer = new InvocationTracer(processor.tables, { engine: processor.clock, wall: clock }, spans);
+  processor.onEveryCompletion((id, result) => tracer.completed(id, result));
+  return tracer;
 }

@@ -6,24 +6,26 @@
  * assigns the counts to that interval. An idle server therefore wakes only every five minutes.
  */
 
+import type { DocumentChange, Tables } from "@holdfast/engine";
 import {
-  HoldfastError,
-  HOUR,
-  MINUTE,
-  maskMessageValues,
   type HistoryInfo,
   type HistorySeries,
+  HoldfastError,
+  HOUR,
+  maskMessageValues,
+  MINUTE,
   type ObjectInfo,
   type SeriesKind,
 } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { DiskUsage } from "../base/disk-use.ts";
+import { shape, StoredDocument } from "../base/stored-document.ts";
+import { documentText } from "../engine/documents.ts";
 import type { Engine } from "../engine/engine.ts";
 import { serveJob } from "../engine/partition-jobs.ts";
 import type { HandlerMeter } from "../metrics/handler-meters.ts";
 import { LatestDurations, type DurationSeries } from "../metrics/latest-durations.ts";
-import { backlogMarkChanges, readBacklogMark } from "./backlog-mark.ts";
 import { SERIES_NAME_LENGTH_MAX, seriesSelector, seriesInfo, type HistoryQuery } from "./history-query.ts";
 import { FINE_STEP_MS, TimeSeriesStore } from "./history.ts";
 import type { SeriesName } from "./interval.ts";
@@ -31,6 +33,29 @@ import { INTERVALS_JOB, localIntervals, readMergedHistory, HISTORY_STATUS_JOB } 
 import { releaseMarks } from "./release-marks.ts";
 import type { SeriesSelector } from "./series-reader.ts";
 import { LIVE_TIER, intervalStart } from "./tiers.ts";
+
+// The time of the last stored backlog sample, from which the next process resumes sampling. The document exists only while
+// there is a backlog, so an idle server does not write it.
+
+const KEY = "history/backlog";
+const MARK = new StoredDocument({
+  name: "history backlog mark",
+  shape: shape.object<{ readonly at: number }>({ at: shape.number }),
+});
+
+/** Returns undefined if there was no backlog at the last flush. */
+function readBacklogMark(tables: Tables): number | HoldfastError | undefined {
+  const text = documentText(tables, KEY);
+  const mark = text === undefined ? undefined : MARK.tryRead(KEY, text);
+  return mark instanceof HoldfastError ? mark : mark?.at;
+}
+
+/** Returns the changes that set the mark, or that remove it if `at` is undefined. An unreadable mark is left unchanged. */
+function backlogMarkChanges(tables: Tables, at: number | undefined): DocumentChange[] {
+  const stored = readBacklogMark(tables);
+  if (stored === at || stored instanceof HoldfastError) return [];
+  return [{ key: KEY, text: at === undefined ? undefined : MARK.write({ at }) }];
+}
 
 const QUEUES_MAX = 50;
 /** The longest gap in the backlog samples that is filled. It bounds the work after an outage or a clock jump. */

@@ -19,18 +19,47 @@ import {
   type SeriesName,
   type StoredInterval,
 } from "./interval.ts";
-import { LiveIntervals } from "./live-intervals.ts";
 import { SeriesReader, type SeriesSelector, type Series } from "./series-reader.ts";
 import {
+  chooseTimeGrid,
   COARSE_TIER,
   FINE_TIER,
-  chooseTimeGrid,
-  LIVE_TIER,
   intervalStart,
-  type TimeGrid,
+  LIVE_TIER,
   type Period,
   type ResolutionTier,
+  type TimeGrid,
 } from "./tiers.ts";
+
+// The intervals of the live tier. They exist only in memory.
+
+class LiveIntervals {
+  /** JSON by start time, which takes a fraction of the memory of the objects. */
+  readonly #closed = new Map<number, string>();
+  #open: { readonly at: number; readonly interval: HistoryInterval } | undefined;
+
+  /** Returns the interval that starts at `at`, for adding values. */
+  open(at: number): HistoryInterval {
+    if (this.#open?.at === at) return this.#open.interval;
+    if (this.#open !== undefined)
+      this.#closed.set(this.#open.at, JSON.stringify(this.#open.interval.stored()));
+    const interval = new HistoryInterval().merge(this.get(at) ?? { series: [] });
+    this.#closed.delete(at);
+    this.#open = { at, interval };
+    // The map is in order of time, unless the clock was set back. The distance is absolute to cover that case.
+    for (const oldest of this.#closed.keys()) {
+      if (Math.abs(at - oldest) <= LIVE_TIER.keptMs) break;
+      this.#closed.delete(oldest);
+    }
+    return interval;
+  }
+
+  get(at: number): StoredInterval | undefined {
+    if (this.#open?.at === at) return this.#open.interval.stored();
+    const text = this.#closed.get(at);
+    return text === undefined ? undefined : (JSON.parse(text) as StoredInterval);
+  }
+}
 
 export const FINE_STEP_MS: number = FINE_TIER.stepMs;
 /** The number of expired documents that one flush removes. */

@@ -4,10 +4,10 @@
  */
 
 import {
-  DAY,
-  HOUR,
   countNoun,
+  DAY,
   formatIncidentTime,
+  HOUR,
   type IncidentAction,
   type IncidentSeverity,
 } from "@holdfast/protocol";
@@ -15,28 +15,27 @@ import {
 import { isRollingBack } from "../admin/versions/roll-backs.ts";
 import {
   bulkAction,
+  type CallSelection,
   describeAction,
   isPaused,
   listAction,
-  suggestMoves,
+  type MoveSuggestion,
   openPageAction,
   pauseAction,
   RULES_ACTION,
-  type MoveSuggestion,
-  type CallSelection,
+  suggestMoves,
 } from "./actions.ts";
 import {
-  failingIdentity,
-  mostCommon,
-  formatHandler,
+  type AlertCause,
   consolePath,
+  failingIdentity,
+  type Finding,
+  formatHandler,
+  type HandlerName,
+  mostCommon,
   stuckUndoIdentity,
   worstSeverity,
-  type AlertCause,
-  type Finding,
-  type HandlerName,
 } from "./finding.ts";
-import { describeForecast } from "./outlooks.ts";
 import {
   findFailureOnset,
   failedChangeOf,
@@ -51,10 +50,10 @@ import {
 import { QUEUE_BLOCKED_MS } from "./standing-queues.ts";
 import {
   knownFailing,
+  type OperatorPausedCall,
   PERSISTENT_FAILURE_MS,
   readStoppedCalls,
   STOPPED_STATUSES,
-  type OperatorPausedCall,
   type StoppedCall,
 } from "./stopped-rows.ts";
 import { affectedTags, type FailingSample, type InvocationScan } from "./survey.ts";
@@ -507,4 +506,46 @@ function retryActions(
       ? []
       : [bulkAction("resume", "Resume after fixing the cause", selectionOf(handler, resumed, unread))]),
   ];
+}
+
+// Describes what will happen to failing calls if no operator intervenes.
+
+function describeForecast(
+  { engine, now }: InvocationScan,
+  handler: HandlerName,
+  calls: readonly StoppedCall[],
+): string {
+  const retries = isPaused(engine.tables, handler) ? pauseForecast(calls) : retryForecast(calls, now);
+  const isDropping = calls.some(({ dropped }) => dropped > 0);
+  return isDropping ? `${retries}. New calls are dropped until the active singleton call completes` : retries;
+}
+
+function pauseForecast(calls: readonly StoppedCall[]): string {
+  const paused = calls.filter(({ pause }) => pause !== undefined).length;
+  if (paused === 0) return "The handler is paused. Retries continue when the pause ends";
+  const separately = `${countNoun(paused, "call is", "calls are")} also paused individually, and must be resumed separately`;
+  return `The handler is paused. ${separately}${paused < calls.length ? ". The others are retried when the pause ends" : ""}`;
+}
+
+function retryForecast(calls: readonly StoppedCall[], now: number): string {
+  const paused = calls.filter(({ pause }) => pause !== undefined).length;
+  if (paused === calls.length) return "A paused call is not retried until you resume it";
+  const already = paused === 0 ? "" : `. ${countNoun(paused, "call is", "calls are")} already paused`;
+  const ends = calls.flatMap(({ end }) => end ?? []).toSorted((a, b) => a.at - b.at);
+  const [first, last] = [ends[0], ends.at(-1)];
+  if (first === undefined || last === undefined)
+    return `Retries continue according to the step's retry policy or the error's retryAfter${nextRetryOf(calls, now)}${already}`;
+  if (last.at - now > 365 * DAY) return `Retries continue indefinitely${already}`;
+  const [from, to] = [formatIncidentTime(first.at), formatIncidentTime(last.at)];
+  const when = from === to ? `at about ${from}` : `between ${from} and ${to}`;
+  const then =
+    first.how === "pause"
+      ? `is then paused${calls.some((one) => one.isLostInPause) ? "" : ", so no work is lost"}`
+      : "then fails permanently, without running its undo steps";
+  return `Retries run out ${when}. ${calls.length === 1 ? "The" : "Each"} call ${then}${already}`;
+}
+
+function nextRetryOf(calls: readonly StoppedCall[], now: number): string {
+  const next = Math.min(...calls.map(({ nextRetryAt }) => (nextRetryAt > now ? nextRetryAt : Infinity)));
+  return next === Infinity ? "" : `. The next attempt is at ${formatIncidentTime(next)}`;
 }

@@ -6,34 +6,42 @@
  */
 
 import {
-  withListItems,
+  countCapacityWaiters,
+  type DeliverEffect,
   DEPLOYMENT_UNAVAILABLE,
+  type Effect,
+  findPauseRules,
+  type Invocation,
   isAnyWaitingForSlot,
   isCancelSignal,
   isMetered,
   isUndoing,
   openSteps,
-  usesRestateSdk,
-  countCapacityWaiters,
-  type DeliverEffect,
-  type Effect,
-  type Invocation,
+  type RecordBody,
   type StartAttemptEffect,
   type Tables,
+  usesRestateSdk,
+  withListItems,
 } from "@holdfast/engine";
 import {
-  ABORT_TIMEOUT,
-  HighChurnMap,
-  errorMessage,
   ABORT_HANDOVER,
   ABORT_KILLED,
-  MessageType,
+  ABORT_TIMEOUT,
   type AwaitingSet,
+  errorMessage,
+  HighChurnMap,
+  MessageType,
 } from "@holdfast/protocol";
 
-import type { AttemptOutcome } from "../metrics/handler-meters.ts";
-import { isEmit } from "../partition/event-barrier.ts";
+import type { Clock } from "../base/clock.ts";
+import type { BodyProcessor } from "../bodies/body-processor.ts";
+import type { AttemptOutcome, HandlerMeters } from "../metrics/handler-meters.ts";
+import type { EngineClock } from "../partition/engine-clock.ts";
+import { type EventBarrier, isEmit } from "../partition/event-barrier.ts";
+import type { InvocationIds } from "../partition/invocation-ids.ts";
 import type { AttemptEffects } from "../partition/processor.ts";
+import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
+import type { FailureListener } from "./attempt-failure.ts";
 import {
   isOnlyWaiting,
   LOSSES_PAUSE_MS,
@@ -43,7 +51,7 @@ import {
   timeoutLoss,
   type AttemptLoss,
 } from "./attempt-loss.ts";
-import { AttemptSession, attemptOutcome } from "./attempt-session.ts";
+import { attemptOutcome, AttemptSession, type FailureMessage } from "./attempt-session.ts";
 import { AttemptWatch } from "./attempt-watch.ts";
 import { AWAITED_SLOT_IDLE_MS } from "./awaited-slot.ts";
 import { WaitQueries } from "./awaited.ts";
@@ -54,16 +62,80 @@ import { DigestingListener } from "./digesting-listener.ts";
 import { AttemptCapacity } from "./early-suspension.ts";
 import { toEngineTime } from "./engine-time.ts";
 import { logFailure, logHandlerFailure } from "./failure-reports.ts";
-import type { InvokerOptions } from "./invoker-options.ts";
 import { JournalBudget } from "./journal-budget.ts";
-import { isHeldByPause, mustRequeueRetry } from "./limited-attempts.ts";
-import { waitForSteps } from "./quiesce.ts";
 import { KeyCooldowns } from "./resting-keys.ts";
 import { SessionOpener } from "./session-opener.ts";
 import { idleAttemptIds } from "./silent-attempts.ts";
 import { TickQueue } from "./tick-queue.ts";
-import { replaceVerdict, waitIfIncompatible } from "./unfit-code.ts";
+import { replaceVerdict, waitIfIncompatible, type WasCodeReplaced } from "./unfit-code.ts";
 import type { NoTransport, Session, SessionListener, Transport } from "./wire.ts";
+
+// Waits for a moment at which a leader can hand over without interrupting a step.
+
+/** The polling interval, and the idle time after which an attempt without a running step is asked to suspend, in ms. */
+const [POLL_MS, IDLE_MS] = [10, 500];
+
+/** Returns true as soon as no step is running. Returns false after `ms`, or immediately if a step has already taken that long. */
+async function waitForSteps(
+  attempts: { values(): Iterable<AttemptSession> },
+  watch: AttemptWatch,
+  clock: Pick<Clock, "elapsed" | "after">,
+  ms: number,
+): Promise<boolean> {
+  const asked = new Set<AttemptSession>();
+  for (const deadline = clock.elapsed() + ms; clock.elapsed() < deadline;) {
+    // Other transports may report a step only after it has ended, so their attempts must end or suspend.
+    const busy = Array.from(attempts.values()).filter(
+      (each) => !each.handsOver || watch.isExecutingStep(each),
+    );
+    if (busy.length === 0) return true;
+    for (const attempt of busy) {
+      const silentMs = attempt.silentMs(clock.elapsed());
+      if (watch.isExecutingStep(attempt)) {
+        if (silentMs >= ms) return false;
+      } else if (silentMs >= IDLE_MS && !asked.has(attempt)) {
+        asked.add(attempt);
+        attempt.session?.requestSuspend();
+      }
+    }
+    await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
+  }
+  return false;
+}
+
+// The dependencies and limits of the invoker.
+
+type InvokerOptions = {
+  readonly clock: EngineClock;
+  readonly tables: Tables;
+  readonly bodies: BodyProcessor;
+  readonly ids: InvocationIds;
+  readonly meters: HandlerMeters;
+  /** The maximum number of concurrent attempts. Further attempts wait in the order in which they became due. */
+  readonly attemptsMax: number;
+  /** See `JournalBudget`. */
+  readonly journalBudgetBytes: number;
+  /** Throws if the record cannot be encoded. */
+  readonly submit: (body: RecordBody, done: () => void) => void;
+  /** Requests a call to `flush` at the end of the current tick. */
+  readonly requestTick: () => void;
+  /** Returns the position up to which the log is durable. */
+  readonly position: () => number;
+  /** Calls `act` once it is certain that no other process has taken over. Waits only if the log is shared. */
+  readonly whenLeading: (act: () => void) => void;
+  /** Returns the transport for a deployment, or the reason why there is none. */
+  readonly transportFor: (deployment: string) => Transport | NoTransport;
+  /** Returns undefined if there is only one partition. */
+  readonly eventBarrier?: () => EventBarrier | undefined;
+  readonly onDeploymentsChanged: () => void;
+  /** Flushes the buffered messages of every transport. */
+  readonly sendOnWires: () => void;
+  /** Undefined if tracing is off. */
+  readonly tracer: InvocationTracer | undefined;
+  /** Undefined if failures are not logged. */
+  readonly failureLog: FailureListener | undefined;
+  readonly hadOtherCode?: WasCodeReplaced | undefined;
+};
 
 /** The number of messages after which a tick proposes no further record. */
 const MESSAGES_PER_TICK = 250;
@@ -603,4 +675,22 @@ export class Invoker implements AttemptEffects {
     }
     this.#attempts.clear();
   }
+}
+
+// Finds attempts that must end early so that a rate limit or pause applies to the handler's next action.
+
+/**
+ * Returns true if a step has failed and the SDK would retry it within the same attempt, bypassing the rate limit. The caller
+ * then drains the attempt, which defers the retry to the next attempt. This is needed only for attempts that started before
+ * the rate limit was set, because later attempts start with `isMetered` set.
+ */
+function mustRequeueRetry(tables: Tables, id: string, failures: readonly FailureMessage[]): boolean {
+  if (failures.length === 0 || failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;
+  const row = tables.invocations.get(id);
+  return row?.status === "running" && isMetered(tables, row.target);
+}
+
+function isHeldByPause(tables: Tables, id: string): boolean {
+  const row = tables.limits.hasPauses ? tables.invocations.get(id) : undefined;
+  return row !== undefined && findPauseRules(tables, row.target).length > 0;
 }

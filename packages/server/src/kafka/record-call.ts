@@ -11,9 +11,45 @@ import { findHandler, findService, requireKey, type CallAddress } from "../ingre
 import { prepareCall } from "../ingress/call.ts";
 import type { IngressSettings } from "../ingress/ingress-settings.ts";
 import { invokeRecord, validateCall, type InvokeRecord } from "../ingress/invoke-record.ts";
-import { recordHeaders } from "./record-headers.ts";
 import type { KafkaRecord } from "./records.ts";
 import type { StoredSubscription } from "./stored.ts";
+
+// Selects the headers of a Kafka record that are stored in the journal and passed to the handler.
+
+const TRACE_HEADERS = new Set(["traceparent", "tracestate"]);
+/** A longer trace header is invalid, and is omitted. */
+const TRACE_BYTES_MAX = 1_024;
+
+/**
+ * `selected` has lowercase header names, or "*". Selected headers get a prefix, so that a producer cannot set a header that the handler
+ * expects from the server. If a name is repeated, its last value applies.
+ */
+function recordHeaders({ headers }: KafkaRecord, selected: readonly string[]): Array<[string, string]> {
+  const latest = new Map(
+    headers.map(([name, value]) => [
+      Buffer.from(name ?? [])
+        .toString()
+        .toLowerCase(),
+      value,
+    ]),
+  );
+  const passed: Array<[string, string]> = [];
+  for (const [name, value] of latest) {
+    const isTrace = TRACE_HEADERS.has(name);
+    const isSelected = selected.includes("*") || selected.includes(name);
+    if (!isTrace && !isSelected) continue;
+    const bytes = Buffer.from(value ?? []);
+    const isText = isUtf8(bytes);
+    if (isTrace && isText && bytes.length <= TRACE_BYTES_MAX) passed.push([name, bytes.toString()]);
+    if (!isSelected) continue;
+    passed.push(
+      isText
+        ? [`kafka.header.${name}`, bytes.toString()]
+        : [`kafka.binary-header.${name}`, bytes.toString("base64url")],
+    );
+  }
+  return passed;
+}
 
 export type RecordLimits = Pick<IngressSettings, "bodyBytesMax" | "keyBytesMax" | "jsonDepthMax">;
 

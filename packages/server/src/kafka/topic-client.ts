@@ -11,7 +11,6 @@ import type * as KafkaClient from "@platformatic/kafka";
 
 import { loadKafkaCredentials } from "./credentials.ts";
 import { decodePartition, parseFetchResponse, type RawPartition } from "./fetch-response.ts";
-import { firstSuccess } from "./first-response.ts";
 import { connectionConfig } from "./properties.ts";
 import type { FetchedPartition } from "./records.ts";
 
@@ -283,4 +282,40 @@ export function describeKafkaError(error: unknown): string {
   if (error instanceof HoldfastError) return `${error.message}. ${error.hint}`.replace(/[. ]+$/, "");
   const messages = causesOf(error).map(({ message }) => message.replace(/\.$/, ""));
   return [...new Set(messages)].slice(0, 3).join("; ") || String(error);
+}
+
+// Sends a request to several equivalent brokers, so that a broker that fails or stays silent does not delay the result for long.
+
+/**
+ * Resolves with the first successful result. The next candidate is tried when an attempt fails, or when `delayMs` has passed
+ * since the latest attempt began. Rejects with all errors if every attempt fails. `candidates` must not be empty.
+ */
+function firstSuccess<C, T>(
+  candidates: readonly C[],
+  delayMs: number,
+  attempt: (candidate: C) => Promise<T>,
+): Promise<{ readonly candidate: C; readonly result: T }> {
+  const { promise, resolve, reject } = Promise.withResolvers<{ candidate: C; result: T }>();
+  const remaining = [...candidates];
+  const errors: unknown[] = [];
+  let timer: NodeJS.Timeout | undefined;
+  const startNext = (): void => {
+    clearTimeout(timer);
+    const candidate = remaining.shift();
+    if (candidate === undefined) return;
+    timer = setTimeout(startNext, delayMs);
+    attempt(candidate).then(
+      (result) => {
+        remaining.length = 0;
+        clearTimeout(timer);
+        resolve({ candidate, result });
+      },
+      (error: unknown) => {
+        if (errors.push(error) === candidates.length) reject(new AggregateError(errors));
+        startNext();
+      },
+    );
+  };
+  startNext();
+  return promise;
 }

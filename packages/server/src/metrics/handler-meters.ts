@@ -14,7 +14,6 @@ import {
 import { ABORT_KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
-import { ChangeSignal } from "./change-signal.ts";
 import { DroppedCalls } from "./dropped-calls.ts";
 import { DurationBuckets } from "./duration-buckets.ts";
 import { FailedUndos } from "./failed-undos.ts";
@@ -22,6 +21,20 @@ import { Histogram, WAIT_BOUNDS_MS } from "./histogram.ts";
 import { addDuration } from "./latest-durations.ts";
 import { ALL_HANDLERS, RejectedRequests } from "./rejected-requests.ts";
 import { sample, type MetricSample } from "./sample.ts";
+
+// Tells the history that a meter is about to change, so that the history needs no timer while the server is idle.
+
+class ChangeSignal {
+  /** May be called while a record is applied, so it must not submit records. */
+  listener: ((at: number) => void) | undefined;
+  /** Changes before this time are not reported. At 0, every change is reported, including those without a time. */
+  mutedUntil = 0;
+
+  /** Call before the change. `at` is its time in epoch ms, if the caller knows it without reading the clock. */
+  changing(at = 0): void {
+    if (at >= this.mutedUntil) this.listener?.(at);
+  }
+}
 
 /** The maximum number of handlers with their own series. The rest are aggregated to keep `/metrics` short. */
 const HANDLERS_MAX = 100;

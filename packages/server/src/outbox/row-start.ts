@@ -2,22 +2,23 @@
 
 import type { DocumentChange } from "@holdfast/engine";
 import {
-  HoldfastError,
-  pickFlowControl,
-  parseDuration,
   findRoundedInteger,
+  HoldfastError,
+  parseDuration,
+  pickFlowControl,
+  requireValidEvent,
   roundedIntegerMessage,
 } from "@holdfast/protocol";
 
 import { BODY_QUEUE_LIMIT } from "../bodies/body-processor.ts";
 import { SCHEMA_COST } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { sendEvent } from "../engine/send-events.ts";
 import type { IngressSettings } from "../ingress/ingress-settings.ts";
 import { operatorSend } from "../ingress/operator-send.ts";
 import type { OutboxRow } from "./outbox-table.ts";
 import { eventNameOf, parseHandlerColumn, missingHandler, type RowRejection } from "./rejection.ts";
 import { replyKeyOf } from "./remote-rows.ts";
-import { sendRowEvent } from "./row-event.ts";
 
 /** The maximum total size of the inputs that one round reads. A single larger input is read on its own. */
 const BYTES_PER_ROUND = 8 * 1024 * 1024;
@@ -147,4 +148,33 @@ function isEnginesFault(engine: EngineAccess, { code, details }: HoldfastError):
     code === "disk-full" ||
     (code === "overloaded" && (details["name"] === BODY_QUEUE_LIMIT || engine.health().refusal !== undefined))
   );
+}
+
+// Sends the event that an outbox row requests. Such a row has "event:NAME" in its `handler` column.
+
+/** Resolves when the event and `receipt` are durable. The record is proposed synchronously unless the payload is large. */
+async function sendRowEvent(
+  engine: EngineAccess,
+  row: OutboxRow,
+  { name, value, depthMax }: { readonly name: string; readonly value: Uint8Array; readonly depthMax: number },
+  receipt: DocumentChange,
+): Promise<void> {
+  if ((row.delay ?? row.limitKey ?? row.queue) !== undefined)
+    throw new HoldfastError("event-invalid", { reason: "delay, limit_key and queue must be NULL" });
+  const event = requireValidEvent({
+    name,
+    key: row.key ?? "",
+    id: row.idempotencyKey,
+    scope: row.scope,
+    value,
+  });
+  const check = {
+    what: { service: "events", handler: name },
+    certain: undefined,
+    contentType: undefined,
+    depthMax,
+  };
+  const checked = engine.bodies.runOrReject("checkValue", value, check);
+  if (checked instanceof Promise) await checked;
+  await sendEvent(engine, event, [receipt]);
 }

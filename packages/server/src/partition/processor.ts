@@ -9,15 +9,15 @@
  */
 
 import {
+  type ApplyOutcome,
   decodeRecords,
-  StateMachine,
-  Tables,
   type DocumentChange,
   type Effect,
   type LogRecord,
-  type ApplyOutcome,
   type RecordBody,
   type SendMessagesEffect,
+  StateMachine,
+  Tables,
 } from "@holdfast/engine";
 import { HoldfastError, type Result } from "@holdfast/protocol";
 import { rowSource, type LogBatch } from "@holdfast/storage";
@@ -33,7 +33,6 @@ import { withEarlyRemoval } from "./early-removals.ts";
 import { EngineClock } from "./engine-clock.ts";
 import { HeldProposals } from "./held-proposals.ts";
 import type { ProcessorOptions } from "./processor-options.ts";
-import { asError, outcomeUnknown, unrecordableError } from "./proposal-errors.ts";
 import { restartAttempts, runningInvocations } from "./running-invocations.ts";
 import { appendScheduling } from "./scheduling.ts";
 import { StreamWatchers } from "./stream-watchers.ts";
@@ -594,3 +593,24 @@ export class PartitionProcessor {
 }
 
 function ignore(): void {}
+
+// Errors that are returned to the proposers of records.
+
+function asError(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(String(thrown));
+}
+
+/**
+ * Returns the error for a record that cannot be encoded. The proposer is at fault, because every record that conforms to the
+ * engine's types can be encoded.
+ */
+function unrecordableError({ kind }: RecordBody, cause: unknown): HoldfastError {
+  const reason = `it cannot be recorded as "${kind}": ${asError(cause).message}`;
+  return new HoldfastError("request-invalid", { reason }, { cause });
+}
+
+/** Returns the error for records with an unknown outcome. Only the next startup shows whether they are durable. */
+function outcomeUnknown(cause: Error): HoldfastError {
+  const message = `The engine failed before it could confirm that the request was recorded: ${cause.message}`;
+  return new HoldfastError("outcome-unknown", {}, { cause, message });
+}

@@ -15,7 +15,13 @@ import {
 } from "@holdfast/engine";
 import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
 import { describeError } from "@holdfast/protocol";
-import { type EntryStore, LogMovedError, readPartitionMarker, SharedLog } from "@holdfast/storage/shared";
+import {
+  type EntryStore,
+  LogMovedError,
+  readPartitionMarker,
+  type SharedFiles,
+  SharedLog,
+} from "@holdfast/storage/shared";
 
 import { openCheckpointFiles } from "../backup/backup-place.ts";
 import {
@@ -29,7 +35,6 @@ import { invalidLogCopy } from "../server/log-copy.ts";
 import { partitionConfig } from "../server/partition-config.ts";
 import { LogUnreachableError, openEntryStore, wrapBackendErrors } from "../server/shared-log-system.ts";
 import { partitionCountError, requireMatchingMarker } from "../server/shared-partitions.ts";
-import { readOnlyEntries, readOnlyFiles } from "./read-only-storage.ts";
 
 export type LogReplayResult = {
   readonly partitions: number;
@@ -110,4 +115,36 @@ function bucketOf(values: Config): CheckpointStorage["bucket"] {
   if (address === "") return undefined;
   const files = readOnlyFiles(openCheckpointFiles(address, { endpoint, region, environment: process.env }));
   return { files, owner: checkpointOwner(values["log.url"]) };
+}
+
+// Views of shared storage that cannot change it, whatever the code that uses them attempts.
+
+function readOnlyEntries(entries: EntryStore): EntryStore {
+  return {
+    location: entries.location,
+    localAddress: entries.localAddress,
+    range: () => entries.range(),
+    hasGaps: () => entries.hasGaps(),
+    read: (from) => entries.read(from),
+    recall: (name) => entries.recall(name),
+    close: () => entries.close(),
+    files: readOnlyFiles(entries.files),
+    beginAt: rejectWrite,
+    put: rejectWrite,
+    trim: rejectWrite,
+    agree: rejectWrite,
+  };
+}
+
+function readOnlyFiles(files: SharedFiles): SharedFiles {
+  return {
+    list: () => files.list(),
+    read: (name) => files.read(name),
+    write: rejectWrite,
+    remove: rejectWrite,
+  };
+}
+
+function rejectWrite(): Promise<never> {
+  return Promise.reject(new Error("A rehearsal cannot write to shared storage"));
 }

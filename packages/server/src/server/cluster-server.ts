@@ -33,6 +33,7 @@ import { LogRepair } from "../cluster/log-repair.ts";
 import { LOG_DAMAGE_ADVICE, memberHealth, isLogDamage } from "../cluster/member-status.ts";
 import { ClusterMember, type Standby } from "../cluster/member.ts";
 import { unreachableLeaderText, toWriterId, type ClusterNode } from "../cluster/node.ts";
+import type { PartitionPeers } from "../cluster/partition-peers.ts";
 import { PeerClient, PeerServer, type PeerHandler } from "../cluster/peer-link.ts";
 import { fetchPendingBytes, servePendingBytes } from "../cluster/pending-append.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
@@ -52,11 +53,10 @@ import { sendError } from "../http/response.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
 import { sample, type MetricSample } from "../metrics/sample.ts";
 import { CompletionWaiters } from "../partition/completions.ts";
-import { openListeners } from "./cluster-listeners.ts";
 import { ClusterPartition } from "./cluster-partition.ts";
 import { isNearlyFull } from "./disk-watch.ts";
 import { handleEngineFailure, engineOptions } from "./engine-options.ts";
-import type { Listeners } from "./listeners.ts";
+import { Listeners } from "./listeners.ts";
 import { logStarted, roleChangeLogger } from "./log-events.ts";
 import { openMemberDirectory, type MemberDirectory } from "./own-directory.ts";
 import { drainWithSiblings } from "./partition-shutdown.ts";
@@ -77,7 +77,7 @@ import {
   partitionConflict,
 } from "./shared-partitions.ts";
 import { collectServerMetrics, serveProcessMetrics } from "./sibling-samples.ts";
-import { openTls, type ListenerTls } from "./tls-settings.ts";
+import { type ListenerTls, openTls } from "./tls-settings.ts";
 import { createSpanExporter } from "./tracing-settings.ts";
 
 /** How often a server records how far it has read the log. */
@@ -605,4 +605,31 @@ class ClusterServer implements ClusterAccess {
 
 function isMetricsRequest({ method, url = "" }: HttpRequest): boolean {
   return method === "GET" && /^\/metrics(\?|$)/.test(url);
+}
+
+// Opens the ports of a cluster server, which may share its machine with other servers.
+
+/**
+ * Opens the listeners. If a default port is in use, for example by another server on this machine, a free port is used
+ * instead.
+ */
+async function openListeners(
+  { config, log }: PreparedServer,
+  tls: ListenerTls,
+  peers: PartitionPeers | undefined,
+): Promise<Listeners> {
+  const { sources } = config;
+  let { values } = config;
+  for (;;) {
+    try {
+      return await Listeners.open(values, tls, log.defect, undefined, peers);
+    } catch (error) {
+      const { code, port } = error as NodeJS.ErrnoException & { readonly port?: number };
+      const taken = (["ingress.port", "admin.port"] as const).find(
+        (key) => sources[key] === "default" && values[key] === port,
+      );
+      if (code !== "EADDRINUSE" || taken === undefined) throw error;
+      values = { ...values, [taken]: 0 };
+    }
+  }
 }

@@ -15,7 +15,6 @@ import { MessageType, truncateText, type Result, type SdkMessage } from "@holdfa
 
 import type { Clock } from "../base/clock.ts";
 import type { EngineClock } from "../partition/engine-clock.ts";
-import { PreciseClock } from "./fine-clock.ts";
 import { SpanKind, type Span } from "./span.ts";
 import { readTraceHeaders, TraceContexts, type TraceHeaders } from "./trace-contexts.ts";
 import {
@@ -26,6 +25,28 @@ import {
   withParentSpan,
   type SpanSelector,
 } from "./trace-ids.ts";
+
+/** A wall clock with sub-millisecond resolution, because most attempts take less than a millisecond. */
+class PreciseClock {
+  readonly #clock: Clock;
+  /** The offset between `elapsed` and the wall clock. */
+  #offset = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  now(): number {
+    const wall = this.#clock.now();
+    const elapsed = this.#clock.elapsed();
+    const fine = this.#offset + elapsed;
+    // The value is valid if it falls within the wall clock's current millisecond. Otherwise the clocks have drifted apart or
+    // the wall clock was adjusted.
+    if (fine >= wall && fine < wall + 1) return fine;
+    this.#offset = wall - elapsed;
+    return wall;
+  }
+}
 
 /** Receives spans. An implementation never throws, and is responsible for reporting the spans that it drops. */
 export interface SpanSink {

@@ -15,6 +15,7 @@ import { SIGTERM } from "../../model/stop-signal.ts";
 import { OWNER_VARIABLE } from "../../processes/leftovers.ts";
 import { EnvironmentFiles } from "../local/environment-files.ts";
 import { readIfExists, VersionFolder } from "../local/version-folder.ts";
+import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { COMMAND_HOLDER } from "./command-holder.ts";
 import { ContainerEngine, EngineGone, isNotFound } from "./container-engine.ts";
 import { ContainerHealthcheck, healthcheckWarning, HEALTHY_MARKER } from "./container-healthcheck.ts";
@@ -23,13 +24,12 @@ import { ImageContents } from "./image-contents.ts";
 import { PulledImages, type PulledImage } from "./pulled-images.ts";
 import {
   COMMAND_LABEL,
+  containerLabels,
   ENGINE_SOCKET_FILE,
   findContainers,
-  containerLabels,
   removeOrphans,
 } from "./strays.ts";
 import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
-import { stopVolumeUsers } from "./vacate-volume.ts";
 import { CONTAINER_DATA_DIR, VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
 import { hiddenImageFilesWarnings } from "./volume-seeds.ts";
@@ -355,4 +355,39 @@ function noShell(): TerminalError {
 /** Returns a name that is the same for every container of an instance. */
 function containerName(deployment: string, home: string): string {
   return `slipway-${deployment}-${createHash("sha256").update(home).digest("hex").slice(0, 12)}`;
+}
+
+// Stops the containers that use a volume, so that files can move out of it.
+
+/**
+ * Stops the containers that mount `folder`. Each instance is stopped by its supervisor, which completes the graceful stop
+ * even if Slipway is killed. The region then restarts the instance. `graceMs` is used if a supervisor does not report its
+ * instance's grace period.
+ *
+ * @throws TerminalError "volume_in_use" if a command uses the volume, because a command cannot be restarted. Nothing is
+ * stopped in that case.
+ */
+async function stopVolumeUsers(
+  engine: ContainerEngine,
+  dataDirectory: string,
+  folder: string,
+  graceMs: number,
+): Promise<void> {
+  const users = await findContainers(engine, dataDirectory, ({ Mounts }) =>
+    (Mounts ?? []).some(({ Source }) => Source === folder),
+  );
+  if (users.some(({ Labels, State }) => COMMAND_LABEL in Labels && State === "running"))
+    throw new TerminalError(
+      "The new image changes a VOLUME path to a subdirectory, but a running command is using that volume. Retry when the command has finished.",
+      { code: "volume_in_use", status: 409 },
+    );
+  await Promise.all(
+    users.map(async ({ Id, home, Labels }) => {
+      const program = COMMAND_LABEL in Labels ? undefined : await SupervisedProcess.takeOver(home);
+      program?.stop(program.graceMs ?? graceMs);
+      await program?.exited;
+      // A supervisor that was killed leaves its container behind.
+      await engine.remove(Id);
+    }),
+  );
 }

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { TerminalError } from "@holdfast/sdk";
 
+import type { Images } from "../../model/interfaces/images.ts";
 import type {
   Address,
   RegionCheckRequest,
@@ -24,6 +25,7 @@ import { STOP_GRACE_MS } from "../local/open-regions.ts";
 import { ClusterAccessSource } from "./access.ts";
 import { CapacityPlanner } from "./capacity.ts";
 import { ClusterApi } from "./cluster-api.ts";
+import type { ClusterSettings } from "./cluster-settings.ts";
 import { defaultResources } from "./default-requests.ts";
 import { dryRun } from "./dry-run.ts";
 import { ReplicatedEdge } from "./edge/replicated-edge.ts";
@@ -31,19 +33,39 @@ import { jobFailure } from "./interruptions.ts";
 import { getAnnotation, appContainerStatus, getLabel, LABELS, type ClusterObject } from "./kinds.ts";
 import { RegionStateFile } from "./memory.ts";
 import { hasPodEnded, NamespaceCache } from "./namespace.ts";
-import { ownerLabel, toWorkload, specVersion, type Workload, type RegionConfig } from "./objects.ts";
+import { ownerLabel, type RegionConfig, specVersion, toWorkload, type Workload } from "./objects.ts";
 import { startPodCommand } from "./pod-command.ts";
 import { listPodEvents, probeFailures } from "./pod-events.ts";
-import { podAddress, hasVersion, PodInstances, toInstanceView } from "./pod-instances.ts";
+import {
+  hasVersion,
+  instanceStatus,
+  podAddress,
+  type PodInstance,
+  PodInstances,
+  toInstanceView,
+} from "./pod-instances.ts";
 import { PodLogs } from "./pod-logs.ts";
-import { podNotes } from "./pod-notes.ts";
+import { failingProbe } from "./probes.ts";
 import { WaitTimer, commandWaitReason, instancesWaitReason, type WaitReason } from "./progress.ts";
 import { exitReason, lastAppExit, releaseWaitReason } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
-import type { RegionSettings } from "./region-settings.ts";
 import { ReleaseJobs } from "./releases.ts";
 import { rolloutSettings } from "./rollout-terms.ts";
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
+
+/** A region's own settings, plus the settings and services that it gets from Slipway. */
+interface RegionSettings extends Omit<ClusterSettings, "name"> {
+  /** See `Site`. */
+  readonly identity: string;
+  readonly images: Images;
+  /** The file that stores the region's `Memory`. */
+  readonly memory: string;
+  readonly logPath: (name: string, deployment: string) => string;
+  /** Slipway's own environment variables, for a kubeconfig's `exec` plugin. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly healthTimeoutMs: number;
+  readonly onWarning: (message: string) => void;
+}
 
 const ROLLOUT_S = 600;
 /** The interval between periodic checks, in milliseconds. Changes are handled immediately. */
@@ -596,4 +618,23 @@ export class KubernetesRegion implements Region {
       capacity: this.#capacity.memory,
     });
   }
+}
+
+/** Describes the unready pods and the manual scaling of a web process or a worker. `replicas` is the size of its Deployment. */
+function podNotes(
+  site: RegionConfig,
+  program: Workload,
+  instances: readonly PodInstance[],
+  replicas: number,
+): readonly string[] {
+  const notes = instances
+    .filter((instance) => instanceStatus(instance) === "unready")
+    .map(
+      ({ pod }) =>
+        `the pod ${pod.metadata.name} is not ready: ${failingProbe(pod) ?? "a container is not running"}`,
+    );
+  const { count, autoscaler } = rolloutSettings(site, program);
+  if (autoscaler !== undefined || replicas <= count) return notes;
+  const scaled = `the Deployment ${program.name} has ${replicas} replicas instead of ${count} because of manual scaling`;
+  return [...notes, `${scaled}. New versions keep that size until you change "instances" or scale it back`];
 }

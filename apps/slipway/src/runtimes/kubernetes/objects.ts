@@ -4,25 +4,47 @@ import { createHmac } from "node:crypto";
 
 import { APP_PORT_NAME, selectPatches, type PatchDocument } from "../../model/cluster-patch.ts";
 import { containerCommand } from "../../model/command-words.ts";
+import { hostLabel } from "../../model/host-label.ts";
 import { storedImageName } from "../../model/image-name.ts";
 import type { ImagePull } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { pullSecretLogin } from "../../model/registry-credentials.ts";
 import { usesDiscovery, withServiceLinks } from "../../model/service-discovery.ts";
 import { withDefaultRequests } from "./default-requests.ts";
-import { podUserFields } from "./image-in-pod.ts";
+import { podUserFields, withHookDelay } from "./image-in-pod.ts";
 import {
   ANNOTATIONS,
+  type ClusterObject,
   CONTAINER,
   FIELD_MANAGER,
-  RESOURCE_KINDS,
+  type JsonObject,
   LABELS,
-  type ClusterObject,
+  RESOURCE_KINDS,
   type ResourceKind,
 } from "./kinds.ts";
 import { selectMerger, patchedTemplate, podPatches } from "./pod-patch.ts";
-import { standardLabels } from "./standard-labels.ts";
-import { withStopDelay } from "./stop-delay.ts";
+
+/** The SIGTERM delay, in seconds. It must exceed the one second that the Job controller takes to react to a pod change. */
+const DELAY_S = 3;
+
+/**
+ * Delays SIGTERM for a release command, without shortening its grace period. If the pod is deleted, the Job controller then
+ * sees the deletion while the command is still running, and fails the Job.
+ *
+ * Without the delay, a command that quickly exits with 0 on SIGTERM would complete its Job. If Slipway were down at that
+ * time, it would later find no trace of the interruption.
+ */
+function withStopDelay<Template extends { readonly spec: JsonObject }>(template: Template): Template {
+  const { spec } = template;
+  const containers = (spec["containers"] as readonly JsonObject[]).map((container) => {
+    if (container["name"] !== CONTAINER) return container;
+    const lifecycle = container["lifecycle"] as JsonObject | undefined;
+    const preStop = withHookDelay(lifecycle?.["preStop"] ?? { sleep: { seconds: DELAY_S } }, DELAY_S);
+    return { ...container, lifecycle: { ...lifecycle, preStop } };
+  });
+  const terminationGracePeriodSeconds = Number(spec["terminationGracePeriodSeconds"]) + DELAY_S;
+  return { ...template, spec: { ...spec, containers, terminationGracePeriodSeconds } };
+}
 
 /** A pod on a lost node is replaced after this many seconds. The Kubernetes default is five minutes. */
 const LOST_NODE_S = 30;
@@ -288,4 +310,21 @@ function buildWorkload(
     }),
     ...ifWanted("PodDisruptionBudget", { selector }),
   ];
+}
+
+/**
+ * Returns the recommended Kubernetes labels for a program's pods. Omits every label that the patch sets for any process,
+ * because a user's Service may select that label to reach only the web process.
+ */
+function standardLabels(role: string, spec: InstanceSpec): Readonly<Record<string, string>> {
+  const { place = "", patch = [] } = spec.cluster ?? {};
+  const [project = ""] = place.split("/");
+  const labels = {
+    "app.kubernetes.io/name": hostLabel(project),
+    "app.kubernetes.io/instance": hostLabel(place),
+    "app.kubernetes.io/version": spec.deployment,
+    "app.kubernetes.io/component": hostLabel(spec.worker ?? role),
+  };
+  const patched = new Set(patch.flatMap((each) => Object.keys(each.spec?.template?.metadata?.labels ?? {})));
+  return Object.fromEntries(Object.entries(labels).filter(([name]) => !patched.has(name)));
 }

@@ -1,10 +1,12 @@
 /** The commands that call another handler, with or without waiting for its outcome. */
 import {
-  encodeMessage,
-  MessageType,
   type CallCommand,
+  decodeBase64,
+  encodeMessage,
   type Failure,
+  MessageType,
   type OneWayCallCommand,
+  type Result,
 } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
@@ -40,10 +42,43 @@ import {
 } from "../../rules/submit.ts";
 import { addWaiter } from "../../rules/waiters.ts";
 import type { CommandContext } from "./context.ts";
-import { completeInheritedCall } from "./kept-call.ts";
-import { sendRemoteRequest } from "./remote.ts";
+import { joinRemoteCallee, sendRemoteRequest } from "./remote.ts";
 import { openOperation, rejectReusedId, rejectReusedIds } from "./steps.ts";
 import { rejectDuringCalleeWait } from "./stop-calls.ts";
+
+// Answers a call or send that a restart keeps. It never starts a callee, so its handler need not exist anymore.
+
+const CALLEE_REMOVED: Failure = {
+  code: 404,
+  message: "The restart kept this call, but its callee is no longer retained",
+  metadata: [["holdfast.code", "invocation-not-found"]],
+};
+
+function completeInheritedCall(
+  { context, row }: CommandContext,
+  command: CallCommand | OneWayCallCommand,
+  id: string,
+  stored: InheritedCall["result"],
+): void {
+  completeCommand(context, row, MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
+    kind: "invocation-id",
+    id,
+  });
+  if (command.type === MessageType.OneWayCall) return;
+  const { completionId } = command;
+  if (stored === undefined && joinRemoteCallee(context, row, completionId, id)) return;
+  const callee = stored === undefined ? context.tables.invocations.get(id) : undefined;
+  const result = callee === undefined ? toResult(stored ?? { failure: CALLEE_REMOVED }) : callee.result;
+  if (result !== undefined)
+    return completeCommand(context, row, MessageType.CallCompletion, completionId, result);
+  openOperation(row, completionId, { kind: "call", detail: id, since: context.at, timer: "" });
+  addWaiter(context.tables, id, { id: row.id, completionId, kind: "call" });
+}
+
+function toResult({ value = "", failure }: NonNullable<InheritedCall["result"]>): Result {
+  if (failure !== undefined) return { kind: "failure", failure };
+  return { kind: "value", value: must(decodeBase64(value), "result of a kept call") };
+}
 
 /** Takes the next id that the proposer provided. */
 export function takeProposedId(attempt: CommandContext): string {

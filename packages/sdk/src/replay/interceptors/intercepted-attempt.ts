@@ -6,15 +6,20 @@
  * because a serverless platform may stop the process once it has responded.
  */
 import {
-  endsAttempt,
-  MessageType,
   type AttemptInfo,
   type AttemptOutcome,
-  type EngineSessionPort,
+  type AttemptTrace,
+  endsAttempt,
   type EngineMessage,
+  type EngineSessionPort,
+  EVENTS_HEADER,
+  FAILURE_HEADER,
+  type InputCommand,
+  MessageType,
+  parseInvocationId,
   type Result,
-  type SdkSessionPort,
   type SdkMessage,
+  type SdkSessionPort,
   type StartMessage,
 } from "@holdfast/protocol";
 
@@ -24,10 +29,47 @@ import type { Environment } from "../environment.ts";
 import { failureToError, handlerError, logFailedAttempt, logUnhandled, logWarning } from "../failure.ts";
 import { Session, type HandlerProgram } from "../session.ts";
 import { queueMicrotask } from "../turns.ts";
-import { attemptInfo } from "./attempt-info.ts";
 import { InterceptorChain } from "./chain.ts";
 import type { InterceptorHooks } from "./interceptor-options.ts";
 import { StepInterceptors } from "./step-interceptors.ts";
+
+// Describes an attempt to its interceptors.
+
+const TRACE_PARENT = /^00-((?!0{32})[0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
+const TRACE_ID_BYTES = 16;
+
+function attemptInfo(start: StartMessage, input: InputCommand | undefined): AttemptInfo {
+  const { invocationId, service, handler, key, scope, attempt } = start;
+  const headers = new Map(input?.headers.map(([name, value]) => [name.toLowerCase(), value]));
+  headers.delete(EVENTS_HEADER);
+  headers.delete(FAILURE_HEADER);
+  const { traceId, traceparent, tracestate, isNewTrace } = start.trace ?? ownTrace(invocationId, headers);
+  return {
+    invocationId,
+    service,
+    handler,
+    key,
+    scope,
+    attempt,
+    headers,
+    traceId,
+    traceparent,
+    tracestate,
+    isNewTrace,
+  };
+}
+
+/** Returns the trace of this invocation alone, for a server that does not know about the interceptors. */
+function ownTrace(id: string, headers: ReadonlyMap<string, string>): AttemptTrace {
+  const [traceparent, traceId] = TRACE_PARENT.exec(headers.get("traceparent") ?? "") ?? [];
+  if (traceId !== undefined)
+    return { traceId, traceparent, tracestate: headers.get("tracestate"), isNewTrace: false };
+  const bytes = parseInvocationId(id)?.subarray(-TRACE_ID_BYTES) ?? [];
+  return {
+    traceId: Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(""),
+    isNewTrace: true,
+  };
+}
 
 export class InterceptedAttempt implements SdkSessionPort {
   readonly start: StartMessage;

@@ -4,11 +4,11 @@ import {
   errorText,
   Icon,
   linkTo,
-  UserText,
-  Section,
-  Tabs,
   type Route,
+  Section,
   type Tab,
+  Tabs,
+  UserText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
@@ -16,6 +16,7 @@ import { useEffect, useState } from "preact/hooks";
 import { ALL_INSTANCES_LOG } from "../../../model/log-sources.ts";
 import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView, ProjectView } from "../../../operations/views.ts";
+import { planRows } from "../../../text/plan-report.ts";
 import { EnvironmentCanary } from "../canary/canary-rollout.tsx";
 import { DeleteProject } from "../deletion/delete-project.tsx";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
@@ -34,7 +35,6 @@ import { HoldNotice } from "./held.tsx";
 import { SwitchHistory } from "./history.tsx";
 import { LiveLogs } from "./live-logs.tsx";
 import { LiveVersion, NothingLive } from "./live-version.tsx";
-import { PlanSummary } from "./plan.tsx";
 import { RecentDeployments } from "./recent-deployments.tsx";
 import { PendingSwitches } from "./requests.tsx";
 import { VariableSettings } from "./variables.tsx";
@@ -264,5 +264,21 @@ function ServerErrors({ project }: { readonly project: string }): JSX.Element | 
     <p class="notice stop">
       {alarm.word} <a href={linkTo(["projects", project, PRODUCTION, "logs"])}>View logs</a>
     </p>
+  );
+}
+
+// The environment's plan while requests are in flight: what is live, what will be live and what is abandoned.
+
+function PlanSummary({ environment }: { readonly environment: EnvironmentView }): JSX.Element | null {
+  const rows = planRows(environment.plan);
+  if (rows.length === 0) return null;
+  return (
+    <section class="notice" aria-label="Plan">
+      {rows.map(([label, text]) => (
+        <p key={`${label} ${text}`}>
+          <span class="soft">{label}:</span> <UserText>{text}</UserText>
+        </p>
+      ))}
+    </section>
   );
 }

@@ -1,5 +1,14 @@
 /** Lists all projects, starting with those that need attention. */
-import { Badge, errorText, Icon, linkTo, UserText, StatusIcon, type BadgeState } from "@holdfast/ui";
+import {
+  Badge,
+  type BadgeState,
+  EmptyState,
+  errorText,
+  Icon,
+  linkTo,
+  StatusIcon,
+  UserText,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/production.ts";
@@ -15,7 +24,6 @@ import { SourceText } from "../parts/source-text.tsx";
 import { Timestamp } from "../parts/times.tsx";
 import { TrafficSummary } from "../traffic/traffic-summary.tsx";
 import { DeployFolderForm } from "./deploy-folder.tsx";
-import { GettingStarted } from "./first-steps.tsx";
 import { useUrgentProblems } from "./use-needs.ts";
 
 export function ProjectsPage(): JSX.Element {
@@ -124,5 +132,27 @@ function Latest({ deployment }: { readonly deployment: DeploymentView }): JSX.El
         <SourceText source={source} />
       </span>
     </div>
+  );
+}
+
+// The page shown before the first deployment.
+
+function GettingStarted(): JSX.Element {
+  const { value: machine } = useQuery("machine", (api) => api.machine());
+  return (
+    <Page title="Projects">
+      <EmptyState
+        icon="rocket"
+        title="Deploy your first application"
+        command={`${machine?.program ?? "slipway"} deploy path/to/your/application`}
+      >
+        Slipway detects how to build Node, Python and Go applications and static sites. The application must
+        listen on the port in the <code>PORT</code> environment variable. Open another terminal in the
+        directory where you started Slipway, and run:
+      </EmptyState>
+      <RequireRole needs="admin">
+        <DeployFolderForm />
+      </RequireRole>
+    </Page>
   );
 }
