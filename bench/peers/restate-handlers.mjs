@@ -5,8 +5,8 @@ import { createServer } from "node:http2";
 
 import * as restate from "@restatedev/restate-sdk";
 
+import { createResolver } from "../src/handlers/awakeable-resolver.ts";
 import { startControl } from "../src/handlers/control.ts";
-import { createResolver } from "../src/handlers/resolver.ts";
 import { longRun } from "../src/handlers/timing.ts";
 
 const FAN_CALLS = 100;

@@ -2,12 +2,12 @@
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { contendersNamed } from "./contenders/all-contenders.ts";
+import { ContenderPool } from "./contenders/contender-pool.ts";
 import type { Contender, ContenderName } from "./contenders/contender.ts";
-import { ContenderPool } from "./contenders/stable.ts";
-import { measureCeiling } from "./load/ceiling.ts";
+import { measureCeiling } from "./load/generator-ceiling.ts";
 import { LoadGenerator } from "./load/load-generator.ts";
-import { SyncMeter } from "./machine/floor.ts";
 import { describeMachine } from "./machine/machine.ts";
+import { SyncMeter } from "./machine/sync-baseline.ts";
 import type { Options } from "./options.ts";
 import { scenarioLabel, type ContenderRecord, type Results, type ScenarioRecord } from "./report/results.ts";
 import { CellRunner } from "./run-cells.ts";

@@ -2,10 +2,10 @@
 import { performance } from "node:perf_hooks";
 import { setTimeout as wait } from "node:timers/promises";
 
+import type { ContenderPool } from "./contenders/contender-pool.ts";
 import type { Contender, ContenderName, RunningContender } from "./contenders/contender.ts";
-import type { ContenderPool } from "./contenders/stable.ts";
 import type { LoadGenerator } from "./load/load-generator.ts";
-import type { SyncMeter } from "./machine/floor.ts";
+import type { SyncMeter } from "./machine/sync-baseline.ts";
 import { combineRounds, type RoundMeasurement } from "./report/figures.ts";
 import { pairedRatio, type Spread } from "./report/ratio.ts";
 import { figuresOf, type Figures, type Outcome, type ScenarioRecord } from "./report/results.ts";

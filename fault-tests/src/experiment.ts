@@ -1,7 +1,7 @@
 /** Defines an experiment and its findings. */
 import { type EngineOptions, EngineProcess, type TemporaryDirectory } from "@holdfast/testkit";
 
-import type { Requirement } from "./tools.ts";
+import type { Requirement } from "./requirements.ts";
 import type { Random } from "./workload/random.ts";
 import type { Violation } from "./workload/violation.ts";
 

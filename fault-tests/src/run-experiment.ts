@@ -1,7 +1,7 @@
 import { seededRandom, TemporaryDirectory } from "@holdfast/testkit";
 
 import type { Experiment, Finding, RunLength } from "./experiment.ts";
-import { missingRequirements } from "./tools.ts";
+import { missingRequirements } from "./requirements.ts";
 
 /** The result of an experiment that was run, was skipped or failed to run. */
 export type Result = {

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { InputRunner } from "./engine/attempt.ts";
 import { readCorpus } from "./engine/corpus.ts";
+import { InputRunner } from "./engine/input-runner.ts";
 import { Mutator } from "./engine/mutate.ts";
 import { Random, seedFor } from "./engine/random.ts";
 import type { Target } from "./engine/target.ts";

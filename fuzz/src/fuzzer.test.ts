@@ -4,9 +4,9 @@ import { describe, it } from "node:test";
 
 import { OptionError } from "@holdfast/testkit";
 
-import { InputRunner, findingKey, minimise } from "./engine/attempt.ts";
 import { ByteSource, lengthPrefixed } from "./engine/byte-source.ts";
 import { Coverage } from "./engine/coverage.ts";
+import { InputRunner, findingKey, minimise } from "./engine/input-runner.ts";
 import { Mutator } from "./engine/mutate.ts";
 import { Random } from "./engine/random.ts";
 import { Finding, tryDecode, type Target } from "./engine/target.ts";

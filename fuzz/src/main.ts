@@ -4,7 +4,7 @@ import { relative } from "node:path";
 
 import { runCommand, writeSection } from "@holdfast/testkit";
 
-import { InputRunner } from "./engine/attempt.ts";
+import { InputRunner } from "./engine/input-runner.ts";
 import { supervise, type TargetReport } from "./engine/supervisor.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
 import { findTarget, targets } from "./targets.ts";

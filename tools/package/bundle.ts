@@ -19,7 +19,7 @@ const LOCATION_AWARE_FILES: ReadonlySet<string> = new Set([
   "packages/cli/src/dev/file-error.ts",
   "packages/cli/src/shared/self-command.ts",
   "packages/cli/src/loader/typescript.ts",
-  "packages/server/src/query/query-program.ts",
+  "packages/server/src/sql/query-program.ts",
 ]);
 
 const OPTIONS: BuildOptions = { absWorkingDir: ROOT, target: "node24" };

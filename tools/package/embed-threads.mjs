@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-/** Matches the URL argument of `startWorker` (packages/storage/src/worker-source.ts). */
+/** Matches the URL argument of `startWorker` (packages/storage/src/start-worker.ts). */
 const THREAD_URL = /(?<=startWorker\()new URL\("(\.[^"]+)", import\.meta\.url\)/g;
 
 /**

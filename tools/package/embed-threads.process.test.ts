@@ -10,7 +10,7 @@ test("an embedded thread requires only built-in modules, even if its dependencie
   const options = { absWorkingDir: ROOT, external: ["@cfworker/json-schema"] };
   const { outputFiles } = await build({
     absWorkingDir: ROOT,
-    entryPoints: ["packages/server/src/bodies/body-thread.ts"],
+    entryPoints: ["packages/server/src/base/bodies/body-thread.ts"],
     write: false,
     plugins: [embedThreads(build, options)],
   });

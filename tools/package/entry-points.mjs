@@ -34,5 +34,5 @@ export const PORTABLE = {
 export const PROGRAMS = {
   command: "packages/cli/src/main.ts",
   register: "packages/cli/src/register.ts",
-  "query-process": "packages/server/src/query/query-process.ts",
+  "query-process": "packages/server/src/sql/query-process.ts",
 };

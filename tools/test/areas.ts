@@ -13,7 +13,11 @@ export interface Area {
 
 const SERVER = "packages/server/src/";
 const SLIPWAY = "apps/slipway/src/";
-const RESTATE_WIRE = [`${SERVER}invoker/restate/`, "interop/src/conformance/", "interop/src/harness/"];
+const RESTATE_WIRE = [
+  `${SERVER}runtime/invoker/restate/`,
+  "interop/src/conformance/",
+  "interop/src/harness/",
+];
 
 /** Long tests that run with every selection. */
 export const ALWAYS_RUN: readonly string[] = [
@@ -26,13 +30,23 @@ export const AREAS: readonly Area[] = [
     name: "simulator",
     minutes: 10,
     paths: ["packages/simulator/", "packages/engine/", "packages/sdk/", "packages/protocol/"],
-    dependsOn: [`${SERVER}engine/`, `${SERVER}invoker/`, `${SERVER}partition/`, `${SERVER}cluster/`],
+    dependsOn: [
+      `${SERVER}runtime/engine/`,
+      `${SERVER}runtime/invoker/`,
+      `${SERVER}runtime/processor/`,
+      `${SERVER}cluster/`,
+    ],
   },
   {
     name: "fault-tests",
     minutes: 5,
     paths: ["fault-tests/"],
-    dependsOn: ["packages/storage/", "packages/engine/", `${SERVER}engine/`, `${SERVER}partition/`],
+    dependsOn: [
+      "packages/storage/",
+      "packages/engine/",
+      `${SERVER}runtime/engine/`,
+      `${SERVER}runtime/processor/`,
+    ],
   },
   { name: "storage", minutes: 2, paths: ["packages/storage/"], dependsOn: [] },
   {
@@ -74,16 +88,20 @@ export const AREAS: readonly Area[] = [
     name: "kafka",
     minutes: 5,
     paths: [
-      `${SERVER}kafka/`,
-      `${SERVER}server/kafka.`,
-      `${SERVER}server/kafka-faults.`,
-      `${SERVER}server/kafka-handover.`,
+      `${SERVER}ingress/kafka/`,
+      `${SERVER}hosts/standalone/kafka.`,
+      `${SERVER}hosts/standalone/kafka-faults.`,
+      `${SERVER}hosts/standalone/kafka-handover.`,
       "packages/cli/src/kafka-kills.",
       "packages/cli/src/kafka-lifecycle.",
       "packages/testkit/src/kafka-broker.",
       "interop/src/typescript/kafka.",
     ],
-    dependsOn: [`${SERVER}partition/`, `${SERVER}ingress/`, `${SERVER}admin/kafka-routes.`],
+    dependsOn: [
+      `${SERVER}runtime/processor/`,
+      `${SERVER}ingress/`,
+      `${SERVER}admin/routes/triggers/kafka-routes.`,
+    ],
   },
   {
     name: "cli",
@@ -92,9 +110,9 @@ export const AREAS: readonly Area[] = [
     dependsOn: [
       "packages/ui/src/text/",
       `${SERVER}admin/`,
-      `${SERVER}backup/`,
-      `${SERVER}incidents/`,
-      `${SERVER}server/`,
+      `${SERVER}admin/operations/backup/`,
+      `${SERVER}monitoring/incidents/`,
+      `${SERVER}hosts/standalone/`,
       "packages/sdk/src/endpoint/",
     ],
   },
@@ -102,7 +120,7 @@ export const AREAS: readonly Area[] = [
     name: "console",
     minutes: 11,
     paths: ["packages/console/", "packages/ui/"],
-    dependsOn: [`${SERVER}admin/`, `${SERVER}incidents/`, `${SERVER}history/`],
+    dependsOn: [`${SERVER}admin/`, `${SERVER}monitoring/incidents/`, `${SERVER}admin/operations/history/`],
   },
   {
     name: "package",
@@ -135,13 +153,13 @@ export const AREAS: readonly Area[] = [
     name: "examples",
     minutes: 4,
     paths: ["examples/", "packages/ai/"],
-    dependsOn: ["packages/sdk/src/transactions/", `${SERVER}outbox/`],
+    dependsOn: ["packages/sdk/src/transactions/", `${SERVER}ingress/outbox/`],
   },
   { name: "harnesses", minutes: 1, paths: ["bench/", "fuzz/", "packages/testkit/"], dependsOn: [] },
   {
     name: "interop-typescript",
     minutes: 4,
-    paths: ["interop/", `${SERVER}invoker/restate/`, `${SERVER}admin/restate/`],
+    paths: ["interop/", `${SERVER}runtime/invoker/restate/`, `${SERVER}admin/restate/`],
     dependsOn: [],
   },
   {
@@ -160,7 +178,7 @@ export const AREAS: readonly Area[] = [
     name: "slipway",
     minutes: 11,
     paths: ["apps/slipway/", "packages/ui/"],
-    dependsOn: [`${SERVER}embedded/`],
+    dependsOn: [`${SERVER}hosts/embedded/`],
   },
   {
     name: "slipway-package",

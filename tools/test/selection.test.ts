@@ -48,7 +48,7 @@ test("a change in one area runs that area within the budget, regardless of earli
 
 test("a change to the shared UI package runs the console and Slipway tests", () => {
   for (const rotation of rotations) {
-    const { selected } = selectAreas({ changes: [["packages/ui/src/layout/shell.tsx"]], rotation });
+    const { selected } = selectAreas({ changes: [["packages/ui/src/layout/app-shell.tsx"]], rotation });
     assert.deepEqual(namesOf(selected.keys()).slice(0, 2), ["console", "slipway"]);
   }
 });

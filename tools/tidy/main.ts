@@ -19,6 +19,7 @@ import { declaredImports, importArrows } from "./rules/import-arrows.ts";
 import { importCycles } from "./rules/import-cycles.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
+import { serverParts } from "./rules/server-parts.ts";
 import { fileSizes, functionSizes, type Size, sizes } from "./rules/sizes.ts";
 import { starExports } from "./rules/star-exports.ts";
 import { contracts, sharedHooks, testFiles } from "./rules/test-files.ts";
@@ -36,6 +37,7 @@ const rules: readonly Rule[] = [
   importArrows,
   declaredImports,
   folderLevels,
+  serverParts,
   importCycles,
   testFiles,
   contracts,

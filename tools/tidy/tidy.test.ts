@@ -9,12 +9,13 @@ import { determinism } from "./rules/determinism.ts";
 import { emptyCatches } from "./rules/empty-catches.ts";
 import { fileComments } from "./rules/file-comments.ts";
 import { fileNames } from "./rules/file-names.ts";
-import { folderLevels, levelsDocument } from "./rules/folder-levels.ts";
+import { folderLevels } from "./rules/folder-levels.ts";
 import { forms } from "./rules/forms.ts";
 import { declaredImports, importArrows } from "./rules/import-arrows.ts";
 import { importCycles } from "./rules/import-cycles.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
+import { partsDocument, serverParts } from "./rules/server-parts.ts";
 import { sizes } from "./rules/sizes.ts";
 import { starExports } from "./rules/star-exports.ts";
 import { contracts, sharedHooks, testFiles } from "./rules/test-files.ts";
@@ -36,7 +37,7 @@ function rejects(rule: Rule, sources: Sources, ...places: readonly string[]): vo
   assert.deepEqual(check(rule, sources), places);
 }
 
-const ENGINE = "packages/engine/src/apply.ts";
+const ENGINE = "packages/engine/src/state-machine.ts";
 
 describe("tidy", () => {
   it("fails when a rule applies to no file", () => {
@@ -151,7 +152,7 @@ describe("import-arrows", () => {
   it("rejects external packages in the core, except in its tests", () => {
     const text = 'import fc from "fast-check";';
     rejects(importArrows, { [ENGINE]: text }, `${ENGINE}:1`);
-    accepts(importArrows, { "packages/engine/src/apply.test.ts": text });
+    accepts(importArrows, { "packages/engine/src/state-machine.test.ts": text });
   });
 
   it("rejects a new workspace until it is added to the table", () => {
@@ -214,11 +215,10 @@ describe("file-comments", () => {
 describe("folder-levels", () => {
   it("accepts imports from lower layers, and any import in entry points and tests", () => {
     accepts(folderLevels, {
-      "packages/server/src/invoker/restate/a.ts":
-        'import "../wire.ts";\nimport "../../partition/processor.ts";',
-      "packages/server/src/index.ts": 'import "./server/server.ts";\nimport "./base/clock.ts";',
-      "packages/server/src/base/clock.test.ts": 'import "../embedded/test-engine.ts";',
-      "packages/storage/src/log/log.ts": 'import "../worker-source.ts";',
+      "packages/engine/src/rules/calls/a.ts": 'import "../b.ts";\nimport "../../tables/c.ts";',
+      "packages/engine/src/index.ts": 'import "./growth/a.ts";\nimport "./codec/b.ts";',
+      "packages/engine/src/codec/a.test.ts": 'import "../growth/b.ts";',
+      "packages/storage/src/log/log.ts": 'import "../start-worker.ts";',
     });
   });
 
@@ -226,19 +226,38 @@ describe("folder-levels", () => {
     rejects(
       folderLevels,
       {
-        "packages/server/src/partition/a.ts":
-          'import "../base/clock.ts";\nimport type { B } from "../invoker/b.ts";',
-        "packages/server/src/base/b.ts": 'export { c } from "../index.ts";',
-        "packages/server/src/novel/c.ts": 'import "../base/clock.ts";',
+        "packages/engine/src/tables/a.ts": 'import "../codec/a.ts";\nimport type { B } from "../rules/b.ts";',
+        "packages/engine/src/codec/b.ts": 'export { c } from "../index.ts";',
+        "packages/engine/src/novel/c.ts": 'import "../codec/a.ts";',
       },
-      "packages/server/src/partition/a.ts:2",
-      "packages/server/src/base/b.ts:1",
-      "packages/server/src/novel/c.ts:1",
+      "packages/engine/src/tables/a.ts:2",
+      "packages/engine/src/codec/b.ts:1",
+      "packages/engine/src/novel/c.ts:1",
     );
   });
+});
+
+describe("server-parts", () => {
+  it("accepts the entry files of declared parts, and any import in entry points and tests", () => {
+    accepts(serverParts, {
+      "packages/server/src/runtime/invoker/a.ts":
+        'import "../processor/b.ts";\nimport "../../base/index.ts";',
+      "packages/server/src/index.ts": 'import "./base/clock.ts";',
+      "packages/server/src/base/clock.test.ts": 'import "../hosts/embedded/test-engine.ts";',
+    });
+  });
+
+  for (const [what, part, specifier] of [
+    ["an undeclared import", "cluster", "../ingress/index.ts"],
+    ["an import that bypasses the entry file", "cluster", "../base/clock.ts"],
+    ["an unknown part", "novel", "./b.ts"],
+  ]) {
+    const path = `packages/server/src/${part}/a.ts`;
+    it(`rejects ${what}`, () => rejects(serverParts, { [path]: `import "${specifier}";` }, `${path}:1`));
+  }
 
   it("match the tables in docs/internals/architecture.md", () => {
-    assertGenerated("docs/internals/architecture.md", levelsDocument(), "levels");
+    assertGenerated("docs/internals/architecture.md", partsDocument(), "levels");
   });
 });
 
@@ -323,7 +342,7 @@ describe("determinism", () => {
   });
 
   it("does not apply outside the core or in its tests", () => {
-    accepts(determinism, { [ENGINE]: "", "packages/engine/src/apply.test.ts": "Date.now();" });
+    accepts(determinism, { [ENGINE]: "", "packages/engine/src/state-machine.test.ts": "Date.now();" });
     accepts(determinism, { [ENGINE]: "", "packages/server/src/clock.ts": "Date.now();" });
   });
 });
@@ -441,7 +460,7 @@ describe("page-paths", () => {
       rule,
       {
         "README.md": "[a](docs/gone.md)\n[b](docs/http.md#callers)\n[c](#readme)",
-        "docs/http.md": `${http}[d](http)\n\`packages/sdk/src/state.ts\`\n\`engine/src/apply.ts\``,
+        "docs/http.md": `${http}[d](http)\n\`packages/sdk/src/state.ts\`\n\`engine/src/state-machine.ts\``,
       },
       "README.md:1",
       "README.md:2",

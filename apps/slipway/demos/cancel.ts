@@ -1,5 +1,5 @@
+import { sendSignal } from "./demo-harness.ts";
 import type { Demo } from "./demo.ts";
-import { sendSignal } from "./stage.ts";
 
 export const cancel: Demo = {
   number: 11,

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
+import type { DemoHarness } from "./demo-harness.ts";
 import type { Demo } from "./demo.ts";
-import type { DemoHarness } from "./stage.ts";
 
 /** The delays between requesting a switch and killing Slipway, in milliseconds. */
 const MOMENTS_MS = [0, 5, 10, 20, 40, 80, 160];

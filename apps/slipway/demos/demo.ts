@@ -1,4 +1,4 @@
-import type { DemoHarness } from "./stage.ts";
+import type { DemoHarness } from "./demo-harness.ts";
 
 /**
  * Demonstrates one guarantee on a real Slipway. `number` is its position in the list of behaviors, and `name` is the

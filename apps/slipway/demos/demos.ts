@@ -2,6 +2,7 @@ import { cancel } from "./cancel.ts";
 import { crashInDeployment } from "./crash-in-deployment.ts";
 import { crashInSwitch } from "./crash-in-switch.ts";
 import { deletion } from "./deletion.ts";
+import { DemoHarness } from "./demo-harness.ts";
 import type { Demo } from "./demo.ts";
 import { failedRegion } from "./failed-region.ts";
 import { idlePreview } from "./idle-preview.ts";
@@ -14,7 +15,6 @@ import { productionFirst } from "./production-first.ts";
 import { pushBurst } from "./push-burst.ts";
 import { rageClick } from "./rage-click.ts";
 import { restart } from "./restart.ts";
-import { DemoHarness } from "./stage.ts";
 import { tugOfWar } from "./tug-of-war.ts";
 import { uploads } from "./uploads.ts";
 

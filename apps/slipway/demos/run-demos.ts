@@ -6,7 +6,7 @@ import type { RunDemos } from "../src/cli/commands/demo.ts";
 import { ExitCode } from "../src/cli/exit-code.ts";
 import { errorReason } from "../src/model/error-reason.ts";
 import { UsageError } from "../src/platform/config.ts";
-import { isInNetns, netnsMissing, runInNetns } from "../test-servers/own-network.ts";
+import { isInNetns, netnsMissing, runInNetns } from "../test-servers/network-namespace.ts";
 import { connectors } from "./connectors/connectors.ts";
 import type { Demo } from "./demo.ts";
 import { DEMOS, runDemo } from "./demos.ts";

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { packArchive } from "../src/storage/archive-file.ts";
+import type { DemoHarness } from "./demo-harness.ts";
 import type { Demo } from "./demo.ts";
-import type { DemoHarness } from "./stage.ts";
 
 const SOURCE = { name: "shop", origin: "laptop:/shop" };
 

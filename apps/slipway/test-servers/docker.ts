@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
 import { ContainerEngine } from "../src/runtimes/containers/container-engine.ts";
-import { isInNetns, netnsMissing } from "./own-network.ts";
+import { isInNetns, netnsMissing } from "./network-namespace.ts";
 import type { Podman } from "./podman.ts";
 
 const START_MS_MAX = 60_000;

@@ -1,7 +1,7 @@
 /**
  * A node that runs real pods, using a kubelet and containerd. It has its own mount namespace, PID namespace and cgroup, so
  * killing the node kills all its pods, as on a real machine. The pods' bridge is created in this process's network
- * namespace, which must be a separate one (own-network.ts). The node pulls from loopback registries without TLS, and from
+ * namespace, which must be a separate one (network-namespace.ts). The node pulls from loopback registries without TLS, and from
  * registries that use the API server's certificate. Pods can resolve names only after `startDns` (kubernetes-tools.ts).
  */
 
@@ -27,7 +27,7 @@ import {
   kubernetesMissing,
   type KubernetesCluster,
 } from "./kubernetes-cluster.ts";
-import { isInNetns, HOST_ADDRESS, netnsMissing } from "./own-network.ts";
+import { isInNetns, HOST_ADDRESS, netnsMissing } from "./network-namespace.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const CNI_PROGRAMS = "/usr/lib/cni";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { freePort } from "@holdfast/testkit";
 
 import { isInstalled, KUBERNETES_PATH, TOOLS_FOLDER, type KubernetesCluster } from "./kubernetes-cluster.ts";
-import { isInNetns, HOST_ADDRESS } from "./own-network.ts";
+import { isInNetns, HOST_ADDRESS } from "./network-namespace.ts";
 import { ServerProcess } from "./server-process.ts";
 
 /** Returns installation instructions if one of the programs is missing, or undefined if all are installed. */

@@ -1,8 +1,8 @@
 /** Serves the benchmark handlers to Holdfast. Arguments: host and port of the ingress. */
 import { handler, object, serve, service, workflow } from "@holdfast/sdk";
 
+import { createResolver } from "./awakeable-resolver.ts";
 import { startControl } from "./control.ts";
-import { createResolver } from "./resolver.ts";
 import { longRun } from "./timing.ts";
 
 const FAN_CALLS = 100;

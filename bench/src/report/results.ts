@@ -1,7 +1,7 @@
 /** The format of the results file. */
 import type { ContenderName } from "../contenders/contender.ts";
-import type { SyncBaseline } from "../machine/floor.ts";
 import type { Machine } from "../machine/machine.ts";
+import type { SyncBaseline } from "../machine/sync-baseline.ts";
 import type { Measurement } from "../scenarios/measurement.ts";
 import type { Spread } from "./ratio.ts";
 

@@ -14,7 +14,7 @@ import { parseArgs, promisify } from "node:util";
 import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
 import { describeMachine } from "../machine/machine.ts";
-import { AppClients } from "./visitors.ts";
+import { AppClients } from "./app-clients.ts";
 
 const SLIPWAY = fileURLToPath(new URL("../../../apps/slipway/src/main.ts", import.meta.url));
 /** The sample applications of `slipway demo month`. */

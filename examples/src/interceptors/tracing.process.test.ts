@@ -13,7 +13,7 @@ import {
   SimpleSpanProcessor,
 } from "@opentelemetry/sdk-trace-node";
 
-import { SessionWorld } from "../../../packages/server/src/invoker/testing/session-harness.ts";
+import { SessionWorld } from "../../../packages/server/src/runtime/invoker/testing/session-harness.ts";
 import { idGenerator, tracing } from "./tracing.ts";
 
 type Span = { readonly traceId: string; readonly spanId: string; readonly parentId?: string | undefined };

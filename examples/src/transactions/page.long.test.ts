@@ -10,8 +10,8 @@ import { serve, TerminalError } from "@holdfast/sdk";
 import { createTestEngine } from "@holdfast/server/testing";
 import { Child, HoldfastProcess, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { MARIADB, POSTGRES } from "../../../packages/server/src/embedded/testing/user-databases.ts";
-import { openPool } from "../../../packages/server/src/embedded/testing/user-pool.ts";
+import { MARIADB, POSTGRES } from "../../../packages/server/src/hosts/embedded/testing/user-databases.ts";
+import { openPool } from "../../../packages/server/src/hosts/embedded/testing/user-pool.ts";
 import { shopOn } from "./accounts.ts";
 import { fulfil, open, placeOrder } from "./orders.ts";
 

@@ -7,13 +7,13 @@ import { fileURLToPath } from "node:url";
 import { TerminalError, transaction } from "@holdfast/sdk";
 import { runProgram } from "@holdfast/testkit";
 
-import { randomTransactions } from "../../../packages/server/src/embedded/random-transactions.contract.ts";
-import { openShop } from "../../../packages/server/src/embedded/testing/shop-database.ts";
-import { MARIADB, POSTGRES } from "../../../packages/server/src/embedded/testing/user-databases.ts";
+import { randomTransactions } from "../../../packages/server/src/hosts/embedded/random-transactions.contract.ts";
+import { openShop } from "../../../packages/server/src/hosts/embedded/testing/shop-database.ts";
+import { MARIADB, POSTGRES } from "../../../packages/server/src/hosts/embedded/testing/user-databases.ts";
 import {
   handleContract,
   isClosed,
-} from "../../../packages/server/src/embedded/transaction-handle.contract.ts";
+} from "../../../packages/server/src/hosts/embedded/transaction-handle.contract.ts";
 import { openDrizzle, openKysely, openPrisma } from "./testing/query-builders/open.ts";
 
 const directory = fileURLToPath(new URL("./testing/query-builders/", import.meta.url));

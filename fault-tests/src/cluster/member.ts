@@ -7,7 +7,7 @@ import { EngineProcess, until } from "@holdfast/testkit";
 import type { HttpResponse } from "../workload/http.ts";
 import type { Load } from "../workload/load.ts";
 import { oneOf, type Random } from "../workload/random.ts";
-import type { Testbed } from "../workload/trial.ts";
+import type { Testbed } from "../workload/testbed.ts";
 import type { Fault } from "./fault.ts";
 import { disconnectFault } from "./machine-faults.ts";
 import type { Machine } from "./network.ts";

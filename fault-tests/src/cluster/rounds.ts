@@ -10,7 +10,7 @@ import { vacuous, type Finding } from "../experiment.ts";
 import { get } from "../workload/http.ts";
 import { RESTATE_SUFFIX } from "../workload/load.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 import type { Fault, LogSystem } from "./fault.ts";
 import { LOG_SYSTEMS } from "./log-system.ts";
 import { ClusterMember } from "./member.ts";

@@ -17,7 +17,7 @@ import {
 } from "../experiment.ts";
 import { get, inParallel } from "../workload/http.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 import type { Violation } from "../workload/violation.ts";
 
 const SEGMENTS = { "log.segmentBytes": 131_072 };

@@ -15,9 +15,9 @@ import {
   type Finding,
   type RunContext,
 } from "../experiment.ts";
-import { faketimeLibrary } from "../tools.ts";
-import { checkRecordedSleeps } from "../workload/naps-in-journal.ts";
-import { Testbed } from "../workload/trial.ts";
+import { faketimeLibrary } from "../requirements.ts";
+import { checkRecordedSleeps } from "../workload/sleep-checks.ts";
+import { Testbed } from "../workload/testbed.ts";
 
 /** In seconds, the unit of libfaketime offsets. */
 const HOUR = 3_600;

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { runIsolated } from "../cluster/apart.ts";
+import { runIsolated } from "../cluster/namespaces.ts";
 import type { RoundsInput } from "../cluster/rounds.ts";
 import { byLength, type Experiment, type Finding } from "../experiment.ts";
 

@@ -17,7 +17,7 @@ import {
 } from "../experiment.ts";
 import { tracedCalls, type TracedCall } from "../process/traced-calls.ts";
 import { watchingTracer } from "../process/tracer.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 
 const SETTINGS = { "checkpoint.interval": 150, "checkpoint.dirtyRows": 50, "log.segmentBytes": 262_144 };
 /** The exit code that docs/reference/cli.md specifies for an engine failure. */

@@ -14,7 +14,7 @@ import {
   type Finding,
   type RunContext,
 } from "../experiment.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 
 const LOAD_MS = 300;
 const EXIT_DIRECTORY_LOCKED = 11;

@@ -11,7 +11,7 @@ import { SmallFileSystem } from "../process/small-file-system.ts";
 import { Flood } from "../workload/flood.ts";
 import { ADMIN_MS_MAX, healthOf } from "../workload/health.ts";
 import { get, post } from "../workload/http.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 
 const MIB = 1024 * 1024;
 const DISK_BYTES = 48 * MIB;

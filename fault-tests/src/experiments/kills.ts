@@ -5,9 +5,9 @@ import { fileURLToPath } from "node:url";
 import { EngineProcess } from "@holdfast/testkit";
 
 import { byLength, vacuous, type Experiment, type Finding, type RunContext } from "../experiment.ts";
-import { checkRecordedSleeps } from "../workload/naps-in-journal.ts";
 import { between, oneOf } from "../workload/random.ts";
-import { Testbed } from "../workload/trial.ts";
+import { checkRecordedSleeps } from "../workload/sleep-checks.ts";
+import { Testbed } from "../workload/testbed.ts";
 
 const LIFE_MS_MIN = 5;
 const LIFE_MS_MAX = 500;

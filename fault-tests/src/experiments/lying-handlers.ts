@@ -17,7 +17,7 @@ import { HandlerProcess } from "../process/handler-process.ts";
 import { healthOf } from "../workload/health.ts";
 import { get, post } from "../workload/http.ts";
 import { between } from "../workload/random.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 
 const ROGUE = fileURLToPath(new URL("../workload/rogue-program.ts", import.meta.url));
 /** Retries run out quickly, so the misbehaving handler's invocations are paused soon. */

@@ -2,7 +2,7 @@
 import type { Experiment } from "../experiment.ts";
 import { startMysql, startNats, startPostgres, type Databases } from "../partitions/databases.ts";
 import { runRounds } from "../partitions/rounds.ts";
-import type { Requirement } from "../tools.ts";
+import type { Requirement } from "../requirements.ts";
 
 export const partitions: Experiment = experiment(
   "partitions",

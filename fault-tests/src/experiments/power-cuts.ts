@@ -21,7 +21,7 @@ import { TracedDisk, type SurvivalOdds } from "../power-cut/traced-disk.ts";
 import { recordingTracer } from "../process/tracer.ts";
 import { get, inParallel } from "../workload/http.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 import type { Violation } from "../workload/violation.ts";
 
 /** With these settings, segments are rolled and trimmed and the store is written within one second. */

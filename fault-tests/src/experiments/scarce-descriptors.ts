@@ -10,7 +10,7 @@ import { EngineProcess } from "@holdfast/testkit";
 
 import { byLength, vacuous, type Experiment, type Finding, type RunContext } from "../experiment.ts";
 import { healthOf } from "../workload/health.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 
 /** Leaves the ingress enough descriptors for the verifier's 16 concurrent requests. */
 const DESCRIPTORS = 128;

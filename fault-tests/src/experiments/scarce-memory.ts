@@ -15,7 +15,7 @@ import {
 import { peakResidentBytes } from "../process/resident-bytes.ts";
 import { Flood } from "../workload/flood.ts";
 import { healthOf } from "../workload/health.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 
 const MIB = 1024 * 1024;
 const HEAP_MIB = 96;

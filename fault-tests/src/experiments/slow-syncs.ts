@@ -15,7 +15,7 @@ import { peakResidentBytes } from "../process/resident-bytes.ts";
 import { watchingTracer } from "../process/tracer.ts";
 import { Flood } from "../workload/flood.ts";
 import { healthOf } from "../workload/health.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 
 const MIB = 1024 * 1024;
 /** Low enough that the flood reaches the limit during a single sync. */

@@ -5,7 +5,7 @@ import { EngineProcess, isRunning, killProcess, until, type EngineOptions } from
 
 import type { Acknowledgements } from "../workload/acknowledgements.ts";
 import type { Load } from "../workload/load.ts";
-import type { Testbed } from "../workload/trial.ts";
+import type { Testbed } from "../workload/testbed.ts";
 
 export const PARTITIONS = 6;
 const SETTINGS = {

@@ -10,7 +10,7 @@ import { seededRandom, until } from "@holdfast/testkit";
 import { byLength, vacuous, type Finding, type RunContext } from "../experiment.ts";
 import { get } from "../workload/http.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
-import { Testbed } from "../workload/trial.ts";
+import { Testbed } from "../workload/testbed.ts";
 import type { DatabaseName, Databases } from "./databases.ts";
 import { PartitionedMember, PARTITIONS, WAIT_OPTIONS, POLL } from "./partitioned-member.ts";
 import { SharedStorage } from "./shared-storage.ts";

@@ -6,8 +6,8 @@ import { join } from "node:path";
 
 import { Child, freePort, until } from "@holdfast/testkit";
 
-import { openEntries } from "../../../packages/server/src/server/testing/shared-logs.ts";
-import { versitygwProgram } from "../tools.ts";
+import { openEntries } from "../../../packages/server/src/hosts/standalone/testing/shared-logs.ts";
+import { versitygwProgram } from "../requirements.ts";
 import type { DatabaseName, Databases } from "./databases.ts";
 import { PARTITIONS, POLL, type StorageOptions } from "./partitioned-member.ts";
 

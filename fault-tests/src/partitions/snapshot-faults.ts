@@ -7,7 +7,7 @@ import { until, type EngineProcess } from "@holdfast/testkit";
 
 import { Acknowledgements } from "../workload/acknowledgements.ts";
 import { get, post } from "../workload/http.ts";
-import type { Testbed } from "../workload/trial.ts";
+import type { Testbed } from "../workload/testbed.ts";
 import { retryOnOverload } from "../workload/verifier.ts";
 import { PARTITIONS, WAIT_OPTIONS, POLL, type PartitionedMember } from "./partitioned-member.ts";
 import type { SharedStorage } from "./shared-storage.ts";

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { Experiment } from "../experiment.ts";
+import { missingRequirements } from "../requirements.ts";
 import { failureReasons, isInconclusive, runExperiment, type Result } from "../run-experiment.ts";
-import { missingRequirements } from "../tools.ts";
 
 const TIMEOUT_MS = 900_000;
 /** On a busy machine, a short run may end before its fault affects any work. Such a run is inconclusive and is retried. */

@@ -3,9 +3,9 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import type { Accepted, Acknowledgements } from "./acknowledgements.ts";
 import { get, inParallel, post, type HttpResponse } from "./http.ts";
+import { LedgerChecker } from "./ledger-checker.ts";
 import { LedgerReader } from "./ledger-file.ts";
 import { between, type Random } from "./random.ts";
-import { LedgerChecker } from "./seen-by-handlers.ts";
 import type { Violation } from "./violation.ts";
 
 const WIDTH = 16;

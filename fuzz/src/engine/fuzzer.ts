@@ -1,7 +1,8 @@
 /** Runs coverage-guided fuzzing for one target in the current thread. */
-import { findingKey, minimise, type InputRunner } from "./attempt.ts";
+
 import { CORPUS_BYTES_MAX, CORPUS_FILES_MAX } from "./corpus.ts";
 import { Coverage } from "./coverage.ts";
+import { findingKey, minimise, type InputRunner } from "./input-runner.ts";
 import { Mutator } from "./mutate.ts";
 import type { Random } from "./random.ts";
 import type { Target } from "./target.ts";

@@ -1,5 +1,5 @@
 /** Keeps a worker's current input in shared memory, so that the supervisor can read it while the worker is busy. */
-import type { InputTracker } from "./attempt.ts";
+import type { InputTracker } from "./input-runner.ts";
 
 const RUNNING = 0;
 const COUNT = 1;

@@ -2,9 +2,9 @@
 import { parentPort, workerData } from "node:worker_threads";
 
 import { findTarget } from "../targets.ts";
-import { InputRunner } from "./attempt.ts";
 import { readCorpus } from "./corpus.ts";
 import { Fuzzer, type FailingInput, type FuzzResult } from "./fuzzer.ts";
+import { InputRunner } from "./input-runner.ts";
 import { Random, seedFor } from "./random.ts";
 import { createTracker } from "./watch-memory.ts";
 

@@ -11,7 +11,7 @@ import {
   overSocket,
   SessionWorld,
   type HandlerConnection,
-} from "../../../packages/server/src/invoker/testing/session-harness.ts";
+} from "../../../packages/server/src/runtime/invoker/testing/session-harness.ts";
 import { serveOverHttp1, serveOverHttp2 } from "./restate-endpoint.ts";
 
 const holdfast = (version: string) => service("app", { version: () => Promise.resolve(version) });

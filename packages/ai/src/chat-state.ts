@@ -11,7 +11,7 @@ import { applyChunks } from "./apply-chunks.ts";
 import { failOpenToolCalls, isOpenToolCall } from "./history.ts";
 import { shrinkToFit } from "./message-size.ts";
 import { readHistory } from "./read-history.ts";
-import type { UnfinishedResponse } from "./retry.ts";
+import type { UnfinishedResponse } from "./response-retry.ts";
 
 export const HISTORY_KEY = "messages";
 export const CALLS_KEY = "calls";

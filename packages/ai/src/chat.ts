@@ -13,7 +13,7 @@ import {
 } from "@holdfast/sdk";
 import { convertToModelMessages, type UIMessage } from "ai";
 
-import { ResponseWriter, writeChunk } from "./answer.ts";
+import { chatStreamName, type ChatTail, type ChatSubmission } from "./chat-protocol.ts";
 import {
   appendMessages,
   closeResponse,
@@ -23,7 +23,7 @@ import {
   UNFINISHED_KEY,
   type OpenResponse,
 } from "./chat-state.ts";
-import { DurableCall, type StreamTextSettings, type StepsOptions } from "./durable.ts";
+import { DurableCall, type StreamTextSettings, type StepsOptions } from "./durable-call.ts";
 import { newHistoryEntries, toMessages, findStoredResponse, warnOfDifferences } from "./history.ts";
 import { messageToChunks } from "./message-chunks.ts";
 import { checkMessageSize, TOO_LARGE_CODE } from "./message-size.ts";
@@ -35,10 +35,10 @@ import {
   findRetry,
   type ResponseRetry,
   type UnfinishedResponse,
-} from "./retry.ts";
-import { checkChatSettings } from "./unsupported.ts";
-import { readSubmission } from "./validate.ts";
-import { chatStreamName, type ChatTail, type ChatSubmission } from "./wire.ts";
+} from "./response-retry.ts";
+import { ResponseWriter, writeChunk } from "./response-writer.ts";
+import { checkChatSettings } from "./unsupported-settings.ts";
+import { readSubmission } from "./validate-request.ts";
 
 /** The settings of `streamText`, without the prompt, and the options of the steps. */
 export type ChatSettings = Omit<StreamTextSettings, "prompt" | "messages"> & StepsOptions;

@@ -6,9 +6,6 @@
 import { TerminalError } from "@holdfast/sdk";
 import { isToolUIPart, type UIMessage } from "ai";
 
-import { checkMessageSize } from "./message-size.ts";
-import { UNKNOWN_OUTCOME_TEXT } from "./provider-error.ts";
-import { warnOnce } from "./warn.ts";
 import {
   countSteps,
   matchesStoredEntry,
@@ -16,7 +13,10 @@ import {
   type ChatSubmission,
   type ToolResponse,
   type ToolResponses,
-} from "./wire.ts";
+} from "./chat-protocol.ts";
+import { checkMessageSize } from "./message-size.ts";
+import { UNKNOWN_OUTCOME_TEXT } from "./provider-error.ts";
+import { warnOnce } from "./warn.ts";
 
 type Part = UIMessage["parts"][number];
 type Entry = UIMessage & { readonly replaces?: string };

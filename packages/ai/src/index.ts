@@ -7,5 +7,5 @@ export {
   type DurableOptions,
   type StepOptions,
   type StepsOptions,
-} from "./durable.ts";
-export { chatMessages, chatRoute, type ChatClient, type ChatRouteOptions } from "./route.ts";
+} from "./durable-call.ts";
+export { chatMessages, chatRoute, type ChatClient, type ChatRouteOptions } from "./chat-route.ts";

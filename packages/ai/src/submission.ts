@@ -8,7 +8,7 @@ import {
   type ChatSubmission,
   type ToolResponse,
   type ToolResponses,
-} from "./wire.ts";
+} from "./chat-protocol.ts";
 
 /** In characters of JSON. Large results of the server's own tools must not make a message exceed the request limit. */
 const RESULTS_LENGTH_MAX = 500_000;

@@ -2,10 +2,6 @@
 import type { StreamEvent } from "@holdfast/protocol";
 import type { ChatRequestOptions, ChatTransport, UIMessage, UIMessageChunk } from "ai";
 
-import { messageToChunks } from "./message-chunks.ts";
-import { isSameUserMessage, showsFullResponse } from "./shown.ts";
-import { randomId, toSubmission } from "./submission.ts";
-import { warnOnce } from "./warn.ts";
 import {
   matchesStoredEntry,
   type ChatAction,
@@ -13,7 +9,11 @@ import {
   type ChatTail,
   type FollowRejection,
   type ChatSubmission,
-} from "./wire.ts";
+} from "./chat-protocol.ts";
+import { isSameUserMessage, showsFullResponse } from "./compare-messages.ts";
+import { messageToChunks } from "./message-chunks.ts";
+import { randomId, toSubmission } from "./submission.ts";
+import { warnOnce } from "./warn.ts";
 
 /** Options of `HoldfastChatTransport`. */
 export interface ChatTransportOptions {

@@ -5,8 +5,8 @@ import { ALERT_FORMATS } from "@holdfast/protocol";
 import { Holdfast } from "@holdfast/server";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { MockReceiver, ROUTING_KEY } from "../../server/src/alerts/testing/mock-receiver.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import { MockReceiver, ROUTING_KEY } from "../../server/src/monitoring/alerts/testing/mock-receiver.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 async function start(t, receivers: string[]) {
   const directory = new TemporaryDirectory();

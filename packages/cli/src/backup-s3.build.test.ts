@@ -24,7 +24,9 @@ import {
 } from "@holdfast/testkit";
 
 const TIMEOUT = { timeout: 600_000 };
-const FOLDER = fileURLToPath(new URL("../../server/src/backup/testing/s3-server/", import.meta.url));
+const FOLDER = fileURLToPath(
+  new URL("../../server/src/admin/operations/backup/testing/s3-server/", import.meta.url),
+);
 /** The package declares an executable that it does not contain. The first argument stands in for the script path. */
 const S3RVER = ["--eval", 'require("@20minutes/s3rver/lib/cli.js").parseAsync()', "s3rver"];
 const KEYS = { AWS_ACCESS_KEY_ID: "S3RVER", AWS_SECRET_ACCESS_KEY: "S3RVER" };

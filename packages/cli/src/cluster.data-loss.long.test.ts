@@ -9,7 +9,7 @@ import { after, before, describe, it } from "node:test";
 import { object } from "@holdfast/sdk";
 import { EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { openEntries } from "../../server/src/server/testing/shared-logs.ts";
+import { openEntries } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 import { LOG_BACKENDS, type LogBackend } from "./testing/log-backends.ts";
 

@@ -14,7 +14,7 @@ import {
 } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { openEntries } from "../../server/src/server/testing/shared-logs.ts";
+import { openEntries } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import { served } from "./testing/command-harness.ts";
 
 const counter = object("counter", {

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { object } from "@holdfast/sdk";
 import { EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { openEntries } from "../../server/src/server/testing/shared-logs.ts";
+import { openEntries } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import { served } from "./testing/command-harness.ts";
 import { LOG_BACKENDS, type LogBackend } from "./testing/log-backends.ts";
 

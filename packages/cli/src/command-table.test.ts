@@ -11,7 +11,7 @@ import { ExitCode } from "./exit-code.ts";
 import { findCommand, commandName } from "./find-command.ts";
 import { commandHelp } from "./help-text.ts";
 import { filterOptions } from "./invocations/filter-options.ts";
-import { noColor } from "./output/paint.ts";
+import { noColor } from "./output/colors.ts";
 import { parseOptions } from "./parse-options.ts";
 
 type Path = readonly CommandEntry[];

@@ -181,13 +181,13 @@ const services: readonly CommandEntry[] = [
   {
     name: "rollback",
     summary: "move new calls and in-flight invocations to the last healthy release",
-    load: async () => (await import("./commands/services/roll-back.ts")).rollBack,
+    load: async () => (await import("./commands/services/rollback.ts")).rollBack,
   },
   {
     name: "roll-back",
     summary: "alias of rollback",
     isHidden: true,
-    load: async () => (await import("./commands/services/roll-back.ts")).rollBack,
+    load: async () => (await import("./commands/services/rollback.ts")).rollBack,
   },
   {
     name: "pause",

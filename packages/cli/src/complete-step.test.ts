@@ -7,9 +7,9 @@ import { aesGcmCodec, object, serve, service, TerminalError } from "@holdfast/sd
 import { createTestEngine } from "@holdfast/server/testing";
 import { until } from "@holdfast/testkit";
 
-import { rowOf, statusOf } from "../../server/src/embedded/testing/semantics-harness.ts";
-import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import { rowOf, statusOf } from "../../server/src/hosts/embedded/testing/semantics-harness.ts";
+import { QueryHarness } from "../../server/src/sql/testing/query-harness.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 const ONCE = { retry: { attempts: 1 } };
 

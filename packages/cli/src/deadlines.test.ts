@@ -18,10 +18,10 @@ import {
 } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { toExportLine, fetchJournals, journalMessages } from "./check/journals.ts";
-import { FieldOmission, watchOmittedFields } from "./check/left-out.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import { QueryHarness } from "../../server/src/sql/testing/query-harness.ts";
+import { toExportLine, fetchJournals, journalMessages } from "./replay-check/journal-source.ts";
+import { FieldOmission, watchOmittedFields } from "./replay-check/omitted-fields.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 async function setUp(t, options = {}) {
   const { server } = await QueryHarness.start(t);

@@ -8,7 +8,7 @@ import { until } from "@holdfast/testkit";
 
 import { partitionedAdmin } from "../../server/src/admin/testing/partitioned-admin.ts";
 import { serveTestEngine } from "../../server/src/admin/testing/test-engine-admin.ts";
-import { emit, leftovers } from "../../server/src/embedded/testing/stream-harness.ts";
+import { emit, leftovers } from "../../server/src/hosts/embedded/testing/stream-harness.ts";
 
 const said = event<string>("said");
 const paid = event<string>("paid");

@@ -6,8 +6,8 @@ import { event, handler, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import { QueryHarness } from "../../server/src/sql/testing/query-harness.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 async function serveSubscriber(t: TestContext, validPayload: () => string) {
   const grant = handler(

@@ -6,8 +6,8 @@ import { object, TerminalError, workflow } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { servePartitions } from "../../server/src/server/testing/partitions.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import { servePartitions } from "../../server/src/hosts/standalone/testing/partitions.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 const ID = "18446744073709551615";
 /** The fields that any service accepts. */

@@ -5,7 +5,7 @@ import { displayWidth } from "@holdfast/ui/text";
 
 import { commandGroups, type CommandEntry } from "./command-table.ts";
 import { optionAlias, globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";
-import type { Paint } from "./output/paint.ts";
+import type { Paint } from "./output/colors.ts";
 
 const DESCRIPTION = "Holdfast runs ordinary async functions so that they survive crashes.";
 

@@ -14,9 +14,9 @@ import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 import { z } from "zod";
 
-import { serveAdmin } from "../../server/src/incidents/testing/harness-admin.ts";
-import { WatchHarness } from "../../server/src/incidents/testing/watch-harness.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import { serveAdmin } from "../../server/src/monitoring/incidents/testing/harness-admin.ts";
+import { WatchHarness } from "../../server/src/monitoring/incidents/testing/watch-harness.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 const AWKWARD = `-it's "$HOME" \`pwd\` * !x ;\\ é`;
 /** These need Restate's SDK, hours of history or a series of releases, and have their own tests below. */

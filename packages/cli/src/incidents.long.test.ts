@@ -5,7 +5,7 @@ import { service } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { runInProcess } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 const billing = service(
   "billing",

@@ -3,7 +3,7 @@ import { after, before, describe } from "node:test";
 
 import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
-import type { TriggerHarness } from "./testing/trigger-world.ts";
+import type { TriggerHarness } from "./testing/trigger-harness.ts";
 import { triggerLifecycle } from "./trigger-lifecycle.contract.ts";
 
 describe("with a broker", { skip: lacksKafka() }, () => {

@@ -5,7 +5,7 @@ import module from "node:module";
 // other programs may start this file directly.
 module.enableCompileCache?.();
 const { processEnvironment } = await import("./environment.ts");
-const { runCommandLine } = await import("./run.ts");
+const { runCommandLine } = await import("./run-command-line.ts");
 
 // The reader may close the pipe, as in `holdfast invocations list | head`, or the output disk may be full. A server must
 // keep running in both cases. A SIGTERM listener indicates that this process runs a server.

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { CliError } from "./cli-error.ts";
 import { defineCommand, type Command } from "./command.ts";
-import { toErrorReport } from "./failure.ts";
+import { toErrorReport } from "./error-report.ts";
 import { parseOptions } from "./parse-options.ts";
 
 const sample: Command = defineCommand({

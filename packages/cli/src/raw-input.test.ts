@@ -9,7 +9,7 @@ import { handler, raw, serve, service, workflow } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { runInProcess } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 const describe = async (ctx, body: Uint8Array) =>
   `${Buffer.from(body).toString("hex")} ${ctx.headers.get("content-type")}`;

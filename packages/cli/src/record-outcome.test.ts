@@ -6,9 +6,9 @@ import { connect } from "@holdfast/client";
 import { serve, service, TerminalError } from "@holdfast/sdk";
 import { createTestEngine } from "@holdfast/server/testing";
 
-import { rowOf } from "../../server/src/embedded/testing/semantics-harness.ts";
-import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import { rowOf } from "../../server/src/hosts/embedded/testing/semantics-harness.ts";
+import { QueryHarness } from "../../server/src/sql/testing/query-harness.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 const mail = service("mail", { send: async () => {} });
 const shop = service("shop", {

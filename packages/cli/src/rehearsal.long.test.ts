@@ -13,12 +13,12 @@ import { object, service } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
 import { EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
+import { openEntries } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import {
   CLUSTERS,
   progressDocuments,
   SUBSCRIPTIONS,
-} from "../../server/src/kafka/testing/stored-subscription.ts";
-import { openEntries } from "../../server/src/server/testing/shared-logs.ts";
+} from "../../server/src/ingress/kafka/testing/stored-subscription.ts";
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 import { LOG_BACKENDS } from "./testing/log-backends.ts";
 import { partitionedServer } from "./testing/partitioned-server.ts";

@@ -4,8 +4,8 @@ import { test } from "node:test";
 
 import { object, service } from "@holdfast/sdk";
 
-import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import { QueryHarness } from "../../server/src/sql/testing/query-harness.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 const mail = service("mail", { send: async () => "sent" });
 const cart = object("cart", { add: async () => {} });

@@ -10,7 +10,7 @@ import { service, TerminalError } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { runInProcess } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 const QUICK = { initialInterval: "1ms" };
 

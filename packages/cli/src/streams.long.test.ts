@@ -6,7 +6,7 @@ import { event, handler, object, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { processEnvironment } from "./environment.ts";
-import { runCommandLine } from "./run.ts";
+import { runCommandLine } from "./run-command-line.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 
 const said = event<string>("said");

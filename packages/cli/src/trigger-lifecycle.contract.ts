@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { TriggerHarness, type Mode, type Release, type TriggerKind } from "./testing/trigger-world.ts";
+import { TriggerHarness, type Mode, type Release, type TriggerKind } from "./testing/trigger-harness.ts";
 
 type Situation = readonly [name: string, mode: Mode, run: (world: TriggerHarness) => Promise<void>];
 

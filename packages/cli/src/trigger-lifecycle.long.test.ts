@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 
 import { event } from "@holdfast/sdk";
 
-import type { TriggerKind, TriggerHarness } from "./testing/trigger-world.ts";
+import type { TriggerKind, TriggerHarness } from "./testing/trigger-harness.ts";
 import { triggerLifecycle } from "./trigger-lifecycle.contract.ts";
 
 const TIMING = { every: "1s", overlap: "allow", catchUp: "1h" } as const;

@@ -5,7 +5,7 @@ import { service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { partitionedServer } from "./testing/partitioned-server.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 const mail = service("mail", { deliver: async () => "sent" });
 const signup = workflow("signup", { promises: { approval: z.boolean() } }, async () => {});

@@ -4,8 +4,11 @@ import { test } from "node:test";
 import { connect } from "@holdfast/client";
 import { handler, service, verifyGitHub } from "@holdfast/sdk";
 
-import { signedByGitHub, startWebhookServer } from "../../server/src/server/testing/webhook-server.ts";
-import { runInProcess } from "./testing/run-here.ts";
+import {
+  signedByGitHub,
+  startWebhookServer,
+} from "../../server/src/hosts/standalone/testing/webhook-server.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
 
 test("webhook-queue lists, retries and deletes queued deliveries", async (t) => {
   // A verifier without a secret throws.

@@ -36,8 +36,8 @@ import {
 
 import { defaultFetch } from "#default-fetch";
 
-import { splitCallArgs, callPath, flowControlHeaders } from "./address.ts";
 import { AdminClient } from "./admin/admin-client.ts";
+import { splitCallArgs, callPath, flowControlHeaders } from "./call-address.ts";
 import { queuedDeliveryError, runValidation } from "./errors.ts";
 import { emitEvent, emitEvents } from "./events.ts";
 import { InvocationHandle, WorkflowHandle } from "./invocation-handle.ts";
@@ -48,7 +48,7 @@ import {
   type PromiseNames,
   type PayloadOf,
 } from "./promise-handle.ts";
-import { ServerSelector } from "./servers.ts";
+import { ServerSelector } from "./server-selector.ts";
 import { cancelStream, createStreamToken, readStream } from "./streams.ts";
 import { bearerHeader, inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";
 import { DECODED_VALUES, EXACT_VALUES } from "./value-format.ts";

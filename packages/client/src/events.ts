@@ -10,7 +10,7 @@ import {
   type EventToSend,
 } from "@holdfast/protocol";
 
-import { scopedPath } from "./address.ts";
+import { scopedPath } from "./call-address.ts";
 import { asClientError } from "./errors.ts";
 import type { Transport } from "./transport.ts";
 

@@ -18,7 +18,7 @@ export {
 } from "./promise-handle.ts";
 export { HoldfastClientError, InvocationFailedError, type ClientErrorDetails } from "./errors.ts";
 export { AdminClient } from "./admin/admin-client.ts";
-export type { Change, ChangeOptions } from "./admin/changes.ts";
+export type { Change, ChangeOptions } from "./admin/change-stream.ts";
 export { InvocationAdmin, type FailureOptions, type ListOptions } from "./admin/invocation-admin.ts";
 export { LimitRuleAdmin } from "./admin/limit-rule-admin.ts";
 export { StateAdmin } from "./admin/state-admin.ts";

@@ -7,8 +7,8 @@ import {
   type SubmitArgs,
 } from "@holdfast/protocol";
 
-import { callPath, flowControlHeaders, scopedPath } from "./address.ts";
 import type { AdminClient } from "./admin/admin-client.ts";
+import { callPath, flowControlHeaders, scopedPath } from "./call-address.ts";
 import { HoldfastClientError } from "./errors.ts";
 import {
   promisePath,

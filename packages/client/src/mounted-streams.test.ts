@@ -18,8 +18,8 @@ import {
 import { loadConfig, startServer } from "@holdfast/server";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { Gate } from "../../server/src/embedded/testing/semantics-harness.ts";
-import { listen } from "../../server/src/http/testing/loopback.ts";
+import { listen } from "../../server/src/base/http/testing/loopback.ts";
+import { Gate } from "../../server/src/hosts/embedded/testing/semantics-harness.ts";
 import { connect, type Client } from "./index.ts";
 
 const quiet = () => {};

@@ -6,7 +6,7 @@ import {
   type SettlePromiseResponse,
 } from "@holdfast/protocol";
 
-import { scopedPath } from "./address.ts";
+import { scopedPath } from "./call-address.ts";
 import { HoldfastClientError, decodeEmbeddedValue } from "./errors.ts";
 import type { RequestOptions, Transport } from "./transport.ts";
 

@@ -13,9 +13,9 @@ import {
   type StreamTokenResponse,
 } from "@holdfast/protocol";
 
-import { scopedPath } from "./address.ts";
+import { scopedPath } from "./call-address.ts";
 import { HoldfastClientError } from "./errors.ts";
-import { sleep } from "./overload.ts";
+import { sleep } from "./overload-retry.ts";
 import { SseParser, parseStreamEvent } from "./server-sent-events.ts";
 import type { Transport } from "./transport.ts";
 

@@ -7,8 +7,8 @@ import {
 } from "@holdfast/protocol";
 
 import { errorFromResponse, HoldfastClientError } from "./errors.ts";
-import { retryOverloaded } from "./overload.ts";
-import type { ServerSelector } from "./servers.ts";
+import { retryOverloaded } from "./overload-retry.ts";
+import type { ServerSelector } from "./server-selector.ts";
 import type { ValueFormat } from "./value-format.ts";
 
 export interface TransportOptions {

@@ -4,8 +4,8 @@ import { before, describe, test } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
+import { press, pressAndConfirm, summary } from "../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../ui/src/testing/browser.ts";
-import { press, pressAndConfirm, summary } from "../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKEN, TOKENS } from "./testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "./testing/sample-services.ts";
 

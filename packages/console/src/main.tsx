@@ -2,7 +2,7 @@
 import { applyTheme } from "@holdfast/ui";
 import { render } from "preact";
 
-import { ConsoleApp } from "./frame/frame.tsx";
+import { ConsoleApp } from "./app/console-app.tsx";
 
 applyTheme();
 const root = document.getElementById("page");

@@ -1,4 +1,4 @@
-/** The stored state of the backlog. See `rules/backlog.ts`. It is stored as JSON, so field names must not change. */
+/** The stored state of the backlog. See `dispatch/backlog.ts`. It is stored as JSON, so field names must not change. */
 
 /** One row for the partition. Its size depends on the number of handlers with a backlog, not on the number of invocations. */
 export type BacklogRow = {
@@ -24,7 +24,7 @@ export type BacklogQueue = {
   readonly shard: number;
   /** True if the invocations were not pinned before they were queued, so they can still start on a newer deployment. */
   readonly isNew: boolean;
-  /** Set if the invocations have had attempts, but can still start on a newer deployment. See `rules/unreached.ts`. */
+  /** Set if the invocations have had attempts, but can still start on a newer deployment. See `dispatch/undelivered-attempts.ts`. */
   readonly isUnreached?: true;
   /** True if the invocations hold concurrency slots. */
   readonly hasSlots: boolean;
@@ -35,7 +35,7 @@ export type BacklogQueue = {
 
 export type BacklogPosition = readonly [queue: number, seq: number];
 
-/** The circuit breaker of a deployment. See `rules/breaker.ts`. */
+/** The circuit breaker of a deployment. See `deployments/circuit-breaker.ts`. */
 export type CircuitBreaker = {
   readonly deployment: string;
   /** Until the breaker trips, the invocations that the deployment has rejected since it last finished an attempt. */

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { ApplySettings } from "./limits.ts";
 import type { ScheduleChange } from "./schedule-rows.ts";
-import { object, RESTATE, service, workflow } from "./testing/handlers.ts";
-import { World } from "./testing/world.ts";
+import type { ApplySettings } from "./settings.ts";
+import { object, RESTATE, service, workflow } from "./testing/manifest-builders.ts";
+import { World } from "./testing/test-world.ts";
 
 test("first-edition records are applied by first-edition rules until a newer server starts", () => {
   const w = new World({ settings: { edition: undefined } as unknown as Partial<ApplySettings> });

@@ -54,7 +54,7 @@ export type EventStatus = {
 /** Identifies an event by its position and by the key of the topic or batch that contains it. */
 export type EventPointer = readonly [row: string, position: number];
 
-/** An event name from which a release removed the last subscriber. See `rules/lost-subscriptions.ts`. */
+/** An event name from which a release removed the last subscriber. See `events/lost-subscriptions.ts`. */
 export type LostSubscription = {
   readonly name: string;
   /** The former subscribers, as "service/handler". */
@@ -142,7 +142,7 @@ export type EventLogRow = {
   sharedAfter?: number;
   /** True while the coordinator has asked the other partitions to reject new events. */
   isBusy?: boolean;
-  /** The number of unfinished sweeps (see `rules/cancel-on.ts`). Absent until an invocation has a cancel key. */
+  /** The number of unfinished sweeps (see `lifecycle/cancel-on-event.ts`). Absent until an invocation has a cancel key. */
   cancelSweeps?: number;
   /** Absent until there are several partitions and a `cancelOn` event. */
   cancelClock?: CancelClock;

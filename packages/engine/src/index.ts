@@ -26,13 +26,13 @@ export {
   inheritedStepKeys,
   latestRestartId,
   findSuccessorId,
-} from "./rules/identity.ts";
-export { checkAcceptsOutcomes } from "./records/record-outcome.ts";
-export { NEXT_RUN_PROMISE, nextRunReservation } from "./rules/next-run.ts";
-export { changedState, digestStateValue, digestStateKeys } from "./rules/expected-state.ts";
-export type { ExpectedState, InheritedState, InheritedWrite } from "./inheritance-rows.ts";
+} from "./rules/restarts/restart-identity.ts";
+export { checkAcceptsOutcomes } from "./records/store-step-outcome.ts";
+export { NEXT_RUN_PROMISE, nextRunReservation } from "./rules/lifecycle/workflow-run-reservation.ts";
+export { changedState, digestStateValue, digestStateKeys } from "./rules/restarts/expected-state.ts";
+export type { ExpectedState, InheritedState, InheritedWrite } from "./restart-inheritance.ts";
 export { hashBytes, hashText, deriveRandomSeed } from "./hash.ts";
-export { cacheDigest, digestInput, type DigestRequest, type InputDigest } from "./rules/input-digest.ts";
+export { cacheDigest, digestInput, type DigestRequest, type InputDigest } from "./rules/core/input-digest.ts";
 export { hashJson, matchesJsonHash } from "./json-hash.ts";
 export {
   defaultApplySettings,
@@ -40,47 +40,58 @@ export {
   LIMIT_RULES_MAX,
   RETENTION_NAMES,
   type ApplySettings,
-} from "./limits.ts";
-export { StateMachine, type ApplyResult } from "./apply.ts";
-export { hasDeferredCancel, isCancelSignal } from "./rules/cancel-signal.ts";
-export { parseStepFailures } from "./rules/step-cause.ts";
-export { isUndoing, isNamedUndoStep, openSteps } from "./rules/journal-limits.ts";
-export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/attempt-end.ts";
+} from "./settings.ts";
+export { StateMachine, type ApplyResult } from "./state-machine.ts";
+export { hasDeferredCancel, isCancelSignal } from "./rules/journal/cancel-signal.ts";
+export { parseStepFailures } from "./rules/journal/step-failure-count.ts";
+export { isUndoing, isNamedUndoStep, openSteps } from "./rules/journal/journal-limits.ts";
+export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/lifecycle/attempt-end.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
-export { failureHandlerId, isUnsupportedFailureHandler } from "./rules/failure-handlers.ts";
-export { endedByRequest, hasFailedPermanently, hasTimedOut } from "./rules/ended-by-request.ts";
-export { hasReleasedKey } from "./rules/failure-retention.ts";
+export { failureHandlerId, isUnsupportedFailureHandler } from "./rules/lifecycle/failure-handlers.ts";
+export { endedByRequest, hasFailedPermanently, hasTimedOut } from "./rules/core/termination-reason.ts";
+export { hasReleasedKey } from "./rules/restarts/failure-retention.ts";
 export {
   failureGroupId,
   observedFailure,
   mayHaveFailed,
   newestFailure,
   type ObservedFailure,
-} from "./rules/failures.ts";
-export { latestWorkflowRun } from "./rules/promises.ts";
-export { isKeyFree } from "./rules/submit.ts";
-export { hasRunStarted } from "./rules/unclaimed-promises.ts";
-export type { ApplyObserver } from "./rules/fold.ts";
-export { needsLock, usesHoldfastSdk, waitTargets } from "./rules/wait-search.ts";
-export { hasWaiter } from "./rules/waiters.ts";
-export { isUnconfirmedCall } from "./rules/remote-tasks.ts";
-export type { BreakDeadlockRecord } from "./record.ts";
-export { deadlockFailure, occupiesAwaitedSlot, type SearchBudget } from "./rules/deadlock.ts";
-export { callGroupKey } from "./rules/call-groups.ts";
-export { isAnyWaitingForSlot, isMetered, findPauseRules, heldSlotBuckets } from "./rules/limit-buckets.ts";
-export { isInBacklog, nextRetryTime, countCapacityWaiters } from "./rules/backlog.ts";
+} from "./rules/lifecycle/failure-cause.ts";
+export { latestWorkflowRun } from "./rules/journal/durable-promises.ts";
+export { isKeyFree } from "./rules/lifecycle/submit.ts";
+export { hasRunStarted } from "./rules/journal/unclaimed-promises.ts";
+export type { ApplyObserver } from "./rules/core/apply-context.ts";
+export { needsLock, usesHoldfastSdk, waitTargets } from "./rules/calls/wait-chain-search.ts";
+export { hasWaiter } from "./rules/calls/waiters.ts";
+export { isUnconfirmedCall } from "./rules/partitions/remote-tasks.ts";
+export type { BreakDeadlockRecord } from "./log-record.ts";
+export { deadlockFailure, occupiesAwaitedSlot, type SearchBudget } from "./rules/lifecycle/deadlock.ts";
+export { callGroupKey } from "./rules/dispatch/call-groups.ts";
+export {
+  isAnyWaitingForSlot,
+  isMetered,
+  findPauseRules,
+  heldSlotBuckets,
+} from "./rules/limits/limit-buckets.ts";
+export { isInBacklog, nextRetryTime, countCapacityWaiters } from "./rules/dispatch/backlog.ts";
 export {
   DEPLOYMENT_BUSY,
   DEPLOYMENT_UNAVAILABLE,
   SESSION_CLOSED,
   deploymentThrottle,
-} from "./rules/breaker.ts";
-export { neverReachedHandler, START_REJECTED } from "./rules/unreached.ts";
-export { pendingCountRecords } from "./rules/limit-reports.ts";
+} from "./rules/deployments/circuit-breaker.ts";
+export { neverReachedHandler, START_REJECTED } from "./rules/dispatch/undelivered-attempts.ts";
+export { pendingCountRecords } from "./rules/dispatch/permit-reports.ts";
 export type { CountRunningRecord } from "./permit-rows.ts";
-export { estimateLimitWait, type LimitWait } from "./rules/limit-places.ts";
-export { bucketName, bucketOfRule, NO_SCOPE, findBucketRule, toScopeBucket } from "./rules/limit-rules.ts";
-export { unclaimedExpiryTime } from "./rules/unclaimed-promises.ts";
+export { estimateLimitWait, type LimitWait } from "./rules/limits/queue-position.ts";
+export {
+  bucketName,
+  bucketOfRule,
+  NO_SCOPE,
+  findBucketRule,
+  toScopeBucket,
+} from "./rules/limits/limit-rules.ts";
+export { unclaimedExpiryTime } from "./rules/journal/unclaimed-promises.ts";
 export type {
   ActionFieldTypes,
   ActionRecord,
@@ -97,11 +108,16 @@ export type {
   RestartRecord,
   RestartSliceRecord,
   SessionMessage,
-} from "./record.ts";
-export { findDeploymentByUrl, checkDeployment } from "./rules/deployments.ts";
-export { hasSameServices, releaseHistory, deployedRelease, reportsOtherRelease } from "./rules/releases.ts";
+} from "./log-record.ts";
+export { findDeploymentByUrl, checkDeployment } from "./rules/deployments/deployments.ts";
+export {
+  hasSameServices,
+  releaseHistory,
+  deployedRelease,
+  reportsOtherRelease,
+} from "./rules/deployments/releases.ts";
 export type { HandlerOutcomes, OutcomeCounts, ReleaseHistoryRow, StoredRelease } from "./release-rows.ts";
-export { previewRecord } from "./records/actions.ts";
+export { previewRecord } from "./records/operator-actions.ts";
 export {
   ACTION_KINDS,
   ACTION_RECORDS,
@@ -109,7 +125,7 @@ export {
   actionRecord,
   isActionRecord,
   isConfigurationRecord,
-} from "./record.ts";
+} from "./log-record.ts";
 export { checkedRestartJournal, isBeingStopped, checkRestart } from "./records/restart.ts";
 export {
   keepsOnlyInput,
@@ -117,10 +133,10 @@ export {
   replaceCalleeIds,
   type RestartJournal,
 } from "./records/restart-journal.ts";
-export { runToCompletion, ROW_READ_COST, type PausableWork } from "./rules/work.ts";
+export { runToCompletion, ROW_READ_COST, type PausableWork } from "./rules/core/pausable-work.ts";
 export { canReopenWait } from "./records/restart-waits.ts";
 export { IN_PROCESS_SCHEME } from "./rows.ts";
-export { rejectUnseeded, usesRestateSdk } from "./rules/restate.ts";
+export { rejectUnseeded, usesRestateSdk } from "./rules/deployments/restate-compatibility.ts";
 export type {
   AwaitingSet,
   IdlePeriod,
@@ -163,16 +179,16 @@ export {
 } from "./tables/tables.ts";
 export { invocationColumns } from "./tables/invocation-table.ts";
 export { currentWaitReason, deriveWaitReason } from "./tables/wait-reason.ts";
-export { addAttemptProgress } from "./rules/passed-entries.ts";
-export { replayCheckStart } from "./rules/attempt-start.ts";
-export { addSchemaInfo } from "./rules/schema-stamp.ts";
-export { isInputRejection } from "./rules/refused-input.ts";
-export { SCHEDULE_ENTRIES_MAX, SCHEDULE_RUNS_MAX } from "./limits.ts";
+export { addAttemptProgress } from "./rules/dispatch/attempt-progress.ts";
+export { replayCheckStart } from "./rules/dispatch/attempt-start.ts";
+export { addSchemaInfo } from "./rules/deployments/schema-stamp.ts";
+export { isInputRejection } from "./rules/journal/rejected-input.ts";
+export { SCHEDULE_ENTRIES_MAX, SCHEDULE_RUNS_MAX } from "./settings.ts";
 export { updatedScheduleOverrides } from "./records/change-schedule.ts";
 export { scheduledRunKey } from "./records/schedules-due.ts";
-export { coveredPeriods, isOccurrenceCovered, waitingPeriods } from "./rules/schedule-coverage.ts";
-export { scheduleProfile } from "./rules/schedule-profile.ts";
-export { newScheduleRow, scheduleSettings } from "./rules/schedules.ts";
+export { coveredPeriods, isOccurrenceCovered, waitingPeriods } from "./rules/schedules/schedule-coverage.ts";
+export { scheduleProfile } from "./rules/schedules/schedule-profile.ts";
+export { newScheduleRow, scheduleSettings } from "./rules/schedules/schedules.ts";
 export type {
   CoveredPeriod,
   DueOccurrence,
@@ -186,19 +202,19 @@ export type {
   ScheduleTiming,
 } from "./schedule-rows.ts";
 export { hasTags, splitTag, getTag, type Tags, type TagValues } from "@holdfast/protocol";
-export { recordBudget } from "./rules/slices.ts";
+export { recordBudget } from "./rules/core/work-budget.ts";
 export type { CancelKey, CancelCutoff } from "./cancel-key.ts";
 export type { EventBatchRow, Predecessor, NewEvent, EventRecipient } from "./event-rows.ts";
-export { eventInput } from "./rules/event-starts.ts";
+export { eventInput } from "./rules/lifecycle/start-subscribers.ts";
 export type { StreamWrittenEffect } from "./effect.ts";
-export type { EmitEventRecord } from "./record.ts";
-export { retainedEvent, type EventReader } from "./rules/event-waits.ts";
-export { objectLists, readListItems, replayBytes, withListItems } from "./rules/lists.ts";
+export type { EmitEventRecord } from "./log-record.ts";
+export { retainedEvent, type EventReader } from "./rules/journal/event-waits.ts";
+export { objectLists, readListItems, replayBytes, withListItems } from "./rules/streams/state-lists.ts";
 export { eventIdKey } from "./tables/event-tables.ts";
-export { streamRoutingKey, remoteOwnerOfStream, writtenStream } from "./rules/remote-streams.ts";
-export { isEvictable, isTrimOverdue, streamOutcome } from "./rules/streams.ts";
-export type { TrimStreamsRecord } from "./record.ts";
-export { pageEntries } from "./page-row.ts";
+export { streamRoutingKey, remoteOwnerOfStream, writtenStream } from "./rules/streams/remote-streams.ts";
+export { isEvictable, isTrimOverdue, streamOutcome } from "./rules/streams/streams.ts";
+export type { TrimStreamsRecord } from "./log-record.ts";
+export { pageEntries } from "./sequence-page.ts";
 export type { ListRow, SequenceEntry, StreamRow, WrittenStream } from "./sequence-rows.ts";
 export {
   eventKey,
@@ -215,7 +231,7 @@ export type {
   TopicName,
 } from "./event-rows.ts";
 export { hasReceivedEvent, knownRecipients } from "./records/redeliver-event.ts";
-export { eventOffsetAfter } from "./rules/event-topics.ts";
+export { eventOffsetAfter } from "./rules/events/event-topics.ts";
 export { firstOffset, splitStreamKey, streamKey } from "./tables/sequence-tables.ts";
 export { decodePartitionMessage, readSentTime } from "./codec/partition-codec.ts";
 export type { SendMessagesEffect } from "./effect.ts";
@@ -233,10 +249,10 @@ export {
   type PartitionLayout,
   type PlacedCall,
   type Placement,
-} from "./placement.ts";
-export { groupedRoutingKey } from "./rules/call-placement.ts";
+} from "./partition-placement.ts";
+export { groupedRoutingKey } from "./rules/dispatch/call-placement.ts";
 export { aliasKey } from "./tables/partition-tables.ts";
-export { rejectUnconfirmed } from "./rules/late-replies.ts";
-export { isWaitingForCallees } from "./rules/ending-state.ts";
+export { rejectUnconfirmed } from "./rules/journal/late-replies.ts";
+export { isWaitingForCallees } from "./rules/calls/callee-wait-state.ts";
 export { findBreakingChanges } from "./records/register-deployment.ts";
 export { indexSubscribers } from "./tables/subscribers.ts";

@@ -14,5 +14,5 @@ export {
   encodeTimer,
 } from "./codec/row-codec.ts";
 export type { Invocation, JournalEntry, ObjectRow } from "./rows.ts";
-export { REPLY_BYTES_MAX } from "./limits.ts";
-export { sendToPartition } from "./rules/partition-outbox.ts";
+export { REPLY_BYTES_MAX } from "./settings.ts";
+export { sendToPartition } from "./rules/partitions/partition-outbox.ts";

@@ -2,8 +2,8 @@
 import type { CancelReason, Result } from "@holdfast/protocol";
 
 import type { EventMessage } from "./event-rows.ts";
+import type { Placement } from "./partition-placement.ts";
 import type { PermitGrantMessage, PermitReportMessage } from "./permit-rows.ts";
-import type { Placement } from "./placement.ts";
 import type { RestartInheritance, InvocationExtras, InvocationSource, HandlerTarget } from "./rows.ts";
 import type { ScheduleRunReport } from "./schedule-rows.ts";
 import type { StreamMessage } from "./sequence-rows.ts";
@@ -45,7 +45,7 @@ export type RemoteRequester = {
 /** Submits a call or a send. The sender has validated it, so the receiver never rejects it. */
 export type InvokeMessage = {
   readonly kind: "invoke";
-  /** Absent if the sender is not a handler. Such a message gets no `reply`. See `rules/remote-starts.ts`. */
+  /** Absent if the sender is not a handler. Such a message gets no `reply`. See `lifecycle/forward-submission.ts`. */
   readonly requester?: RemoteRequester | undefined;
   readonly id: string;
   readonly target: HandlerTarget;
@@ -117,7 +117,7 @@ export type TaskMessage = {
   readonly result?: Result | undefined;
 };
 
-/** See `rules/wait-probe.ts`. */
+/** See `lifecycle/deadlock-probe.ts`. */
 export type WaitProbeMessage = {
   readonly kind: "wait-probe";
   readonly call: Omit<Task, "kind">;

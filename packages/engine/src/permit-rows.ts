@@ -1,4 +1,4 @@
-/** The rows and messages that apply one handler rule to all partitions together. See `rules/limit-permits.ts`. */
+/** The rows and messages that apply one handler rule to all partitions together. See `limits/partition-permits.ts`. */
 import type { RateDebt } from "./rows.ts";
 
 /**

@@ -25,9 +25,9 @@ import type {
 
 import type { BacklogPosition } from "./backlog-rows.ts";
 import type { CancelKey } from "./cancel-key.ts";
-import type { RestartInheritance, InheritedCall } from "./inheritance-rows.ts";
-import type { RetentionName } from "./limits.ts";
+import type { RestartInheritance, InheritedCall } from "./restart-inheritance.ts";
 import type { WrittenStream } from "./sequence-rows.ts";
+import type { RetentionName } from "./settings.ts";
 
 export type { RestartInheritance, InheritedCall };
 
@@ -54,7 +54,7 @@ export type JournalEntry = {
   /** Deployment that issued the command; "" for notifications and the input. */
   readonly deployment: string;
   /**
-   * The origin of a notification: "timer", "ingress", "admin", an invocation id, or a cause from `step-cause.ts`. For the
+   * The origin of a notification: "timer", "ingress", "admin", an invocation id, or a cause from `step-failure-count.ts`. For the
    * input, the stamp from `schema-stamp.ts`. "" for other commands.
    */
   readonly cause: string;
@@ -63,7 +63,7 @@ export type JournalEntry = {
 /** The cancellation of the caller cancels an `owned` call, but not a `cleanup` call. */
 export type CallMode = "owned" | "cleanup" | "cancelled";
 
-/** The wait of a failed invocation for its callees. See `rules/ending.ts`. */
+/** The wait of a failed invocation for its callees. See `lifecycle/callee-wait.ts`. */
 export type CalleeWait = {
   readonly since: number;
   /** The number of open calls, or 0 once the wait is over. */
@@ -160,16 +160,16 @@ export type RecordedOutcome = {
   readonly value?: string;
 };
 
-/** Optional invocation fields, stored like `CallExtras`. Change them with `setExtras` in rules/fold.ts. */
+/** Optional invocation fields, stored like `CallExtras`. Change them with `setExtras` in core/apply-context.ts. */
 export type InvocationExtras = CallExtras & {
   /**
-   * Input fields by which operators can search for the invocation (see `rules/tags.ts`). Never empty. The store searches
+   * Input fields by which operators can search for the invocation (see `core/tags.ts`). Never empty. The store searches
    * their JSON.
    */
   readonly tags?: Tags;
   /** The key of the timer that expires the invocation if it has not started in time. */
   readonly expiry?: string;
-  /** The key of the timer that cancels the invocation. See `rules/deadlines.ts`. */
+  /** The key of the timer that cancels the invocation. See `calls/deadlines.ts`. */
   readonly deadline?: string;
   /** Set once a deadline has cancelled the invocation. */
   readonly isPastDeadline?: true;
@@ -178,17 +178,17 @@ export type InvocationExtras = CallExtras & {
   /** The key of the handler's bucket. Set while the invocation is holding or waiting for a slot in that bucket. */
   readonly handlerBucket?: string;
   readonly claim?: QueueClaim;
-  /** Set while the invocation is in the backlog. See `rules/backlog.ts`. */
+  /** Set while the invocation is in the backlog. See `dispatch/backlog.ts`. */
   readonly backlog?: BacklogPosition;
   /** Set while a new call that has left the backlog is in a limit queue. See `selectQueue`. */
   readonly isReturned?: true;
-  /** The number of initial attempts that did not reach a handler. See `rules/unreached.ts`. */
+  /** The number of initial attempts that did not reach a handler. See `dispatch/undelivered-attempts.ts`. */
   readonly unreachedAttempts?: number;
-  /** The interruptions that precede `attempt`. Set if the attempt before it did not reach a handler. See `rules/interruptions.ts`. */
+  /** The interruptions that precede `attempt`. Set if the attempt before it did not reach a handler. See `dispatch/interrupted-attempts.ts`. */
   readonly interruptions?: Readonly<Record<"attempt" | "failedEntries" | "lostEntries", number>>;
   /** Set if a request chose the deployment before any attempt reached a handler. */
   readonly hasRequestedDeployment?: true;
-  /** The number of the release that counts the invocation as stalled. See `rules/release-outcomes.ts`. */
+  /** The number of the release that counts the invocation as stalled. See `deployments/release-outcomes.ts`. */
   readonly stalledOn?: number;
   /** The time of the last cancel signal. Absent after completion, and for signals from before the seventh edition. */
   readonly cancelledAt?: number;
@@ -203,11 +203,11 @@ export type InvocationExtras = CallExtras & {
   readonly outcomes?: readonly RecordedOutcome[];
   /** Increases with every change of `outcomes`. */
   readonly outcomesVersion?: number;
-  /** Set on a failure with a key, if its row and journal outlive `keptUntil`. See `rules/failure-retention.ts`. */
+  /** Set on a failure with a key, if its row and journal outlive `keptUntil`. See `restarts/failure-retention.ts`. */
   readonly restartableUntil?: number;
   /** Set once `keptUntil` has passed for such a failure. The next call with its key replaces it. */
   readonly isKeyReleased?: true;
-  /** Set while a failure is waiting for an operator. The store searches for this name. See `rules/unhandled-failures.ts`. */
+  /** Set while a failure is waiting for an operator. The store searches for this name. See `restarts/unhandled-failures.ts`. */
   readonly isUnhandledFailure?: true;
   /**
    * Set if a send started the invocation, and a call could join it through its idempotency key or workflow key. Also set on the
@@ -223,7 +223,7 @@ export type InvocationExtras = CallExtras & {
   readonly partial?: "copy" | "edited";
   /** Set on a restart that replaces the input or a result, if it validates its state. */
   readonly isEdited?: true;
-  /** Set if the invocation ended before its first attempt, because its state had changed. See `rules/state-validation.ts`. */
+  /** Set if the invocation ended before its first attempt, because its state had changed. See `restarts/state-validation.ts`. */
   readonly isOutdated?: true;
   /** The last restart of this invocation that ended in that way. It can be removed before this invocation. */
   readonly outdatedRestart?: { readonly id: string; readonly isEdited: boolean };
@@ -231,7 +231,7 @@ export type InvocationExtras = CallExtras & {
   readonly ownSignalsFrom?: number;
   /** The streams that the invocation has written to. */
   readonly streams?: readonly WrittenStream[];
-  /** The ids of the lists that the journal contains reads of. See `rules/lists.ts`. */
+  /** The ids of the lists that the journal contains reads of. See `streams/state-lists.ts`. */
   readonly lists?: readonly number[];
   /** The size of the items of those reads, in bytes. A replay needs that much memory in addition to the journal. */
   readonly listBytes?: number;
@@ -255,7 +255,7 @@ export type InvocationExtras = CallExtras & {
 
 /**
  * A position in a scope's queue, held by an invocation that is also waiting in its handler's queue. See
- * `rules/limit-queues.ts`.
+ * `limits/limit-queues.ts`.
  */
 export type QueueClaim = {
   /** The key of the bucket that is excluded from round-robin scheduling while the claim exists. */
@@ -275,7 +275,7 @@ export type Invocation = {
   readonly inputHash: number;
   /**
    * The string from which the handler's random seed is derived. It is the invocation's id, or the `seedId` of the earlier
-   * invocation whose work this invocation continues. An id that can be reused gets a suffix. See `rules/identity.ts`.
+   * invocation whose work this invocation continues. An id that can be reused gets a suffix. See `restarts/restart-identity.ts`.
    */
   readonly seedId: string;
   inherited: RestartInheritance | undefined;
@@ -326,7 +326,7 @@ export type Invocation = {
   readonly waiters: Waiter[];
   /**
    * The signal indexes of the settled awakeables. Also contains `CANCEL_SIGNAL` while a repeated cancellation is being held
-   * back (see `rules/cancel-signal.ts`).
+   * back (see `journal/cancel-signal.ts`).
    */
   readonly settledSignals: Set<number>;
   /** Number of signals in the journal, by name. */
@@ -343,7 +343,7 @@ export type Invocation = {
   readonly breaks: IdlePeriod[];
   /**
    * The next time that retention removes something: the end of the journal's retention or `keptUntil`, whichever is earlier.
-   * 0 until the invocation completes. `retain` in rules/completion.ts sets both fields.
+   * 0 until the invocation completes. `retain` in lifecycle/completion.ts sets both fields.
    */
   nextRemovalAt: number;
   /** The time until which the outcome is kept for attaching and idempotency. 0 until the invocation completes. */
@@ -401,7 +401,7 @@ export type QueueRange = { head: number; tail: number; length: number };
 /**
  * The counters and queues of a limit bucket. A bucket is a scope, or the part of a scope that a limit key selects: `s`,
  * `s/a`, `s/a/b`. An invocation counts in the bucket of its scope and limit key, and in all ancestor buckets. Service and
- * handler rules also have buckets. See `rules/limit-rules.ts`.
+ * handler rules also have buckets. See `limits/limit-rules.ts`.
  */
 export type BucketRow = {
   /** The number of invocations that hold a slot in this bucket or its descendants. */
@@ -435,7 +435,7 @@ export type BucketRow = {
   debt: RateDebt | undefined;
   /** The key of the timer for the bucket's debt, or "" if there is none. */
   timer: string;
-  /** These three fields describe work that continues in later records. See `rules/limit-slices.ts`. */
+  /** These three fields describe work that continues in later records. See `limits/deferred-queue-work.ts`. */
   isDraining?: true | undefined;
   sweep?: BucketSweep | undefined;
   /** In a service's bucket, the running invocations that have yet to be counted toward a changed rule. */
@@ -453,7 +453,7 @@ export type BucketSweep = {
   repeat?: { readonly moves: boolean };
 };
 
-/** The rate allowance that has been used and not yet replenished, as of `at`. See `rules/limit-rates.ts`. */
+/** The rate allowance that has been used and not yet replenished, as of `at`. See `limits/rate-limits.ts`. */
 export type RateDebt = { readonly amount: number; readonly at: number; readonly rate: Rate };
 
 /** The ids of the in-flight calls in a `debounce` or `singleton` group. "" means none. */
@@ -501,7 +501,7 @@ export type TagPathsRow = { paths: readonly TagPath[] };
 export type DocumentRow = { text: string };
 
 /**
- * The timers that wait for a record with a budget left (see `rules/slices.ts`). Positions in this list are stored, so only
+ * The timers that wait for a record with a budget left (see `core/work-budget.ts`). Positions in this list are stored, so only
  * append to it.
  */
 export const SLICE_KINDS = [

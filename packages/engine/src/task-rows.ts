@@ -71,7 +71,7 @@ export type WaitSearchNode = {
   readonly from: number;
 };
 
-/** The state of a depth-first search for a chain of waits. See `rules/wait-search.ts`. */
+/** The state of a depth-first search for a chain of waits. See `calls/wait-chain-search.ts`. */
 export type WaitSearch = {
   readonly goal: string;
   readonly mustPassOurs: boolean;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseAddress } from "./address.ts";
-import { openMysqlEntries } from "./mysql-entries.ts";
+import { openMysqlEntries } from "./mysql-entry-store.ts";
 
 test("an address can list several hosts, and verifies TLS except on loopback", () => {
   const { servers } = parseAddress(" mysql://me:a%40b,c@one:1,[::1],127.0.0.1:3/my%20db\n");

@@ -8,7 +8,7 @@ import { MariadbServer } from "@holdfast/testkit/mariadb";
 import { lacksMysql, PROGRAMS } from "@holdfast/testkit/mysql-pair";
 import { createConnection } from "mysql2/promise";
 
-import { openMysqlEntries } from "./mysql-entries.ts";
+import { openMysqlEntries } from "./mysql-entry-store.ts";
 
 const MEMBERS = "performance_schema.replication_group_members";
 const bytes = Buffer.from("a");

@@ -8,7 +8,7 @@ import { after, before, describe, it } from "node:test";
 import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
-import { openMysqlEntries } from "./mysql-entries.ts";
+import { openMysqlEntries } from "./mysql-entry-store.ts";
 import { tableDefinitions, tableNames } from "./tables.ts";
 
 async function append(...where: Parameters<typeof openMysqlEntries>): Promise<string | undefined> {

@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
-import { openMysqlEntries } from "./mysql-entries.ts";
+import { openMysqlEntries } from "./mysql-entry-store.ts";
 
 /** Defaults that would break the log if its sessions used them. */
 const ADVERSE = [

@@ -7,6 +7,7 @@ import type { ResultSetHeader } from "mysql2/promise";
 import type { MysqlServer } from "./address.ts";
 import { UnavailableError } from "./errors.ts";
 import { AWAIT_BACKLOG_SQL, countSecondaries, hasGroupReplication } from "./group-replication.ts";
+import { openRoute, type SessionRoute } from "./proxy-route.ts";
 import {
   durabilityWarning,
   selectConfirmation,
@@ -24,7 +25,6 @@ import {
   type ReplicationPolicy,
   type ServerVariables,
 } from "./replication.ts";
-import { openRoute, type SessionRoute } from "./route.ts";
 import { openSession, type Driver, type Query, type Session } from "./session.ts";
 
 export type SqlValue = string | number | Uint8Array | null;

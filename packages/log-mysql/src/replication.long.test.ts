@@ -6,7 +6,7 @@ import { SharedLog } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
-import { openMysqlEntries } from "./mysql-entries.ts";
+import { openMysqlEntries } from "./mysql-entry-store.ts";
 
 const NEVER_MS = 1e9;
 const bytes = Buffer.from("a");

@@ -9,7 +9,7 @@ import { Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
-import { openMysqlEntries } from "./mysql-entries.ts";
+import { openMysqlEntries } from "./mysql-entry-store.ts";
 
 const VTCOMBO = process.env["HOLDFAST_TEST_VTCOMBO"];
 const skip =

@@ -1,2 +1,2 @@
 /** The shared log in NATS JetStream. */
-export { openNatsEntries } from "./nats-entries.ts";
+export { openNatsEntries } from "./nats-entry-store.ts";

@@ -20,7 +20,7 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 
 import { sequence } from "../../storage/src/log/log.contract.ts";
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
-import { openNatsEntries } from "./nats-entries.ts";
+import { openNatsEntries } from "./nats-entry-store.ts";
 import { parseAddress } from "./server-address.ts";
 
 test("an address has servers, a login, a name and options", () => {

@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 
 import { FileIncompleteError, rechunk, type SharedFiles } from "@holdfast/storage/shared";
 
-import type { ChunkStore } from "./pieces.ts";
+import type { ChunkStore } from "./chunk-store.ts";
 
 /**
  * The age after which pieces that belong to no complete file are assumed to be left over from a crashed writer. The value

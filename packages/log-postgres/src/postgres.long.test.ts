@@ -5,7 +5,7 @@ import { PgBouncer, pgBouncerProgram, postgresPrograms, PostgresServer, until } 
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
 import { parseAddress } from "./database-address.ts";
-import { openPostgresEntries } from "./postgres-entries.ts";
+import { openPostgresEntries } from "./postgres-entry-store.ts";
 
 test("an address may have several hosts, and a schema", () => {
   assert.deepEqual(parseAddress("postgres://me:a%40b@one:1,two:2/db?schema=mine&sslmode=require"), {

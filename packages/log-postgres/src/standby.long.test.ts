@@ -4,7 +4,7 @@ import { describe, it, type TestContext } from "node:test";
 import { SharedLog } from "@holdfast/storage/shared";
 import { postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
 
-import { openPostgresEntries } from "./postgres-entries.ts";
+import { openPostgresEntries } from "./postgres-entry-store.ts";
 
 const WAITING = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 

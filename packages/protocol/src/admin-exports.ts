@@ -59,11 +59,11 @@ export {
   type HistorySeries,
   type ReleaseMarker,
   type SeriesKind,
-} from "./admin/history.ts";
+} from "./admin/metrics-history.ts";
 export type { CallTree, CallTreeNode, CallTreeOptions } from "./admin/call-tree.ts";
-export type { ServerCounts } from "./admin/counts.ts";
+export type { ServerCounts } from "./admin/server-counts.ts";
 export { SEARCH_LENGTH_MAX, type SearchResult, type SearchResults } from "./admin/search.ts";
-export type { Page } from "./admin/page.ts";
+export type { Page } from "./admin/pagination.ts";
 export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
 export type {
   ClusterInfo,
@@ -108,7 +108,7 @@ export {
   type JournalExportLine,
   type JournalExportOptions,
   TagCounter,
-} from "./admin/check.ts";
+} from "./admin/compatibility-check.ts";
 export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
 export {
   formatCheckHeadline,
@@ -117,7 +117,7 @@ export {
   hasVerdicts,
   formatScheduleFinding,
   withoutOtherServices,
-} from "./admin/check-text.ts";
+} from "./admin/compatibility-text.ts";
 export {
   rollbackSourceRelease,
   rollbackWarnings,
@@ -126,7 +126,7 @@ export {
   countUncheckable,
   type RollBack,
   type RollBackRequest,
-} from "./admin/roll-back.ts";
+} from "./admin/rollback.ts";
 export {
   mayAffectInFlight,
   formatSinceUsage,
@@ -135,7 +135,7 @@ export {
   unservedHeadline,
   type SinceName,
   type UnservedCause,
-} from "./admin/versions.ts";
+} from "./admin/code-versions.ts";
 export {
   SCHEDULE_STATUSES,
   type BackfillRequest,

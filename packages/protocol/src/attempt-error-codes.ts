@@ -1,4 +1,4 @@
-/** The numeric codes of an `ErrorMessage`. Code 572 carries a verdict (verdict.ts). Any other code, usually 500, is a thrown error. */
+/** The numeric codes of an `ErrorMessage`. Code 572 carries a verdict (replay-check-verdict.ts). Any other code, usually 500, is a thrown error. */
 
 /** The handler issued a command that differs from the one in its journal. */
 export const JOURNAL_MISMATCH = 570;

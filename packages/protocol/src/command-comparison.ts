@@ -15,7 +15,7 @@ import {
   type InvocationTarget,
   type Result,
 } from "./message.ts";
-import { stripTypeMarkers } from "./value-marks.ts";
+import { stripTypeMarkers } from "./value-type-markers.ts";
 
 /** The first field in which two commands differ, with both values as text. */
 export type CommandDifference = { readonly field: string; readonly recorded: string; readonly now: string };

@@ -4,7 +4,7 @@ import { readAttemptTrace, writeAttemptTrace } from "./attempt-trace.ts";
 import type { InvalidEvent } from "./events.ts";
 import { readExtension, writeExtension } from "./extension-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
-import { readInheritedCommands, readInheritedKeys, writeInheritedKeys } from "./kept-keys-codec.ts";
+import { readInheritedCommands, readInheritedKeys, writeInheritedKeys } from "./inherited-keys-codec.ts";
 import { readLookAhead, writeLookAhead } from "./look-ahead-codec.ts";
 import {
   ErrorBehavior,
@@ -43,7 +43,7 @@ const NATIVE_RESTATE_VERSION = 6;
 
 /** The Start field that holds the number of entries in a replay check. */
 const TRIAL_ENTRIES = 140;
-/** The Start field that holds the handler of a strict invocation. See `strict-support.ts`. */
+/** The Start field that holds the handler of a strict invocation. See `strict-cancellation.ts`. */
 const STRICT_HANDLER = 151;
 /** The Suspension fields that hold `SuspensionFlags`. */
 const IS_PROVISIONAL = 101;

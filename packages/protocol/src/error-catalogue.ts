@@ -4,7 +4,7 @@
  *
  * A message starts with a capital letter, has no final period, states what failed, and quotes values. A placeholder such as
  * "{service}" is replaced by the error detail of that name. A hint is a sentence that says what to do. In a hint's command,
- * <id> and <deployment> are replaced by the error's own values. `packages/cli/src/ways-out.long.test.ts` runs these
+ * <id> and <deployment> are replaced by the error's own values. `packages/cli/src/suggested-fixes.long.test.ts` runs these
  * commands.
  *
  * A 5xx status means that the server is at fault or unavailable. Errors that the caller can correct are 4xx.

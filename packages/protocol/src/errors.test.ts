@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { assertGenerated } from "@holdfast/testkit";
 
 import { errorCatalogue } from "./error-catalogue.ts";
-import { errorDocumentation } from "./error-document.ts";
+import { errorDocumentation } from "./error-documentation.ts";
 import type { ErrorCatalogueEntry } from "./error-entry.ts";
 import { HoldfastError, isErrorCode, problemJson } from "./errors.ts";
 

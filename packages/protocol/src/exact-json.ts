@@ -6,7 +6,7 @@
 
 import { findRoundedInteger } from "./rounded-integer.ts";
 import { ValueDecodeError } from "./value-error.ts";
-import { BUFFER_MARKER } from "./value-marks.ts";
+import { BUFFER_MARKER } from "./value-type-markers.ts";
 
 /** A number with its source text. Its type is "object", so code that walks a value must test for it first. */
 export type ExactNumber = { readonly rawJSON: string };

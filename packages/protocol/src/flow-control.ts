@@ -1,6 +1,6 @@
 /** Scopes and limit keys, which limit rules use to bound how many invocations run concurrently. */
 import type { FlowControl } from "./message.ts";
-import { HANDLER_NAME_PATTERN, SERVICE_NAME_PATTERN } from "./names.ts";
+import { HANDLER_NAME_PATTERN, SERVICE_NAME_PATTERN } from "./name-patterns.ts";
 
 /** The maximum length of a scope and of each part of a limit key, in characters. */
 export const FLOW_PART_CHARACTERS_MAX = 36;

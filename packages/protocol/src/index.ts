@@ -1,11 +1,11 @@
 /** The types and formats that separately deployed programs must agree on. */
 
 export { INCOMPATIBLE_CODE, JOURNAL_MISMATCH, PROTOCOL_VIOLATION } from "./attempt-error-codes.ts";
-export { countNoun, formatNumber, pluralize } from "./counted.ts";
-export { formatExecutionCount } from "./execution-words.ts";
+export { countNoun, formatNumber, pluralize } from "./pluralize.ts";
+export { formatExecutionCount } from "./execution-count-text.ts";
 export { commandIdentity, isInheritedEffect, payloadIdentity, commandPayload } from "./command-identity.ts";
 export { hash32 } from "./hash32.ts";
-export type { InheritedCommand } from "./kept-commands.ts";
+export type { InheritedCommand } from "./inherited-commands.ts";
 export { ALL_STEPS, stepKey, StepKeys, type InheritedStepKeys } from "./step-keys.ts";
 export {
   ABORTED_KEY,
@@ -242,7 +242,12 @@ export {
   type SignedRequest,
 } from "./request-signature.ts";
 
-export { HANDLER_NAME_PATTERN, HEADER_NAME_PATTERN, isReservedName, SERVICE_NAME_PATTERN } from "./names.ts";
+export {
+  HANDLER_NAME_PATTERN,
+  HEADER_NAME_PATTERN,
+  isReservedName,
+  SERVICE_NAME_PATTERN,
+} from "./name-patterns.ts";
 export {
   UnstorableValueError,
   ValueDecodeError,
@@ -252,7 +257,7 @@ export {
   registeredErrorClass,
   registerErrorClass,
 } from "./value-codec.ts";
-export { MarkedError, brandErrorClasses } from "./marked-error.ts";
+export { MarkedError, brandErrorClasses } from "./branded-error.ts";
 export { isStoredBytes, toRawBytes, requireRawBytes } from "./raw-input.ts";
 export {
   isDeliveryId,
@@ -266,12 +271,12 @@ export {
   VERIFIED_HEADER,
   VERIFY_SUFFIX,
   type Verification,
-} from "./verification.ts";
-export { toLegacyEncoding } from "./value-marks.ts";
+} from "./webhook-verification.ts";
+export { toLegacyEncoding } from "./value-type-markers.ts";
 export { VALUE_TAGS } from "./value-tags.ts";
 export { QUERY_EXAMPLES, type QueryExample } from "./query-examples.ts";
-export { toCsv, formatQueryValue, rowsAsObjects } from "./query-text.ts";
-export { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "./changes.ts";
+export { toCsv, formatQueryValue, rowsAsObjects } from "./query-result-format.ts";
+export { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "./change-feed.ts";
 export { errorCauses, errorMessage, describeError, withCauses } from "./error-causes.ts";
 export { bareFailureMessage, stripStepPrefix, maskMessageValues } from "./failure-text.ts";
 export {
@@ -281,12 +286,12 @@ export {
   timeSpent,
   type TimeKind,
   type TimeSpent,
-} from "./time-spent.ts";
+} from "./time-breakdown.ts";
 export { formatLogLine } from "./log-line.ts";
-export { explainTlsError } from "./tls-fault.ts";
-export { formatBytes } from "./shown-bytes.ts";
-export { formatSetting } from "./shown-setting.ts";
-export { capitalize, toSingleLine, truncateText, formatLine, formatLines } from "./shown-text.ts";
+export { explainTlsError } from "./tls-errors.ts";
+export { formatBytes } from "./format-bytes.ts";
+export { formatSetting } from "./format-setting.ts";
+export { capitalize, toSingleLine, truncateText, formatLine, formatLines } from "./format-text.ts";
 export {
   DAY,
   HOUR,
@@ -298,8 +303,8 @@ export {
   parseStoredDuration,
   type Duration,
 } from "./duration.ts";
-export { parseInstant } from "./instant.ts";
-export { decodeTextFile } from "./file-text.ts";
+export { parseInstant } from "./parse-instant.ts";
+export { decodeTextFile } from "./decode-text-file.ts";
 
 export { errorCatalogue, type ErrorCode } from "./error-catalogue.ts";
 export type { ErrorCatalogueEntry, ErrorSource } from "./error-entry.ts";
@@ -349,7 +354,7 @@ export {
   type ExactNumber,
 } from "./exact-json.ts";
 export { findRoundedInteger, roundedIntegerMessage } from "./rounded-integer.ts";
-export { invocationStatusNote } from "./invocation-note.ts";
+export { invocationStatusNote } from "./invocation-status-note.ts";
 export {
   compareRuns,
   differenceText,
@@ -357,8 +362,8 @@ export {
   type ComparedStep,
   type StepDifference,
 } from "./run-comparison.ts";
-export { HighChurnMap } from "./busy-map.ts";
-export { redactAddress, redactAddresses } from "./shown-address.ts";
+export { HighChurnMap } from "./high-churn-map.ts";
+export { redactAddress, redactAddresses } from "./redact-address.ts";
 export {
   formatJsonPath,
   formatTagFilter,
@@ -391,10 +396,10 @@ export {
   removedWaitFinding,
   type ReplayBaseline,
   toBaseline,
-} from "./baseline.ts";
-export type { ErrorPathStep, LookAheadResult, LookAheadFailure } from "./outlook.ts";
-export { EVENT_LOOKUP_ROUNDS_MAX, eventQueryKey, toEventQuery, isEventQuery } from "./retained-data.ts";
-export type { EventLookup, EventQuery, ListTail } from "./retained-data.ts";
+} from "./replay-check-baseline.ts";
+export type { ErrorPathStep, LookAheadResult, LookAheadFailure } from "./look-ahead-result.ts";
+export { EVENT_LOOKUP_ROUNDS_MAX, eventQueryKey, toEventQuery, isEventQuery } from "./look-ahead-data.ts";
+export type { EventLookup, EventQuery, ListTail } from "./look-ahead-data.ts";
 export {
   COMPATIBLE,
   missingHandlerFinding,
@@ -408,8 +413,8 @@ export {
   type ReplayFinding,
   type ReplayCheckSubject,
   type Verdict,
-} from "./verdict.ts";
-export { usesStrictCancellation, STRICT_CANCEL_UNSUPPORTED } from "./strict-support.ts";
+} from "./replay-check-verdict.ts";
+export { usesStrictCancellation, STRICT_CANCEL_UNSUPPORTED } from "./strict-cancellation.ts";
 export {
   declaredScheduleName,
   OVERLAP_POLICIES,
@@ -428,7 +433,7 @@ export {
   scheduleOutcomeText,
   scheduleTargetText,
   scheduleTimingText,
-} from "./schedule-words.ts";
+} from "./schedule-text.ts";
 export {
   CONCURRENCY_MAX,
   isUnlimited,
@@ -450,7 +455,7 @@ export {
   type Queueing,
   type QueueOptions,
 } from "./queue-options.ts";
-export { shellQuote } from "./shell-word.ts";
+export { shellQuote } from "./shell-quote.ts";
 export {
   BATCH_SIZE_MAX,
   EVENT_BYTES_MAX,

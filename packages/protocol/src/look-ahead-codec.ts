@@ -1,9 +1,10 @@
 /** Encodes `LookAhead` in a Start message. */
+
+import type { EventLookup, ListTail, LookAheadData } from "./look-ahead-data.ts";
 import type { LookAhead, Result } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { readResult, VOID_RESULT, writeResult } from "./result-codec.ts";
-import type { EventLookup, ListTail, LookAheadData } from "./retained-data.ts";
 
 const RESULT_FIELDS = { void: 2, value: 3, failure: 4 };
 

@@ -111,7 +111,7 @@ export type HandlerManifest = HandlerOptions & {
   readonly renamedFrom?: readonly string[];
   /** The handler receives the request body as bytes, with any content type. See `raw-input.ts`. */
   readonly isRaw?: true;
-  /** The deployment must verify each request before the server accepts it. See `verification.ts`. */
+  /** The deployment must verify each request before the server accepts it. See `webhook-verification.ts`. */
   readonly verifies?: true;
   /** The lowercase names of the request headers that only the verifier receives. */
   readonly secretHeaders?: readonly string[];
@@ -190,7 +190,7 @@ export type EndpointManifest = {
   readonly takesKeptCommands?: true;
   /** The endpoint has interceptors, which need `trace` in Start. */
   readonly needsTrace?: true;
-  /** The SDK can run a replay check on a journal without executing anything. See `verdict.ts`. */
+  /** The SDK can run a replay check on a journal without executing anything. See `replay-check-verdict.ts`. */
   readonly judges?: true;
   /** Present if and only if `wires` contains "restate". */
   readonly restate?: RestateEndpoint;

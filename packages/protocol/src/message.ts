@@ -19,9 +19,9 @@ import {
   type StepStoppedMessage,
 } from "./extension-messages.ts";
 import type { Failure } from "./failure.ts";
-import type { InheritedCommand } from "./kept-commands.ts";
+import type { InheritedCommand } from "./inherited-commands.ts";
+import type { LookAheadData } from "./look-ahead-data.ts";
 import type { Queueing } from "./queue-options.ts";
-import type { LookAheadData } from "./retained-data.ts";
 import type { InheritedStepKeys } from "./step-keys.ts";
 import type { SuspendOptions, SuspensionFlags } from "./suspend-options.ts";
 import type { Tags } from "./tags.ts";
@@ -173,7 +173,7 @@ export type StartMessage = FlowControl & {
   takesSchemaNotes?: true;
   /** The engine supports `CancelCalls` and `EndCalls`. Older engines do not. */
   endsCalls?: true;
-  /** The journal records strict cancellation. See `strict-support.ts`. */
+  /** The journal records strict cancellation. See `strict-cancellation.ts`. */
   isStrict?: true;
   /** The schemas that the handler had when the invocation was accepted. */
   acceptedBy?: SchemaFingerprints;
@@ -191,7 +191,7 @@ export type StartMessage = FlowControl & {
   trace?: AttemptTrace;
   /** The tags that the engine currently has. Present if the handler has tags. */
   tags?: Tags;
-  /** Set for a replay check, in which the SDK only returns a verdict (`verdict.ts`). Requires `judges` in the manifest. */
+  /** Set for a replay check, in which the SDK only returns a verdict (`replay-check-verdict.ts`). Requires `judges` in the manifest. */
   isTrial?: true;
   /** In a replay check of a suspended invocation, what the invocation is waiting for. */
   awaitedBefore?: AwaitingSet;

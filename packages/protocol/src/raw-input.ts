@@ -3,7 +3,7 @@
  * displays inputs therefore handles it without knowing that the handler is raw.
  */
 
-import { BYTES_PREFIX } from "./value-marks.ts";
+import { BYTES_PREFIX } from "./value-type-markers.ts";
 
 /** Converts a caller's input for a raw handler to bytes. Returns undefined if it is not bytes, a string or `undefined`. */
 export function toRawBytes(input: unknown): Uint8Array | undefined {

@@ -1,6 +1,6 @@
 /** Reports misspelled options. They cause a warning and not an error, because a program may pass an object with extra fields. */
 import { closestName } from "./closest-name.ts";
-import { capitalize } from "./shown-text.ts";
+import { capitalize } from "./format-text.ts";
 
 /** A string is the dotted name that the option has elsewhere. That name is not accepted, but leads to the right suggestion. */
 type Names = { readonly [name: string]: true | string | Names };

@@ -11,7 +11,7 @@ import {
   UnstorableValueError,
   ValueDecodeError,
 } from "./value-codec.ts";
-import { stripTypeMarkers } from "./value-marks.ts";
+import { stripTypeMarkers } from "./value-type-markers.ts";
 
 // -- round trips -----------------------------------------------------------------------------------------------------
 

@@ -4,8 +4,8 @@ import { decodeBase64 } from "./base64url.ts";
 import { registeredErrorClass } from "./error-class-registry.ts";
 import { VALUE_DEPTH_MAX } from "./value-encoder.ts";
 import { ValueDecodeError } from "./value-error.ts";
-import { BUFFER_MARKER, BYTES_PREFIX } from "./value-marks.ts";
 import { isValueTag, type ValueTag } from "./value-tags.ts";
+import { BUFFER_MARKER, BYTES_PREFIX } from "./value-type-markers.ts";
 
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 /** Up to this length, a loop is faster than a call to `TextDecoder`. */

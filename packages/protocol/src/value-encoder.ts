@@ -4,8 +4,8 @@ import { encodeBase64 } from "./base64url.ts";
 import { nearestErrorClass, storedErrorName } from "./error-class-registry.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
 import { UnstorableValueError } from "./value-error.ts";
-import { BUFFER_MARKER, BYTES_PREFIX, errorClassMarker } from "./value-marks.ts";
 import { isValueTag } from "./value-tags.ts";
+import { BUFFER_MARKER, BYTES_PREFIX, errorClassMarker } from "./value-type-markers.ts";
 
 /** Deeper nesting is rejected. It is most likely a mistake, and could overflow a reader's stack. */
 export const VALUE_DEPTH_MAX = 500;

@@ -1,5 +1,5 @@
 /** Errors for values that cannot be stored or read. */
-import { MarkedError, brandErrorClasses } from "./marked-error.ts";
+import { MarkedError, brandErrorClasses } from "./branded-error.ts";
 
 /** Thrown by `encodeValue`. The message names the place in the value, the problem, and what to store instead. */
 export class UnstorableValueError extends MarkedError {

@@ -13,7 +13,7 @@ import type {
   OutputOfRef,
 } from "@holdfast/protocol";
 
-import type { CheckDurable } from "./durable.ts";
+import type { CheckDurable } from "./durable-value.ts";
 import type { TerminalError } from "./errors.ts";
 import type { OutputOf, SchemaRecord, StandardSchema } from "./standard-schema.ts";
 import type {

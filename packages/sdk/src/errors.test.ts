@@ -13,8 +13,8 @@ import {
   TimeoutError,
   UsageError,
 } from "./errors.ts";
-import { drive, failureIn } from "./testing/drive.ts";
-import { secondCopy } from "./testing/second-copy.ts";
+import { drive, failureIn } from "./testing/drive-handler.ts";
+import { secondCopy } from "./testing/second-sdk-copy.ts";
 
 const copy = await secondCopy();
 

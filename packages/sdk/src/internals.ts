@@ -5,8 +5,8 @@
 export { toDefinitions } from "./definition/definition.ts";
 export { endpointManifest } from "./endpoint/manifest.ts";
 export { type ByteTransport, NativeConnection } from "./endpoint/native-connection.ts";
-export { HandlerTable } from "./endpoint/program-table.ts";
-export { LeaderTerms } from "./node/terms.ts";
+export { HandlerTable } from "./endpoint/handler-table.ts";
+export { LeaderTerms } from "./node/leader-terms.ts";
 export { type Environment, systemEnvironment } from "./replay/environment.ts";
-export { OrphanedExecutions } from "./replay/executions.ts";
-export { createDrainTracker, systemDefer } from "./replay/turns.ts";
+export { OrphanedExecutions } from "./replay/step-executions.ts";
+export { createDrainTracker, systemDefer } from "./replay/microtask-drain.ts";

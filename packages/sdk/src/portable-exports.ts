@@ -38,8 +38,8 @@ export type {
   WaitForOptions,
 } from "./stream-types.ts";
 export type { FailedInvocation } from "./definition/failure-options.ts";
-export type { AttemptRetryOptions, ExecutionOptions } from "./definition/options.ts";
-export { raw } from "./definition/raw.ts";
+export type { AttemptRetryOptions, ExecutionOptions } from "./definition/execution-options.ts";
+export { raw } from "./definition/raw-input.ts";
 export {
   verifier,
   type Verifier,
@@ -56,7 +56,7 @@ export {
   type VerifierOptions,
   type WebhookSecrets,
 } from "./webhooks/providers.ts";
-export type { References } from "./definition/references.ts";
+export type { References } from "./definition/handler-references.ts";
 export type {
   Awakeable,
   CallOptions,
@@ -87,7 +87,7 @@ export type {
   WorkflowContext,
   WorkflowSharedContext,
 } from "./context.ts";
-export type { CheckDurable, Durable, NotDurable } from "./durable.ts";
+export type { CheckDurable, Durable, NotDurable } from "./durable-value.ts";
 export {
   CancelledError,
   MessageTooLargeError,
@@ -112,7 +112,7 @@ export type {
   TransactionOf,
 } from "./transactions/database.ts";
 export { transaction, type TransactionOptions, type TransactionUndo } from "./transactions/transaction.ts";
-export type { Turns } from "./replay/turns.ts";
+export type { Turns } from "./replay/microtask-drain.ts";
 export type {
   InputOf,
   OutputOf,

@@ -23,5 +23,5 @@ export {
   type BackupLocation,
   isS3Address,
   writeBackupFile,
-} from "./backup/backup-place.ts";
-export { S3Error } from "./backup/s3.ts";
+} from "./admin/operations/backup/backup-location.ts";
+export { S3Error } from "./admin/operations/backup/s3.ts";

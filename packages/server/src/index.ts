@@ -46,13 +46,13 @@ export {
 } from "@holdfast/storage/doctor";
 export { LogMovedError } from "@holdfast/storage/shared";
 
-export { writeBackupFile } from "./backup/backup-place.ts";
-export { backUpDirectory, restoreBackup } from "./backup/directory-backup.ts";
-export { openBucket, type S3Options } from "./backup/s3-address.ts";
-export { type S3Bucket, S3Error } from "./backup/s3.ts";
-export type { KafkaOptions } from "./embedded/embedded-kafka.ts";
-export type { OutboxOptions } from "./embedded/embedded-outbox.ts";
-export { Holdfast, type HoldfastOptions } from "./embedded/holdfast.ts";
+export { writeBackupFile } from "./admin/operations/backup/backup-location.ts";
+export { backUpDirectory, restoreBackup } from "./admin/operations/backup/directory-backup.ts";
+export { openBucket, type S3Options } from "./admin/operations/backup/s3-address.ts";
+export { type S3Bucket, S3Error } from "./admin/operations/backup/s3.ts";
+export type { KafkaOptions } from "./hosts/embedded/embedded-kafka.ts";
+export type { OutboxOptions } from "./hosts/embedded/embedded-outbox.ts";
+export { Holdfast, type HoldfastOptions } from "./hosts/embedded/holdfast.ts";
 export {
   InvocationFailedError,
   LocalClient,
@@ -60,20 +60,25 @@ export {
   type LocalHandle,
   type LocalSendOptions,
   type LocalWorkflow,
-} from "./embedded/local-client.ts";
-export { LocalPromise } from "./embedded/local-promise.ts";
-export type { ConsoleOptions } from "./embedded/own-console.ts";
-export type { LimitRules } from "./embedded/limit-rules.ts";
-export { Engine, type EngineLimits, type EngineOptions } from "./engine/engine.ts";
-export { logTo } from "./logging/line-writer.ts";
-export type { LogFields, LogLevel, LogLine } from "./logging/log-line.ts";
-export { superviseQueries } from "./query/query-supervisor.ts";
-export { rehearse, type Rehearsal } from "./rehearsal/rehearse.ts";
-export { loadConfig, type Config, type ConfigInput, type LoadedConfig } from "./server/config.ts";
-export { copyToDirectory, copyToShared, type Copied, type CopyOptions } from "./server/partitioned-copy.ts";
-export type { ClusterPart, RunningServer, ServerOptions } from "./server/running-server.ts";
-export { versionInfo } from "./server/served-engine.ts";
-export { startServer } from "./server/server.ts";
-export { LogUnreachableError } from "./server/shared-log-system.ts";
-export type { Setting } from "./server/setting-kinds.ts";
-export { environmentName, settings, type SettingKey } from "./server/settings.ts";
+} from "./hosts/embedded/local-client.ts";
+export { LocalPromise } from "./hosts/embedded/local-promise.ts";
+export type { ConsoleOptions } from "./hosts/embedded/embedded-console.ts";
+export type { LimitRules } from "./hosts/embedded/limit-rules.ts";
+export { Engine, type EngineLimits, type EngineOptions } from "./runtime/engine/engine.ts";
+export { logTo } from "./base/logging/line-writer.ts";
+export type { LogFields, LogLevel, LogLine } from "./base/logging/log-line.ts";
+export { superviseQueries } from "./sql/query-supervisor.ts";
+export { rehearse, type Rehearsal } from "./hosts/rehearsal/rehearse.ts";
+export { loadConfig, type Config, type ConfigInput, type LoadedConfig } from "./hosts/standalone/config.ts";
+export {
+  copyToDirectory,
+  copyToShared,
+  type Copied,
+  type CopyOptions,
+} from "./hosts/standalone/partitioned-copy.ts";
+export type { ClusterPart, RunningServer, ServerOptions } from "./hosts/standalone/running-server.ts";
+export { versionInfo } from "./hosts/standalone/serve-engine.ts";
+export { startServer } from "./hosts/standalone/server.ts";
+export { LogUnreachableError } from "./hosts/standalone/shared-log-backend.ts";
+export type { Setting } from "./hosts/standalone/setting-kinds.ts";
+export { environmentName, settings, type SettingKey } from "./hosts/standalone/settings.ts";

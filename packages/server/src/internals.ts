@@ -47,42 +47,53 @@ export {
   SharedLog,
 } from "@holdfast/storage/shared";
 
-export type { AdminSettings } from "./admin/admin-settings.ts";
+export type { AdminSettings } from "./admin/routes/admin-settings.ts";
 export { createAdmin } from "./admin/admin.ts";
-export { checkInvocations } from "./admin/check/check.ts";
+export { checkInvocations } from "./admin/operations/check/compatibility-check.ts";
 export type { ByteSocket } from "./base/byte-socket.ts";
 export { type Clock, createClock, systemClock } from "./base/clock.ts";
 export { VirtualClock } from "./base/virtual-clock.ts";
-export { LeaderEligibility } from "./cluster/fitness.ts";
+export { LeaderEligibility } from "./cluster/leader-eligibility.ts";
 export { ClusterMember, type Standby } from "./cluster/member.ts";
 export { toWriterId } from "./cluster/node.ts";
 export { openReplica, type ReplicaLocation } from "./cluster/replica.ts";
 export { SharedCheckpoints } from "./cluster/shared-checkpoints.ts";
 export { createStandby } from "./cluster/standby.ts";
-export { LocalClient } from "./embedded/local-client.ts";
-export { defaultEngineLimits, Engine, type EngineLimits, type EngineOptions } from "./engine/engine.ts";
-export { eventRecord } from "./engine/event-record.ts";
-export { StreamFeed } from "./engine/stream-feed.ts";
-export type { HttpHandler, HttpRequest } from "./http/exchange.ts";
-export { ReceiveBudget } from "./http/receive-budget.ts";
-export { PlainConnection } from "./http/plain-connection.ts";
-export { PlainRequestReader } from "./http/plain-request.ts";
-export { readPath } from "./http/request-path.ts";
-export { headerFilter } from "./http/stored-headers.ts";
+export { LocalClient } from "./hosts/embedded/local-client.ts";
+export {
+  defaultEngineLimits,
+  Engine,
+  type EngineLimits,
+  type EngineOptions,
+} from "./runtime/engine/engine.ts";
+export { eventRecord } from "./runtime/engine/event-record.ts";
+export { StreamFeed } from "./runtime/engine/stream-feed.ts";
+export type { HttpHandler, HttpRequest } from "./base/http/exchange.ts";
+export { ReceiveBudget } from "./base/http/receive-budget.ts";
+export { PlainConnection } from "./base/http/plain-connection.ts";
+export { PlainRequestReader } from "./base/http/plain-request.ts";
+export { readPath } from "./base/http/request-path.ts";
+export { headerFilter } from "./base/http/stored-headers.ts";
 export { decodeUtf8, exceededJsonLimit, findUnsafeKey } from "./base/strict-json.ts";
 export type { IngressSettings } from "./ingress/ingress-settings.ts";
-export { createEndpoints } from "./invoker/own-endpoints.ts";
+export { createEndpoints } from "./runtime/invoker/in-process-endpoints.ts";
 export { createIngress } from "./ingress/ingress.ts";
-export { checkInput } from "./bodies/input-check.ts";
-export { parseManifest, parseRestateManifest } from "./invoker/discovery.ts";
-export { NativeConnection as EngineConnection } from "./invoker/native-connection.ts";
-export { NativeTransport } from "./invoker/native-wire.ts";
-export type { HttpExchange, ExchangeListener } from "./invoker/restate/exchange.ts";
-export { RestateSession } from "./invoker/restate/restate-session.ts";
-export type { RestateAttempt, Session, SessionListener, WhenLeading, Transport } from "./invoker/wire.ts";
-export type { CheckpointThresholds } from "./partition/checkpointer.ts";
-export { CompletionWaiters } from "./partition/completions.ts";
-export { IdSecret } from "./partition/id-secret.ts";
-export { changeRules, requireRule } from "./engine/limit-rule-changes.ts";
+export { checkInput } from "./base/bodies/input-check.ts";
+export { parseManifest, parseRestateManifest } from "./runtime/invoker/discovery.ts";
+export { NativeConnection as EngineConnection } from "./runtime/invoker/native-connection.ts";
+export { NativeTransport } from "./runtime/invoker/native-transport.ts";
+export type { HttpExchange, ExchangeListener } from "./runtime/invoker/restate/http-exchange.ts";
+export { RestateSession } from "./runtime/invoker/restate/restate-session.ts";
+export type {
+  RestateAttempt,
+  Session,
+  SessionListener,
+  WhenLeading,
+  Transport,
+} from "./runtime/invoker/transport.ts";
+export type { CheckpointThresholds } from "./runtime/processor/checkpointer.ts";
+export { CompletionWaiters } from "./runtime/processor/completion-waiters.ts";
+export { IdSecret } from "./runtime/processor/id-secret.ts";
+export { changeRules, requireRule } from "./runtime/engine/limit-rule-changes.ts";
 export { evenLayout, partitionOfId, routeToPartition } from "@holdfast/engine";
-export type { MessageBatch, LinkProgress } from "./partition/partition-links.ts";
+export type { MessageBatch, LinkProgress } from "./runtime/processor/partition-links.ts";

@@ -5,4 +5,4 @@ export {
   TestEngine,
   type TestEngineInternals,
   type TestEngineOptions,
-} from "./embedded/test-engine.ts";
+} from "./hosts/embedded/test-engine.ts";

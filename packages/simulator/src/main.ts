@@ -80,7 +80,7 @@ async function execute(values: ReturnType<typeof readOptions>): Promise<number> 
     return problemsOf(tally).length === 0 ? 0 : 1;
   }
   if (values.mutants) {
-    const { testMutants } = await import("./mutants/hunt.ts");
+    const { testMutants } = await import("./mutants/mutation-testing.ts");
     return testMutants(values);
   }
   if (values.seed !== undefined || values.plan !== undefined) {

@@ -7,7 +7,7 @@
 import { ACTION_KINDS, timerDue, type Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import type { AppliedRecord } from "./invariants/durable-fold.ts";
+import type { AppliedRecord } from "./invariants/durable-state.ts";
 import { findEndMessage } from "./invariants/entries.ts";
 
 /** How late a timer must fire to count as a catch-up. */

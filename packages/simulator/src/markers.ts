@@ -5,7 +5,7 @@
 
 import type { Tables } from "@holdfast/engine";
 
-import type { AppliedRecord } from "./invariants/durable-fold.ts";
+import type { AppliedRecord } from "./invariants/durable-state.ts";
 import type { Monitor } from "./invariants/monitor.ts";
 import type { EventOf, WorldEvent } from "./invariants/world-event.ts";
 import { LOG_MARKERS, LogMarkers, type LogMarker } from "./markers-log.ts";

@@ -27,4 +27,4 @@ export {
   type RestoreOptions,
   SYNC_CHUNK_BYTES,
 } from "./backup/restore.ts";
-export { backUpOffline, DirectoryDamagedError } from "./backup/stopped-directory.ts";
+export { backUpOffline, DirectoryDamagedError } from "./backup/offline-backup.ts";

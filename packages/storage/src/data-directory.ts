@@ -7,8 +7,8 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { lockDirectory, type DirectoryLock } from "./directory-lock.ts";
-import { requireFileTypes } from "./directory-obstacles.ts";
 import { errorMessage } from "./error-message.ts";
+import { requireFileTypes } from "./file-type-check.ts";
 import { LogPositionWriter, readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { EmbeddedLog } from "./log/embedded-log.ts";
 import { NodeDisk } from "./log/node-disk.ts";
@@ -17,7 +17,7 @@ import { requireOnePartition } from "./partition-layout.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
 
 export { DirectoryLockedError } from "./directory-lock.ts";
-export { DirectoryObstructedError, requireFileTypes } from "./directory-obstacles.ts";
+export { DirectoryObstructedError, requireFileTypes } from "./file-type-check.ts";
 export {
   createLayout,
   partitionDirectories,

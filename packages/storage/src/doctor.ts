@@ -36,8 +36,8 @@ import {
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
-import { requireFileTypes } from "./directory-obstacles.ts";
 import { errorMessage } from "./error-message.ts";
+import { requireFileTypes } from "./file-type-check.ts";
 import { readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { inspectLog, type LogInspection } from "./log/inspect.ts";
 import { readBatches } from "./log/log-reader.ts";
@@ -50,10 +50,10 @@ import {
   requirePartitionData,
   type StoredLayout,
 } from "./partition-layout.ts";
+import { StoreFormatError } from "./store/checkpoint-store.ts";
+import { requireFormat } from "./store/store-connection.ts";
 import { StoreRows } from "./store/store-rows.ts";
-import { requireFormat } from "./store/store-schema.ts";
 import { findDamage, type FoundDamage } from "./store/store-verification.ts";
-import { StoreFormatError } from "./store/store.ts";
 
 const CHECKPOINT_FILE = "checkpoint.db";
 /** The maximum number of findings reported. One damaged page can hold many rows. */

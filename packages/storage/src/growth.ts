@@ -27,10 +27,10 @@ import {
   writePlaceholderStore,
   type StoredLayout,
 } from "./partition-layout.ts";
-import { growPartitions, type NewPartition, type OldPartition } from "./store/grow-stores.ts";
+import type { RowWrite } from "./store/checkpoint-store.ts";
+import { growPartitions, type NewPartition, type OldPartition } from "./store/repartition-stores.ts";
 import { rowSource } from "./store/row-source.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
-import type { RowWrite } from "./store/store.ts";
 
 export { growPartitions, type NewPartition };
 

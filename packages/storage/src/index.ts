@@ -21,7 +21,7 @@ export {
   sortPosition,
   withCurrentReason,
 } from "./store/invocation-order.ts";
-export { mergeFailures, mergeTagCounts } from "./store/merge-tallies.ts";
+export { mergeFailures, mergeTagCounts } from "./store/merge-counts.ts";
 export { rowSource } from "./store/row-source.ts";
 export { storeCorruptError } from "./store/store-damage.ts";
 export {
@@ -47,7 +47,7 @@ export {
   StoreFormatError,
   type StoreTable,
   StoreUpgradeError,
-} from "./store/store.ts";
+} from "./store/checkpoint-store.ts";
 export { TagValueCounter, tagSearchStrings } from "./store/tag-counts.ts";
 export { COPY_SLICE_BYTES, copyInSlices } from "./sliced-copy.ts";
-export { startWorker } from "./worker-source.ts";
+export { startWorker } from "./start-worker.ts";

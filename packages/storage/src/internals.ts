@@ -5,7 +5,7 @@ export { EmbeddedLog } from "./log/embedded-log.ts";
 export { decodeFrame, decodeHeader, encodeFrame, frameBytes, type FrameHeader } from "./log/frame.ts";
 export { readBatches } from "./log/log-reader.ts";
 export { NodeDisk } from "./log/node-disk.ts";
-export { probeDisk } from "./log/probe.ts";
+export { probeDisk } from "./log/disk-probe.ts";
 export { recoverLog, type LogRecovery, scanLog } from "./log/recover.ts";
 export {
   decodeSegmentHeader,
@@ -14,10 +14,10 @@ export {
   SEGMENT_HEADER_BYTES,
   segmentFileName,
 } from "./log/segment.ts";
-export { parseChunkKey, ENTRY_INDEX_BITS } from "./store/journal-place.ts";
+export { parseChunkKey, ENTRY_INDEX_BITS } from "./store/journal-chunk-key.ts";
 export { STORE_TABLES, unpackWrites } from "./store/packed-writes.ts";
 export { readBlob } from "./store/invocation-rows.ts";
 export { SqliteStore } from "./store/sqlite-store.ts";
 export { StoreRows } from "./store/store-rows.ts";
-export { startWorker } from "./worker-source.ts";
-export { isSystemEntry } from "./system-entries.ts";
+export { startWorker } from "./start-worker.ts";
+export { isSystemEntry } from "./system-files.ts";

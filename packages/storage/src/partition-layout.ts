@@ -10,7 +10,7 @@ import { DatabaseSync } from "node:sqlite";
 import type { PartitionLayout } from "@holdfast/engine";
 
 import { chownToDirectoryOwner } from "./directory-lock.ts";
-import { DirectoryObstructedError } from "./directory-obstacles.ts";
+import { DirectoryObstructedError } from "./file-type-check.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { APPLICATION_ID } from "./store/store-tables.ts";
 

@@ -6,7 +6,7 @@ import { BlockList, Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 
 /**
- * Returns true inside the private network namespace in which a cluster test reruns itself (Slipway's own-network.ts). In
+ * Returns true inside the private network namespace in which a cluster test reruns itself (Slipway's network-namespace.ts). In
  * that namespace, loopback has a known address and there is no other interface through which a packet could leave. The pods'
  * bridges are created later.
  */

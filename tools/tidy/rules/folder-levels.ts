@@ -1,5 +1,5 @@
 // Enforces the layers inside packages. A directory may import only from lower layers, so it can be understood without the
-// higher ones. docs/internals/architecture.md shows the server's table.
+// higher ones. The server has its own rule in server-parts.ts.
 
 import { posix } from "node:path";
 
@@ -13,61 +13,34 @@ type Level = readonly [name: string, contents: string];
  * The layers of each package, from top to bottom. Unlisted files directly under src are entry points, which may import any
  * layer.
  */
-export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
-  "packages/server": [
-    ["embedded", "The embedded engine: `Holdfast.open` and `createTestEngine`"],
-    ["rehearsal", "Loads restored data without an engine, and reports what a start would do"],
-    ["supervisor", "Runs one process for each partition, and passes connections to them"],
-    ["server", "`startServer`, which reads the settings and serves the lower layers on two ports"],
-    ["cluster", "Leader election, followers and request forwarding for a shared log"],
-    ["incidents", "Incident detection, history and notification"],
-    ["deadlocks", "Finds and breaks the deadlocks that span partitions"],
-    ["admin", "The admin API, with one directory per subject; `restate/` serves Restate's tools"],
-    ["alerts", "Storage and delivery of alerts to chat, PagerDuty and webhooks"],
-    ["history", "Statistics of the last 30 days, for charts and analysis"],
-    ["backup", "Online and scheduled backups to directories and S3-compatible stores"],
-    ["kafka", "Starts invocations from the records of Kafka topics"],
-    ["outbox", "Starts invocations from a table in the application's database"],
-    ["query", "SQL queries over documented views, in a separate process"],
-    ["ingress", "The HTTP API for callers; `auth/` verifies their tokens"],
-    ["engine", "`Engine`, which combines the log, partition and invoker for the APIs"],
-    ["invoker", "Discovery, attempts and connections to handlers; `restate/` serves Restate's SDKs"],
-    ["schedules", "Calendar calculations, validation of schedule settings, and occurrence times"],
-    ["tracing", "Span export to an OpenTelemetry collector"],
-    ["partition", "Applies and logs records, performs their effects, and runs checkpoints and timers"],
-    ["bodies", "Validates, hashes and converts bodies, in worker threads if they are large"],
-    ["http", "The HTTP server of both APIs, and its limits"],
-    ["metrics", "Metric definitions (`families.ts`), counters and the output of `/metrics`"],
-    ["logging", "The server log and the aggregation of repeated lines"],
-    ["base", "Clocks, byte sockets and strict JSON parsing"],
-  ],
+const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   "packages/engine": [
     ["growth", "Divides the rows of stopped partitions among more partitions"],
-    ["apply.ts", "`Partition`, which applies one record and returns its effects"],
+    ["state-machine.ts", "`StateMachine`, which applies one record and returns its effects"],
     ["check", "Consistency checks of the tables"],
     ["records", "One file per record type; `attempt-messages/` implements handler commands"],
     [
       "rules",
-      "Shared logic for attempts, locks, limits, timers and journals; `restate.ts` covers Restate's SDKs",
+      "Shared logic for attempts, locks, limits, timers and journals; `restate-compatibility.ts` covers Restate's SDKs",
     ],
     ["tables", "The state of a partition: in-memory rows on top of a checkpoint"],
     ["codec", "The encoding of records and rows in every released format"],
     ["effect.ts", "The output of the state machine"],
-    ["record.ts", "The input of the state machine"],
+    ["log-record.ts", "The input of the state machine"],
     ["partition-rows.ts", "The messages between partitions, and the rows of their outboxes"],
     ["permit-rows.ts", "The rows and messages of limits that span partitions"],
     ["event-rows.ts", "The rows of events, their waiters and their batches"],
     ["rows.ts", "The stored rows"],
     ["cancel-key.ts", "The key and the events that cancel an invocation"],
-    ["page-row.ts", "A page of a stream or list"],
+    ["sequence-page.ts", "A page of a stream or list"],
     ["sequence-rows.ts", "The rows of streams and lists"],
     ["schedule-rows.ts", "The rows and record payloads of schedules"],
     ["task-rows.ts", "The remaining work of large cancellations, kills, completions and deadlock searches"],
     ["backlog-rows.ts", "The queues of the backlog and the circuit breakers of deployments"],
-    ["inheritance-rows.ts", "What a restart inherits from its original"],
+    ["restart-inheritance.ts", "What a restart inherits from its original"],
     ["release-rows.ts", "The release history of a service"],
-    ["placement.ts", "Maps IDs and keys to partitions"],
-    ["limits.ts", "The settings and limits of the state machine"],
+    ["partition-placement.ts", "Maps IDs and keys to partitions"],
+    ["settings.ts", "The settings and limits of the state machine"],
     ["versions.ts", "The versions of stored data, and the behaviors of each edition"],
     ["json-hash.ts", "The hash that binds an idempotency key to its input"],
     ["hash.ts", "Hash functions that return the same result on every machine"],
@@ -83,10 +56,10 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["log", "The local log, with one write and one sync per batch in a separate thread"],
     ["moved-directory.ts", "Marks a data directory whose data has moved elsewhere"],
     ["directory-lock.ts", "Restricts a data directory to one process"],
-    ["directory-obstacles.ts", "Reports files that prevent the use of a data directory"],
-    ["system-entries.ts", "Recognizes the files that an operating system adds to a directory"],
+    ["file-type-check.ts", "Reports files that prevent the use of a data directory"],
+    ["system-files.ts", "Recognizes the files that an operating system adds to a directory"],
     ["sliced-copy.ts", "Copies large values over several event loop ticks"],
-    ["worker-source.ts", "Starts worker threads"],
+    ["start-worker.ts", "Starts worker threads"],
     ["error-message.ts", "Returns the message of a thrown value"],
   ],
   "packages/sdk": [
@@ -102,7 +75,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["definition", "Handler options, schemas, durations, retry policies and the manifest"],
     ["context.ts", "The types of `ctx`"],
     ["stream-types.ts", "The types of streams, lists and events that `ctx` uses"],
-    ["durable.ts", "The type of storable values"],
+    ["durable-value.ts", "The type of storable values"],
     ["standard-schema.ts", "Schema types and validation"],
     ["errors.ts", "Errors that handlers throw and catch"],
   ],
@@ -115,9 +88,9 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["server-sent-events.ts", "Parses the response of a stream"],
     ["events.ts", "Sends events"],
     ["transport.ts", "Sends requests and converts responses to values and errors"],
-    ["overload.ts", "Retries requests that an overloaded server has rejected"],
-    ["servers.ts", "Sends a request to an available server among the configured addresses"],
-    ["address.ts", "The paths and headers of calls"],
+    ["overload-retry.ts", "Retries requests that an overloaded server has rejected"],
+    ["server-selector.ts", "Sends a request to an available server among the configured addresses"],
+    ["call-address.ts", "The paths and headers of calls"],
     ["errors.ts", "Client errors"],
     ["value-format.ts", "The decoded and exact forms of values"],
     ["default-fetch.ts", "The default `fetch` outside Node"],
@@ -126,15 +99,15 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   "packages/cli": [
     ["commands", "One file per command"],
     ["init", "`init`, which creates a project and installs its dependencies"],
-    ["check", "`check`, which replays journals against the services of a file in a separate process"],
+    ["replay-check", "`check`, which replays journals against the services of a file in a separate process"],
     ["dev", "`dev`, which runs a server and the services of a file, and reloads them on changes"],
     ["loader", "Loads TypeScript projects: tsconfig, module resolution and compilation"],
     ["invocations", "Invocation selection and bulk actions"],
     ["server", "Options, startup errors and signal handling for commands that run a server"],
-    ["calling", "Parses the target and options of a call, and prints example calls"],
+    ["handler-calls", "Parses the target and options of a call, and prints example calls"],
     ["shared", "Shared input and output: connections, options, JSON, addresses and deployments"],
     ["command.ts", "The command type and common options"],
-    ["failure.ts", "Converts errors to messages and exit codes"],
+    ["error-report.ts", "Converts errors to messages and exit codes"],
     ["output", "Text, table and JSON output"],
     ["cli-error.ts", "CLI errors with hints"],
     ["exit-code.ts", "Exit codes"],
@@ -185,10 +158,12 @@ export const folderLevels: Rule = {
   name: "folder-levels",
   applies: (file) => file.syntax !== undefined && !file.isTest && file.workspace in LEVELS,
   check: (files) =>
-    files.flatMap((file) => (file.syntax?.imports ?? []).flatMap((imported) => judge(file, imported) ?? [])),
+    files.flatMap((file) =>
+      (file.syntax?.imports ?? []).flatMap((imported) => checkImport(file, imported) ?? []),
+    ),
 };
 
-function judge(file: SourceFile, { specifier, offset }: ImportedModule): Finding | undefined {
+function checkImport(file: SourceFile, { specifier, offset }: ImportedModule): Finding | undefined {
   const levels = (LEVELS[file.workspace] ?? []).map(([name]) => name);
   const from = levelOf(file, file.path);
   // Skip package imports and files outside src.
@@ -211,10 +186,4 @@ function judge(file: SourceFile, { specifier, offset }: ImportedModule): Finding
 function levelOf({ workspace }: SourceFile, path: string): string | undefined {
   const source = `${workspace}/src/`;
   return path.startsWith(source) ? path.slice(source.length).split("/", 1)[0] : undefined;
-}
-
-/** Renders the server's table for docs/internals/architecture.md. */
-export function levelsDocument(): string {
-  const rows = (LEVELS["packages/server"] ?? []).map(([name, contents]) => `| \`${name}\` | ${contents} |`);
-  return ["| `packages/server/src/` | Contents |", "|---|---|", ...rows].join("\n");
 }

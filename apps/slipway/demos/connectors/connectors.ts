@@ -1,14 +1,14 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
+import type { DoctorFinding } from "../../src/platform/check-connectors.ts";
 import { CONFIG_FILE } from "../../src/platform/config-file.ts";
-import type { DoctorFinding } from "../../src/platform/examine-connectors.ts";
-import { findOwnedProcesses } from "../../src/processes/leftovers.ts";
+import { findOwnedProcesses } from "../../src/processes/orphans.ts";
 import type { DemoResponse } from "../demo-app.ts";
+import type { DemoHarness } from "../demo-harness.ts";
 import type { Demo } from "../demo.ts";
-import type { DemoHarness } from "../stage.ts";
-import { fetchHomePage, LoadGenerator } from "../visitors.ts";
-import { OrdersApp, type PausePoint } from "./orders.ts";
+import { fetchHomePage, LoadGenerator } from "../load-generator.ts";
+import { OrdersApp, type PausePoint } from "./orders-app.ts";
 import {
   missingPrograms,
   RESOURCE_NAME,

@@ -11,7 +11,7 @@ import { CONFIG_FILE } from "../../src/platform/config-file.ts";
 import { podmanMissing, startPodman, type Podman } from "../../test-servers/podman.ts";
 import { registryMissing, RegistryServer } from "../../test-servers/registry-server.ts";
 import { S3_MISSING, s3Program, S3Server } from "../../test-servers/s3-server.ts";
-import type { DemoHarness } from "../stage.ts";
+import type { DemoHarness } from "../demo-harness.ts";
 
 /** The name of the database, the database user and the bucket. */
 export const RESOURCE_NAME = "slipway";

@@ -8,7 +8,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { KubernetesCluster, kubernetesMissing } from "../../test-servers/kubernetes-cluster.ts";
 import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
-import { SLIPWAY_CHART } from "./scene.ts";
+import { SLIPWAY_CHART } from "./cluster-setup.ts";
 
 const MANIFEST = join(import.meta.dirname, "fixtures/manifest-before-chart.yaml");
 const CLAIM = "/api/v1/namespaces/slipway/persistentvolumeclaims/data-slipway-0";

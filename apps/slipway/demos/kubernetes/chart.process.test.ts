@@ -11,8 +11,8 @@ import { parseAllDocuments } from "yaml";
 import { withConfigFile } from "../../src/platform/config-file.ts";
 import { readConfig, SERVER_SETTINGS } from "../../src/platform/config.ts";
 import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
+import { SLIPWAY_CHART } from "./cluster-setup.ts";
 import { FakeApiServer } from "./fake-api-server.ts";
-import { SLIPWAY_CHART } from "./scene.ts";
 
 const EDGE = { trustProxies: ["10.0.0.0/8"] };
 

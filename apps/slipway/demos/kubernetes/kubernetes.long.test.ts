@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
-import { missingPrograms } from "./scene.ts";
+import { missingPrograms } from "./cluster-setup.ts";
 
 const WORDS = [join(import.meta.dirname, "../../src/main.ts"), "demo", "kubernetes"];
 

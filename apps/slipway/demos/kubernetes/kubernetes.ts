@@ -1,10 +1,10 @@
 import { join } from "node:path";
 
-import type { DoctorFinding } from "../../src/platform/examine-connectors.ts";
+import type { DoctorFinding } from "../../src/platform/check-connectors.ts";
 import { RegistryServer } from "../../test-servers/registry-server.ts";
+import type { DemoHarness } from "../demo-harness.ts";
 import type { Demo } from "../demo.ts";
-import type { DemoHarness } from "../stage.ts";
-import type { LoadGenerator } from "../visitors.ts";
+import type { LoadGenerator } from "../load-generator.ts";
 import {
   configureRegions,
   deleteShop,
@@ -18,7 +18,7 @@ import {
   setShopVersion,
   startCluster,
   type DemoNamespace,
-} from "./scene.ts";
+} from "./cluster-setup.ts";
 
 const REGIONS = ["east", "west"];
 const VISITS_PER_SECOND = 50;

@@ -12,9 +12,9 @@ import { PATCH_FILE } from "../../src/model/cluster-patch.ts";
 import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-harness.ts";
 import { TEAM_MANIFESTS } from "../../src/runtimes/kubernetes/testing/team-manifests.ts";
 import { REGISTRY_LOGIN } from "../../src/testing/docker-registry.ts";
-import { enterNetns } from "../../test-servers/own-network.ts";
-import { DemoHarness } from "../stage.ts";
-import { configureRegions, makeNamespace, missingPrograms } from "./scene.ts";
+import { enterNetns } from "../../test-servers/network-namespace.ts";
+import { DemoHarness } from "../demo-harness.ts";
+import { configureRegions, makeNamespace, missingPrograms } from "./cluster-setup.ts";
 
 const skip = missingPrograms().join("; ") || false;
 if (!skip) await enterNetns();

@@ -6,8 +6,8 @@ import { basename, join } from "node:path";
 import { promisify } from "node:util";
 
 import type { RegistryServer } from "../../test-servers/registry-server.ts";
-import type { DemoHarness } from "../stage.ts";
-import { makeShop, setShopVersion } from "./scene.ts";
+import type { DemoHarness } from "../demo-harness.ts";
+import { makeShop, setShopVersion } from "./cluster-setup.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 /** The gRPC program. Its modules must be downloaded before the test enters a network namespace. */

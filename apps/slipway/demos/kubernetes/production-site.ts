@@ -17,12 +17,12 @@ import { SlipwayClient } from "../../src/web/api/client.ts";
 import { KUBERNETES_PATH, KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
 import { KubernetesNode, startKubeProxy } from "../../test-servers/kubernetes-node.ts";
 import { helm, startDns, startIngressController } from "../../test-servers/kubernetes-tools.ts";
-import { HOST_ADDRESS } from "../../test-servers/own-network.ts";
+import { HOST_ADDRESS } from "../../test-servers/network-namespace.ts";
 import { RegistryServer } from "../../test-servers/registry-server.ts";
 import { S3Server } from "../../test-servers/s3-server.ts";
-import type { DemoHarness } from "../stage.ts";
+import type { DemoHarness } from "../demo-harness.ts";
+import { SLIPWAY_CHART, readyPods } from "./cluster-setup.ts";
 import { pushImages } from "./production-images.ts";
-import { SLIPWAY_CHART, readyPods } from "./scene.ts";
 
 export const GRPC_HOST = "stock.apps.example";
 const POD_NETWORK = "10.201.0.0/16";

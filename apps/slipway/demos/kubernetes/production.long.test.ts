@@ -9,13 +9,13 @@ import { runBuild } from "@holdfast/testkit";
 import { lacksMariadb } from "@holdfast/testkit/mariadb";
 
 import { toolMissing } from "../../test-servers/kubernetes-tools.ts";
-import { enterNetns, isInNetns } from "../../test-servers/own-network.ts";
+import { enterNetns, isInNetns } from "../../test-servers/network-namespace.ts";
 import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
-import { DemoHarness } from "../stage.ts";
+import { DemoHarness } from "../demo-harness.ts";
+import { missingPrograms, readyPods } from "./cluster-setup.ts";
 import { GRPC_SOURCE } from "./production-images.ts";
 import { LOAD_KINDS, ProductionLoad, sendRequest } from "./production-load.ts";
 import { initialToken, installChart, connectToSlipway, startSite } from "./production-site.ts";
-import { missingPrograms, readyPods } from "./scene.ts";
 
 const skip =
   missingPrograms()[0] ??

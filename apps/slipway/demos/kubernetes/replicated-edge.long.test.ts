@@ -15,14 +15,14 @@ import { Child, freePort } from "@holdfast/testkit";
 
 import { SimulatedPods } from "../../src/runtimes/kubernetes/testing/simulated-pods.ts";
 import { registryMissing, startRegistry } from "../../src/testing/docker-registry.ts";
-import { makeImage, pushImage } from "../../src/testing/made-images.ts";
+import { makeImage, pushImage } from "../../src/testing/synthetic-images.ts";
 import {
   buildKubeconfig,
   KubernetesCluster,
   kubernetesMissing,
 } from "../../test-servers/kubernetes-cluster.ts";
-import { enterNetns, netnsMissing } from "../../test-servers/own-network.ts";
-import { DemoHarness } from "../stage.ts";
+import { enterNetns, netnsMissing } from "../../test-servers/network-namespace.ts";
+import { DemoHarness } from "../demo-harness.ts";
 
 const skip = kubernetesMissing() ?? netnsMissing() ?? registryMissing() ?? false;
 if (!skip) await enterNetns();

@@ -14,8 +14,8 @@ import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-harn
 import { get } from "../../src/runtimes/local/testing/region-harness.ts";
 import { registryMissing } from "../../src/testing/docker-registry.ts";
 import { nodeMissing } from "../../test-servers/kubernetes-node.ts";
-import { enterNetns } from "../../test-servers/own-network.ts";
-import { DemoHarness } from "../stage.ts";
+import { enterNetns } from "../../test-servers/network-namespace.ts";
+import { DemoHarness } from "../demo-harness.ts";
 
 const skip =
   nodeMissing() || registryMissing() || (spawnSync("go", ["version"]).status !== 0 && "go is not installed");

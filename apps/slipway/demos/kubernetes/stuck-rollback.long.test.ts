@@ -5,9 +5,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { enterNetns } from "../../test-servers/own-network.ts";
+import { enterNetns } from "../../test-servers/network-namespace.ts";
 import { RegistryServer } from "../../test-servers/registry-server.ts";
-import { DemoHarness } from "../stage.ts";
+import { DemoHarness } from "../demo-harness.ts";
 import {
   configureRegions,
   makeNamespace,
@@ -17,7 +17,7 @@ import {
   readyPods,
   setShopVersion,
   startCluster,
-} from "./scene.ts";
+} from "./cluster-setup.ts";
 
 const skip = missingPrograms().join("; ") || false;
 if (!skip) await enterNetns();

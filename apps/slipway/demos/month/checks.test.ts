@@ -6,10 +6,10 @@ import { createServer } from "node:http";
 import { test } from "node:test";
 
 import { Company } from "./company.ts";
-import { SiteClients } from "./crowd.ts";
-import { findOverlaps } from "./diary.ts";
+import { findOverlaps } from "./process-log.ts";
+import { checkWaits, measureWaits } from "./request-waits.ts";
+import { SiteClients } from "./site-clients.ts";
 import { Site } from "./site.ts";
-import { checkWaits, measureWaits } from "./waits.ts";
 
 const ONE = { version: 1, deployment: "api-one" };
 const TWO = { version: 2, deployment: "api-two" };

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 
-import { sendSignal, type DemoHarness } from "../stage.ts";
+import { sendSignal, type DemoHarness } from "../demo-harness.ts";
 import { type AppName, APP_NAMES } from "./applications.ts";
-import { SiteClients } from "./crowd.ts";
-import { type ProcessEvent, readProcessLog, type TimeSpan } from "./diary.ts";
+import { type ProcessEvent, readProcessLog, type TimeSpan } from "./process-log.ts";
+import { SiteClients } from "./site-clients.ts";
 import { Site } from "./site.ts";
 import { Team } from "./team.ts";
 

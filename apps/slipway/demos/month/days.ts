@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 
 import { IN_FLIGHT_STATUSES } from "../../src/model/deployment-status.ts";
-import { sendSignal } from "../stage.ts";
+import { sendSignal } from "../demo-harness.ts";
 import { type InjectedBug, type AppName, APP_NAMES } from "./applications.ts";
 import { backUpAndRestore } from "./backup-day.ts";
 import type { Company } from "./company.ts";
-import { hashBytes } from "./crowd.ts";
-import type { ProcessEvent } from "./diary.ts";
+import type { ProcessEvent } from "./process-log.ts";
+import { hashBytes } from "./site-clients.ts";
 import { Site } from "./site.ts";
 import type { PendingRelease, DeployMethod } from "./team.ts";
 

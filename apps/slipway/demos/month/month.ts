@@ -1,8 +1,8 @@
 import type { Demo } from "../demo.ts";
 import { Company, assertNoFindings, SERVICE_SETTINGS } from "./company.ts";
 import { type Day, DAYS, firstDay } from "./days.ts";
-import { findOverlaps } from "./diary.ts";
-import { checkWaits, formatWaits, measureWaits } from "./waits.ts";
+import { findOverlaps } from "./process-log.ts";
+import { checkWaits, formatWaits, measureWaits } from "./request-waits.ts";
 
 export interface MonthOptions {
   /** Determines the order of the days, the application that each day affects, and the steps at which Slipway is killed. */

@@ -1,5 +1,5 @@
 import { type Application, APPLICATIONS, type AppName } from "./applications.ts";
-import type { TimeSpan } from "./diary.ts";
+import type { TimeSpan } from "./process-log.ts";
 
 /** A version and the ID that Slipway assigned to its deployment. */
 export interface Release {

@@ -3,9 +3,9 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { ExitCode } from "../../src/cli/exit-code.ts";
-import { PRODUCTION } from "../../src/model/production.ts";
+import { PRODUCTION } from "../../src/model/environment-names.ts";
 import type { DeploymentDetail } from "../../src/operations/views.ts";
-import type { CommandResult, DemoHarness } from "../stage.ts";
+import type { CommandResult, DemoHarness } from "../demo-harness.ts";
 import { type InjectedBug, writeVersion } from "./applications.ts";
 import type { Release, Site } from "./site.ts";
 

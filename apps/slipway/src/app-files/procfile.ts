@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { detectionError } from "./manifest.ts";
+import { detectionError } from "./package-json.ts";
 import { readLines } from "./text-files.ts";
 
 /** Command lines keyed by lowercase process type, such as "web" or "release". */

@@ -5,8 +5,8 @@ import { describe, it, type TestContext } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
+import { planBuild } from "../builders/build-plan.ts";
 import { IgnoreRules } from "../builders/ignore-rules.ts";
-import { planBuild } from "../builders/plan.ts";
 import { findSource } from "../builders/source.ts";
 import { readProcfile } from "./procfile.ts";
 import { recodeForTools } from "./text-files.ts";

@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { decodeText, normalizeNewlines, zeroBytesError } from "../model/user-text.ts";
+import { decodeText, normalizeNewlines, zeroBytesError } from "../model/text-decoding.ts";
 
 /** Files that package managers, compilers and Node read directly. Most of these tools support only plain UTF-8. */
 const READ_BY_TOOLS = [

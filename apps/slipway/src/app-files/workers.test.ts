@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { planBuild } from "../builders/plan.ts";
+import { planBuild } from "../builders/build-plan.ts";
 import { parseSettings } from "../model/app-settings.ts";
 
 function workersOf(t, files, settings = {}) {

@@ -1,6 +1,6 @@
 import type { BuildSettings } from "../model/app-settings.ts";
 import { WORKER_NAME_PATTERN, type Worker } from "../model/workers.ts";
-import { detectionError } from "./manifest.ts";
+import { detectionError } from "./package-json.ts";
 import type { Procfile } from "./procfile.ts";
 
 const NO_WORKERS = new Set(["web", "release"]);

@@ -13,7 +13,7 @@ import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { childEnvironment } from "../processes/child-environment.ts";
 import { GuardedProcess } from "../processes/guarded-process.ts";
-import { BlobTreeStore } from "../storage/directory-store.ts";
+import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { FolderCaches } from "./folder-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
 import { findSource } from "./source.ts";

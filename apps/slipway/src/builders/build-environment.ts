@@ -3,7 +3,7 @@ import { delimiter, join } from "node:path";
 
 import type { CacheOwner } from "../model/interfaces/caches.ts";
 import { childEnvironment } from "../processes/child-environment.ts";
-import { OWNER_VARIABLE } from "../processes/leftovers.ts";
+import { OWNER_VARIABLE } from "../processes/orphans.ts";
 
 /** Set to the build's directory in every process that the build starts. Used to find leftover processes. */
 export const BUILD_DIR_VARIABLE = "SLIPWAY_BUILD";

@@ -1,11 +1,11 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join, posix, sep } from "node:path";
 
-import { detectionError } from "../app-files/manifest.ts";
+import { detectionError } from "../app-files/package-json.ts";
 import { readText, skimText } from "../app-files/text-files.ts";
 import { isWindowsShell, quoteArgument } from "./host-shell.ts";
 import type { LanguagePlan, AppLocation } from "./language-plan.ts";
-import { SLIPWAY_FOLDER } from "./site.ts";
+import { SLIPWAY_FOLDER } from "./static-site.ts";
 
 const PROGRAM = isWindowsShell ? `${SLIPWAY_FOLDER}\\program.exe` : `${SLIPWAY_FOLDER}/program`;
 

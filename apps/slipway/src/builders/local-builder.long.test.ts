@@ -7,8 +7,8 @@ import { TerminalError } from "@holdfast/sdk";
 import { until, TemporaryDirectory } from "@holdfast/testkit";
 
 import type { BuildRequest } from "../model/interfaces/builder.ts";
-import { findOwnedProcesses, killOrphans } from "../processes/leftovers.ts";
-import { BlobTreeStore } from "../storage/directory-store.ts";
+import { findOwnedProcesses, killOrphans } from "../processes/orphans.ts";
+import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import type { BuildLimits } from "./build-limits.ts";
 import { FolderCaches } from "./folder-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";

@@ -14,17 +14,17 @@ import { BuildCache, type CachedBuild } from "./build-cache.ts";
 import { buildEnvironment, cacheScope } from "./build-environment.ts";
 import { BUILD_LIMITS, type BuildLimits, LimitMonitor, sizeOnDisk } from "./build-limits.ts";
 import { BuildLog } from "./build-log.ts";
+import { type BuildPlan, planBuild } from "./build-plan.ts";
 import { BuildQueue } from "./build-queue.ts";
-import type { BuildState } from "./build.ts";
-import { findDockerfile } from "./dockerfile/dockerfile.ts";
+import type { BuildState } from "./build-state.ts";
+import { findDockerfile } from "./dockerfile/find-dockerfile.ts";
 import type { ImageBuilder } from "./dockerfile/image-build.ts";
 import type { FolderCaches } from "./folder-caches.ts";
 import type { BuildStep } from "./language-plan.ts";
 import { explainMissingFiles } from "./missing-files.ts";
-import { type BuildPlan, planBuild } from "./plan.ts";
 import { runBuildStep } from "./run-step.ts";
 import { addStartFiles } from "./start-environment.ts";
-import { ToolInstaller } from "./toolbox.ts";
+import { ToolInstaller } from "./tool-installer.ts";
 import { unsetVariablesWarning } from "./unset-variables.ts";
 
 /** Build by-products, at any depth, that are not needed at run time. */

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join, posix } from "node:path";
 
-import { detectionError } from "../app-files/manifest.ts";
+import { detectionError } from "../app-files/package-json.ts";
 import { IgnoreRules } from "./ignore-rules.ts";
 
 /**

@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { type PackageJson, readPackageJson } from "../app-files/manifest.ts";
+import { type PackageJson, readPackageJson } from "../app-files/package-json.ts";
 import { skimText } from "../app-files/text-files.ts";
 import { chainCommands, isWindowsShell, quoteArgument } from "./host-shell.ts";
-import { detectInstaller } from "./installer.ts";
 import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
 import { nodeVersionWarnings } from "./node-version.ts";
-import { findStaticSite } from "./site.ts";
+import { detectInstaller } from "./package-installer.ts";
+import { findStaticSite } from "./static-site.ts";
 import { neededPackages } from "./workspace.ts";
 
 /** Entry points to try, in order, if there is no start script. */

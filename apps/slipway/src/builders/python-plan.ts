@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
-import { detectionError } from "../app-files/manifest.ts";
+import { detectionError } from "../app-files/package-json.ts";
 import { readText, skimText } from "../app-files/text-files.ts";
 import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
 

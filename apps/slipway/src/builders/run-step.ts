@@ -4,7 +4,7 @@ import { StringDecoder } from "node:string_decoder";
 import { TerminalError } from "@holdfast/sdk";
 
 import { GuardedProcess } from "../processes/guarded-process.ts";
-import { killByVariable } from "../processes/leftovers.ts";
+import { killByVariable } from "../processes/orphans.ts";
 import { BUILD_DIR_VARIABLE } from "./build-environment.ts";
 import type { LimitMonitor } from "./build-limits.ts";
 import { type BuildLog, LineSplitter } from "./build-log.ts";

@@ -3,14 +3,14 @@ import { basename, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { readPackageJson } from "../app-files/manifest.ts";
+import { readPackageJson } from "../app-files/package-json.ts";
 import { readText } from "../app-files/text-files.ts";
 import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../model/app-settings.ts";
 import type { ExcludeFilter } from "../model/interfaces/tree-store.ts";
+import { planBuild } from "./build-plan.ts";
 import { DockerfileUpload } from "./dockerfile/dockerfile-upload.ts";
-import { findDockerfile } from "./dockerfile/dockerfile.ts";
+import { findDockerfile } from "./dockerfile/find-dockerfile.ts";
 import { IgnoreRules, SLIPWAY_IGNORE_FILE } from "./ignore-rules.ts";
-import { planBuild } from "./plan.ts";
 import { ENV_EXAMPLE_FILES } from "./unset-variables.ts";
 import { workspaceRoot } from "./workspace.ts";
 
@@ -113,7 +113,7 @@ export async function readFolderSettings(
   onWarning: (warning: string) => void,
 ): Promise<Readonly<Record<string, unknown>>> {
   requireDirectory(directory);
-  const { readImageSettings } = await import("./settings-of-image.ts");
+  const { readImageSettings } = await import("./image-settings.ts");
   const settings = readImageSettings(directory);
   for (const warning of duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE)))) onWarning(warning);
   return settings;

@@ -1,9 +1,9 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 
+import type { BuildPlan } from "./build-plan.ts";
 import { quotePosix } from "./host-shell.ts";
-import type { BuildPlan } from "./plan.ts";
-import { SLIPWAY_FOLDER } from "./site.ts";
+import { SLIPWAY_FOLDER } from "./static-site.ts";
 
 const FILE = `${SLIPWAY_FOLDER}/environment.sh`;
 /** Stored builds contain this prefix and the file, in the same format on every platform. */

@@ -3,7 +3,7 @@
 import { globSync } from "node:fs";
 import { dirname, join, matchesGlob, relative } from "node:path";
 
-import { type PackageJson, readPackageJson } from "../app-files/manifest.ts";
+import { type PackageJson, readPackageJson } from "../app-files/package-json.ts";
 import { readText } from "../app-files/text-files.ts";
 
 const PNPM_FILE = "pnpm-workspace.yaml";

@@ -1,6 +1,6 @@
 import { formatCommand, type CliInvocation } from "../text/report.ts";
 import type { SlipwayClient } from "../web/api/client.ts";
-import type { CliProcess } from "./caller.ts";
+import type { CliProcess } from "./cli-process.ts";
 import {
   connectionFlags,
   findSlipway,

@@ -72,7 +72,7 @@ export async function explainFailure(error: unknown, context: CommandContext): P
 
 /** Returns a notice if applications are still running without Slipway. */
 export async function runningAppsNotice(context: CommandContext): Promise<readonly string[]> {
-  const { isEdgeRunning } = await import("../platform/left-running.ts");
+  const { isEdgeRunning } = await import("../platform/detached-processes.ts");
   const { options, caller } = context;
   if (!(await isEdgeRunning(resolveDataDir(options, caller.environment, caller.folder)))) return [];
   return [`Applications keep running without Slipway. To stop them: ${context.command("end-apps")}`];

@@ -2,9 +2,9 @@ import { randomBytes } from "node:crypto";
 import { flushCompileCache } from "node:module";
 
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import { PRODUCTION } from "../model/production.ts";
+import { PRODUCTION } from "../model/environment-names.ts";
 import type { StartedDeployment } from "../operations/deployments.ts";
-import { failingWorkers, followDeployment } from "../operations/follow.ts";
+import { failingWorkers, followDeployment } from "../operations/follow-deployment.ts";
 import type { DeploymentView } from "../operations/views.ts";
 import { commandFlags, type Config } from "../platform/config.ts";
 import { lockData, type DataLock } from "../platform/data-lock.ts";

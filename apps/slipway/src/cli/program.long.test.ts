@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { DatabaseRecorder } from "../database/database-recorder.ts";
+import { DatabaseRecorder } from "../database/step-recorder.ts";
 import { CommandContext } from "./command-context.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 import { watchDeployment } from "./watch-deployment.ts";

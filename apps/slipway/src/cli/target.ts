@@ -1,5 +1,5 @@
+import { PRODUCTION } from "../model/environment-names.ts";
 import { planAfterCommand, type EnvironmentPlan } from "../model/environment-plan.ts";
-import { PRODUCTION } from "../model/production.ts";
 import type { CanaryView } from "../operations/canary-view.ts";
 import type { ProjectView } from "../operations/views.ts";
 import { UsageError } from "../platform/config.ts";

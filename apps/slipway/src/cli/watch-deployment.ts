@@ -1,16 +1,16 @@
 import { DatabaseError } from "../database/database-error.ts";
 import type { WithPlan } from "../model/environment-plan.ts";
-import { failingWorkers, followDeployment } from "../operations/follow.ts";
+import { failingWorkers, followDeployment } from "../operations/follow-deployment.ts";
 import type { DeploymentDetail } from "../operations/views.ts";
 import { displacementLines } from "../text/plan-report.ts";
 import { ProgressView } from "../text/progress-view.ts";
 import { deploymentTitle, renameWarning, outcomeReport, formatMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
-import { promptOnInterrupt } from "./ask-at-interrupt.ts";
 import type { CommandContext } from "./command-context.ts";
 import { isNotRunning, NotRunningError, REMOTE_RESTART_MS } from "./connection.ts";
+import { environmentUrl } from "./environment-url.ts";
 import { ExitCode } from "./exit-code.ts";
-import { environmentUrl } from "./places.ts";
+import { promptOnInterrupt } from "./interrupt-prompt.ts";
 
 const RECONNECT_MS = 500;
 /** How long to wait for a local Slipway. A restart takes seconds, and scripts should not hang if Slipway stays down. */

@@ -8,7 +8,7 @@ import { recordAudit } from "./audit.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
 import { dispatch, lockEnvironment } from "./environment-state.ts";
 import { appendEvent } from "./event-log.ts";
-import { transitionStatus } from "./transition.ts";
+import { transitionStatus } from "./status-transition.ts";
 
 export interface Activation {
   /** The decision. "not running" means that the deployment has stopped since the last check and must be started first. */

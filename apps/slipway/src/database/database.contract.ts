@@ -10,7 +10,7 @@ import { pruneDeployments } from "../operations/retention.ts";
 import { Tokens } from "../operations/tokens.ts";
 import { UploadRequests } from "../operations/upload-requests.ts";
 import { Variables } from "../operations/variables.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 import { recordAudit } from "./audit.ts";
 import { copyRows, findDifference } from "./copy-rows.ts";
 import { Database, sqliteDialect } from "./database.ts";

@@ -12,8 +12,8 @@ import {
 } from "kysely";
 import { Migrator } from "kysely/migration";
 
+import { DbAvailability } from "./availability.ts";
 import { migrations } from "./migrations.ts";
-import { DbAvailability } from "./presence.ts";
 import type { Tables } from "./tables.ts";
 
 /** The SQLite busy timeout. It is needed because an operator might open the file with another program. */

@@ -7,7 +7,7 @@ import {
   type EventName,
   type EventInput,
   type EventOutcome,
-} from "../model/environment-machine.ts";
+} from "../model/environment-state-machine.ts";
 import {
   getDeployment,
   getRequest,
@@ -20,7 +20,7 @@ import { readCanary, writeCanary } from "./canaries.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
 import { readRequests, type RequestRow } from "./requests.ts";
-import { transitionStatus } from "./transition.ts";
+import { transitionStatus } from "./status-transition.ts";
 
 /**
  * Locks the environment's row. This must be the first statement of any transaction whose decision depends on the live

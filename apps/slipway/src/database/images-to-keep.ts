@@ -1,5 +1,5 @@
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import { parsePlan } from "../model/plan.ts";
+import { parsePlan } from "../model/run-plan.ts";
 import type { DbReader } from "./database.ts";
 
 /**

@@ -5,7 +5,7 @@
  * and documents are JSON text. Do not use auto-increment, enums or `RETURNING`. Every table has a primary key.
  *
  * In MySQL, an interrupted migration starts over, and schema changes that were already applied are detected
- * (`mysql/link.ts`). A migration's row changes must be idempotent.
+ * (`mysql/connection.ts`). A migration's row changes must be idempotent.
  */
 
 import { sql, type ColumnDefinitionBuilder, type Kysely } from "kysely";

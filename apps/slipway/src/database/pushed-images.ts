@@ -5,7 +5,7 @@
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { DIGEST_PATTERN, storedImageName } from "../model/image-name.ts";
-import { parsePlan } from "../model/plan.ts";
+import { parsePlan } from "../model/run-plan.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
 import type { Tables } from "./tables.ts";
 

@@ -7,7 +7,7 @@ import { Kysely, sql, type Dialect } from "kysely";
 import { Migrator } from "kysely/migration";
 
 import { Tokens } from "../operations/tokens.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 import { testDatabase } from "./database.contract.ts";
 import { Database, sqliteDialect } from "./database.ts";
 import { migrations } from "./migrations.ts";

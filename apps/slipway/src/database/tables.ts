@@ -121,7 +121,7 @@ export interface DeploymentTable {
   readonly id: string;
   readonly environmentId: string;
   readonly number: number;
-  /** Changed only by `transition.ts`, together with `statusVersion`. */
+  /** Changed only by `status-transition.ts`, together with `statusVersion`. */
   status: DeploymentStatus;
   statusVersion: Generated<number>;
   /** The origin of the source, as a `DeploymentSource`. */

@@ -3,7 +3,7 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import { DIGEST_PATTERN, parseImageName, type ImageName } from "../model/image-name.ts";
-import { isInScope, type TokenScope } from "../model/scope.ts";
+import { isInScope, type TokenScope } from "../model/token-scope.ts";
 import { PUSH_GRACE_MS, type ImageStore } from "./image-store.ts";
 import { imageNotFound, type ImageManifest } from "./manifests.ts";
 

@@ -3,9 +3,9 @@ import { Readable } from "node:stream";
 import { describe, it } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 
-import { containerCommand } from "../model/command-words.ts";
+import { containerCommand } from "../model/command-line.ts";
 import { clusterImageWarnings } from "../model/image-warnings.ts";
-import { buildObjects, toWorkload } from "../runtimes/kubernetes/objects.ts";
+import { buildObjects, toWorkload } from "../runtimes/kubernetes/desired-objects.ts";
 import { encodeTarHeader, tarPadding } from "../storage/tar-header.ts";
 import { inspectImage, IMAGE_PLATFORM } from "./inspect-image.ts";
 

@@ -2,13 +2,13 @@
 
 import { z } from "zod";
 
-import { namesEntrypoint } from "../model/command-words.ts";
+import { namesEntrypoint } from "../model/command-line.ts";
 import { entrypointUse, programSearchPaths, type ProgramLookup } from "../model/entrypoint.ts";
 import { exposedPorts } from "../model/image-ports.ts";
 import { hasAccountName, resolveUser, unverifiedAccount, type ImageAccount } from "../model/image-user.ts";
 import type { ImageConfig, ImageHealthcheck } from "../model/interfaces/builder.ts";
 import { signalNumber } from "../model/stop-signal.ts";
-import { OWNER_VARIABLE } from "../processes/leftovers.ts";
+import { OWNER_VARIABLE } from "../processes/orphans.ts";
 import type { ImageFiles } from "./image-files.ts";
 
 const RESERVED_VARIABLES = ["REGION", "DEPLOYMENT", OWNER_VARIABLE];

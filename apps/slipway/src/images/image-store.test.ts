@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { FolderBlobs } from "../storage/folder-blobs.ts";
-import { makeImage, makeIndex } from "../testing/made-images.ts";
+import { makeImage, makeIndex } from "../testing/synthetic-images.ts";
 import { ImageStore } from "./image-store.ts";
 import { sha256Digest, parseManifest } from "./manifests.ts";
 

@@ -16,7 +16,7 @@ import type { BuildResult } from "../model/interfaces/builder.ts";
 import type { Images, ImageSources, ImagePull, ExternalImage } from "../model/interfaces/images.ts";
 import type { FileTree, TreeStore } from "../model/interfaces/tree-store.ts";
 import { pullSecretWarnings } from "../model/registry-credentials.ts";
-import type { TokenScope } from "../model/scope.ts";
+import type { TokenScope } from "../model/token-scope.ts";
 import { canonicalHost, ImageAccess } from "./image-access.ts";
 import { ImageStore, type ImageWriter } from "./image-store.ts";
 import { inspectImage, type ImageRunSettings } from "./inspect-image.ts";

@@ -6,7 +6,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { DIGEST_PATTERN } from "../model/image-name.ts";
-import { jsonLimitError } from "../model/json-fault.ts";
+import { jsonLimitError } from "../model/json-errors.ts";
 
 /** The maximum size of a manifest, an index or an image configuration. These documents are read into memory. */
 export const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;

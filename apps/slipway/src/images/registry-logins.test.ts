@@ -11,7 +11,7 @@ import { baseImageLogins } from "../builders/dockerfile/base-logins.ts";
 import { pullSecretLogin, pullSecretWarnings } from "../model/registry-credentials.ts";
 import { listenDuringTest, startProxy } from "../network/testing/proxies.ts";
 import { openImages } from "../testing/image-harness.ts";
-import { makeImage } from "../testing/made-images.ts";
+import { makeImage } from "../testing/synthetic-images.ts";
 import { RegistryLogins } from "./registry-logins.ts";
 import { RemoteRepository } from "./remote-repository.ts";
 

@@ -7,7 +7,7 @@ import { z } from "zod";
 
 import { DOCKER_HUB, canonicalRegistry } from "../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
-import { decodeText } from "../model/user-text.ts";
+import { decodeText } from "../model/text-decoding.ts";
 import type { ProxyEnv } from "../network/proxy-choice.ts";
 import { imageDenied, tryParseJson } from "./manifests.ts";
 

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { parseImageName } from "../model/image-name.ts";
-import { makeImage } from "../testing/made-images.ts";
+import { makeImage } from "../testing/synthetic-images.ts";
 import { RegistryLogins } from "./registry-logins.ts";
 import { RemoteRepository } from "./remote-repository.ts";
 

@@ -4,9 +4,9 @@ import { findNodeAtLocation, parse, parseTree, visit } from "jsonc-parser";
 import { CANARY_FORMAT_HINT, parseCanarySettings, type CanarySettings } from "./canary-settings.ts";
 import { closestName } from "./closest-name.ts";
 import type { PatchDocument } from "./cluster-patch.ts";
-import { jsonSyntaxError, jsonLimitError } from "./json-fault.ts";
+import { jsonSyntaxError, jsonLimitError } from "./json-errors.ts";
 import { readPatch } from "./patch/read-patch.ts";
-import { lineNumber } from "./user-text.ts";
+import { lineNumber } from "./text-decoding.ts";
 import { WORKER_NAME_PATTERN } from "./workers.ts";
 
 /** The name of the settings file in an application's directory. */

@@ -1,4 +1,4 @@
-/** The statuses of a deployment and the allowed transitions. Only `database/transition.ts` changes a status. */
+/** The statuses of a deployment and the allowed transitions. Only `database/status-transition.ts` changes a status. */
 
 export type DeploymentStatus =
   /** The source has not arrived yet. */

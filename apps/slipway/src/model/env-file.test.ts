@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { parseEnvFile } from "./env-file.ts";
-import { decodeText } from "./user-text.ts";
+import { decodeText } from "./text-decoding.ts";
 
 const KEY = "-----BEGIN PRIVATE KEY-----\nhush+/\nhush==\n-----END PRIVATE KEY-----";
 const ACCOUNT = JSON.stringify({ key: `${KEY}\n`, note: "it's #1 }" }, undefined, 2);

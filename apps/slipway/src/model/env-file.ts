@@ -1,6 +1,6 @@
 /** Parses `.env` files. Rejects a file rather than truncating or corrupting a value. */
 
-import { lineNumber, normalizeNewlines, zeroBytesError } from "./user-text.ts";
+import { lineNumber, normalizeNewlines, zeroBytesError } from "./text-decoding.ts";
 
 /** Slipway sets these for each instance. */
 export const RESERVED_VARIABLES: readonly string[] = ["PORT", "HOST", "REGION", "DEPLOYMENT"];

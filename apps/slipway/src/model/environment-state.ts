@@ -1,5 +1,5 @@
 /**
- * The state of one environment, as the state machine in `environment-machine.ts` sees it. `database/environment-state.ts`
+ * The state of one environment, as the state machine in `environment-state-machine.ts` sees it. `database/environment-state.ts`
  * derives the state from the rows and stores its changes.
  */
 

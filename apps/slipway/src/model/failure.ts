@@ -1,5 +1,5 @@
+import { asRecord } from "./as-record.ts";
 import { errorMessage } from "./error-reason.ts";
-import { asRecord } from "./properties.ts";
 
 export interface FailureDetails {
   readonly message: string;

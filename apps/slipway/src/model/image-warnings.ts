@@ -2,7 +2,7 @@ import { appContainers, selectPatches, getObject, type PatchDocument } from "./c
 import { errorReason } from "./error-reason.ts";
 import { portGuessText } from "./image-ports.ts";
 import { hasAccountName, missingUserWarning, resolveUser } from "./image-user.ts";
-import type { RunPlan } from "./plan.ts";
+import type { RunPlan } from "./run-plan.ts";
 
 /** Returns warnings about image fields that behave differently in a cluster than under Docker. */
 export function clusterImageWarnings({

@@ -2,8 +2,8 @@
 
 import { hash } from "node:crypto";
 
+import { PRODUCTION } from "./environment-names.ts";
 import { hostLabel } from "./host-label.ts";
-import { PRODUCTION } from "./production.ts";
 
 const HASH_CHARACTERS = 6;
 

@@ -1,4 +1,4 @@
-import { PRODUCTION } from "./production.ts";
+import { PRODUCTION } from "./environment-names.ts";
 
 interface Row {
   readonly id: string;

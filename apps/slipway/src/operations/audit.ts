@@ -2,8 +2,8 @@ import type { ExpressionBuilder } from "kysely";
 
 import type { Tables } from "../database/tables.ts";
 import { deploymentIdPrefix, DEPLOYMENT_ID_DIGITS } from "../model/deployment-id.ts";
-import type { TokenScope } from "../model/scope.ts";
-import type { OperationDeps } from "./core.ts";
+import type { TokenScope } from "../model/token-scope.ts";
+import type { OperationDeps } from "./dependencies.ts";
 
 /** An audit log entry for a user's action. */
 export interface AuditEntryView {

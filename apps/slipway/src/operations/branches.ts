@@ -6,9 +6,9 @@
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinalStatus } from "../model/deployment-status.ts";
+import { PRODUCTION } from "../model/environment-names.ts";
 import { envNameWarning, previewName } from "../model/preview-name.ts";
-import { PRODUCTION } from "../model/production.ts";
-import { ensureDestination, type DeployDestination } from "./places.ts";
+import { ensureDestination, type DeployDestination } from "./destinations.ts";
 
 export const MAIN_BRANCH = "main";
 

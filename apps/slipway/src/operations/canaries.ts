@@ -6,11 +6,11 @@ import { findRequest } from "../database/requests.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { canCompareCanary } from "../model/request-order.ts";
 import { instanceProblem } from "../workflows/canary-health.ts";
-import { waitUntil } from "../workflows/precedence.ts";
+import { waitUntil } from "../workflows/request-precedence.ts";
 import { canaryView, type CanaryAction, type CanaryView } from "./canary-view.ts";
-import { RefusedError, type OperationDeps } from "./core.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import type { ActionRequest } from "./environments.ts";
-import { requireRevision } from "./revision.ts";
+import { requireRevision } from "./revision-guard.ts";
 
 export interface CanaryResult {
   /** "unchanged" means that the rollout was already in the requested state. */

@@ -2,7 +2,7 @@ import { runningCanary, writeCanary } from "../database/canaries.ts";
 import { CanaryMeasurements } from "../model/canary-measurements.ts";
 import { addMeasurements, deploymentOfStep, type CanaryMeasurement } from "../model/canary.ts";
 import type { TrafficCounts, TrafficSample } from "../model/traffic-counts.ts";
-import type { OperationDeps } from "./core.ts";
+import type { OperationDeps } from "./dependencies.ts";
 
 /** The minimum time between two events that only report new counts. */
 const EVENT_MS = 5_000;

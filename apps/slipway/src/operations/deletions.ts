@@ -1,6 +1,6 @@
-import { RefusedError, type OperationDeps } from "./core.ts";
-import { newId } from "./places.ts";
-import type { RevisionGuard } from "./revision.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { newId } from "./destinations.ts";
+import type { RevisionGuard } from "./revision-guard.ts";
 
 /** The default time during which a project's deletion can be undone. */
 export const DELETION_DELAY_MS = 3 * 24 * 3_600_000;

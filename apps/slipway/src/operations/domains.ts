@@ -6,8 +6,8 @@ import type { DbTransaction } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import type { CertificateState } from "../model/interfaces/certificates.ts";
 import { isHostName, publicHost } from "../model/public-hosts.ts";
-import { isInScope, type TokenScope } from "../model/scope.ts";
-import { RefusedError, type OperationDeps } from "./core.ts";
+import { isInScope, type TokenScope } from "../model/token-scope.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
 
 export interface DomainView {
   readonly host: string;

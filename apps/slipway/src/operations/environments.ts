@@ -6,21 +6,21 @@ import { findEndedCanary, runningCanary } from "../database/canaries.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { dispatch, readState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { actionBlocker, type DeploymentAction } from "../model/allowed-actions.ts";
 import type { AcceptedCommand } from "../model/environment-commands.ts";
+import { PRODUCTION } from "../model/environment-names.ts";
 import {
   plannedCanary,
   planAfterCommand,
   environmentPlan,
   type WithPlan,
 } from "../model/environment-plan.ts";
-import { actionBlocker, type DeploymentAction } from "../model/gate.ts";
-import { PRODUCTION } from "../model/production.ts";
-import { RefusedError, type OperationDeps } from "./core.ts";
-import { readActionContext, findRollbackTarget } from "./deployment-facts.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { readActionContext, findRollbackTarget } from "./deployment-history.ts";
+import { reconcileAbandoned } from "./maintenance-loop.ts";
 import { submitRequest } from "./requests.ts";
-import { requireRevision, type RevisionGuard } from "./revision.ts";
+import { requireRevision, type RevisionGuard } from "./revision-guard.ts";
 import { wakeLive } from "./wake-live.ts";
-import { reconcileAbandoned } from "./watch.ts";
 
 export interface ActionRequest extends RevisionGuard {
   readonly actor: string;

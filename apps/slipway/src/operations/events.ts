@@ -1,7 +1,7 @@
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { isInScope, type TokenScope } from "../model/scope.ts";
-import type { OperationDeps } from "./core.ts";
+import { isInScope, type TokenScope } from "../model/token-scope.ts";
+import type { OperationDeps } from "./dependencies.ts";
 
 /** An entry of the event log. */
 export interface EventView {

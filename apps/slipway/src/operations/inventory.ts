@@ -3,7 +3,7 @@ import {
   IN_FLIGHT_STATUSES,
   type DeploymentStatus,
 } from "../model/deployment-status.ts";
-import type { OperationDeps } from "./core.ts";
+import type { OperationDeps } from "./dependencies.ts";
 
 /** Counts of the rows of all projects. */
 export interface Inventory {

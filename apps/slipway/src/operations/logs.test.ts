@@ -6,7 +6,7 @@ import { it, type TestContext } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { systemClock } from "../platform/system-clock.ts";
-import { RotatingLog } from "../processes/limited-log.ts";
+import { RotatingLog } from "../processes/rotating-log.ts";
 import { Logs, type LogEntry } from "./logs.ts";
 
 const SOURCES = ["fra", "fra-1", "worker.mail.2"];

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Clock } from "../model/interfaces/clock.ts";
 import { ALL_INSTANCES_LOG, BUILD_LOG, parseLogSource, type LogSource } from "../model/log-sources.ts";
 import { readLog, type LogPosition } from "../runtimes/local/log-reader.ts";
-import { RefusedError } from "./core.ts";
+import { RefusedError } from "./dependencies.ts";
 import {
   mergeLogsAfter,
   mergeLogsBefore,

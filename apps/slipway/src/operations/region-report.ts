@@ -1,7 +1,7 @@
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import { findMissingRegions, missingRegionText, unavailableWorkersText } from "../model/missing-regions.ts";
-import { parsePlan } from "../model/plan.ts";
+import { parsePlan } from "../model/run-plan.ts";
 import { setAsideWarning } from "../model/set-aside-files.ts";
 
 interface Row {

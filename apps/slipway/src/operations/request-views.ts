@@ -5,7 +5,7 @@ import { readState } from "../database/environment-state.ts";
 import type { RequestRow } from "../database/requests.ts";
 import { isInFlight, type RequestState } from "../model/environment-state.ts";
 import { findBlocker } from "../model/request-order.ts";
-import type { OperationDeps } from "./core.ts";
+import type { OperationDeps } from "./dependencies.ts";
 
 export interface RequestView {
   readonly kind: RequestRow["kind"];

@@ -1,6 +1,6 @@
 import { dispatch } from "../database/environment-state.ts";
-import { failDeployment } from "../workflows/give-up.ts";
-import type { OperationDeps } from "./core.ts";
+import { failDeployment } from "../workflows/fail-deployment.ts";
+import type { OperationDeps } from "./dependencies.ts";
 
 /**
  * Starts the workflow of an accepted request and returns its invocation ID.

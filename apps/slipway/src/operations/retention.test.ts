@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 import { pruneDeployments } from "./retention.ts";
 
 it("old deployments are deleted, except for the newest ones that were live", async () => {

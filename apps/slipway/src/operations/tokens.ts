@@ -4,9 +4,9 @@ import { recordAudit } from "../database/audit.ts";
 import type { TokenTable } from "../database/tables.ts";
 import { hostLabel } from "../model/host-label.ts";
 import type { Role } from "../model/roles.ts";
-import { parseScope, scopeColumn, type TokenScope } from "../model/scope.ts";
-import { RefusedError, type OperationDeps } from "./core.ts";
-import { newId } from "./places.ts";
+import { parseScope, scopeColumn, type TokenScope } from "../model/token-scope.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { newId } from "./destinations.ts";
 
 export interface TokenView {
   readonly id: string;

@@ -1,7 +1,7 @@
 /** Divides a requested time range into intervals that the traffic history can fill. */
 
 import { TRAFFIC_RESOLUTIONS } from "../database/traffic-history.ts";
-import { RefusedError } from "./core.ts";
+import { RefusedError } from "./dependencies.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { TrafficHistory } from "../database/traffic-history.ts";
 import { countRequest, emptyCounts } from "../model/traffic-counts.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 import { toTrafficRange } from "./traffic-range.ts";
 import { TrafficStats } from "./traffic.ts";
 

@@ -2,7 +2,7 @@ import { setImmediate as nextTick } from "node:timers/promises";
 
 import { TRAFFIC_RESOLUTIONS, sumByInterval, type TrafficHistory } from "../database/traffic-history.ts";
 import type { ActivationKind } from "../model/activation.ts";
-import { isInScope, type TokenScope } from "../model/scope.ts";
+import { isInScope, type TokenScope } from "../model/token-scope.ts";
 import {
   addCounts,
   emptyCounts,
@@ -12,7 +12,7 @@ import {
   type TrafficSample,
 } from "../model/traffic-counts.ts";
 import { CanarySamples } from "./canary-samples.ts";
-import type { OperationDeps } from "./core.ts";
+import type { OperationDeps } from "./dependencies.ts";
 import { toTrafficRange, chooseResolution, type TrafficRange, type RequestedRange } from "./traffic-range.ts";
 
 /** Canary rollouts get the samples more often than the history, so that a rollback is fast. */

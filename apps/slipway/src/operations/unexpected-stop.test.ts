@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 describe("a stopped live deployment", () => {
   for (const { when, environment = "production", columns = {}, isReported = false } of [

@@ -1,9 +1,9 @@
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { ObjectInfo } from "../model/interfaces/object-store.ts";
-import type { TokenScope } from "../model/scope.ts";
-import { RefusedError, type OperationDeps } from "./core.ts";
+import type { TokenScope } from "../model/token-scope.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import { Deployments } from "./deployments.ts";
-import { newId } from "./places.ts";
+import { newId } from "./destinations.ts";
 
 /** The time allowed for an upload. A deployment waits the same amount of time for its upload. */
 const UPLOAD_MS = 3_600_000;

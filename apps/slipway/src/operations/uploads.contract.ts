@@ -5,14 +5,14 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { DatabaseRecorder } from "../database/database-recorder.ts";
+import { DatabaseRecorder } from "../database/step-recorder.ts";
 import type { BlobStore } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import { GitRepositories } from "../sources/git-repositories.ts";
 import { LocalSources } from "../sources/local-sources.ts";
-import { GitRepositories } from "../sources/repositories.ts";
 import { packArchive } from "../storage/archive-file.ts";
-import { BlobTreeStore } from "../storage/directory-store.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { BlobTreeStore } from "../storage/blob-tree-store.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 import { UploadRequests } from "./upload-requests.ts";
 
 /** Opens the object store under test. `put` uploads to a URL as a client would. */

@@ -2,20 +2,20 @@ import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { readState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { readVariableRows } from "../database/variables-of.ts";
+import { readVariableRows } from "../database/variables.ts";
 import { EnvFileError, VARIABLE_NAME_RULE, RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
+import { ALL_PREVIEWS, PRODUCTION } from "../model/environment-names.ts";
 import { environmentPlan } from "../model/environment-plan.ts";
 import { hostLabel } from "../model/host-label.ts";
-import { ALL_PREVIEWS, PRODUCTION } from "../model/production.ts";
-import type { TokenScope } from "../model/scope.ts";
-import { RefusedError, type OperationDeps } from "./core.ts";
+import type { TokenScope } from "../model/token-scope.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import {
   ensureDestination,
   lookUpEnvName,
   findDestination,
   envNameWarnings,
   type EnvironmentRef,
-} from "./places.ts";
+} from "./destinations.ts";
 
 /** Identifies the owner of variables by name. The environment may be `ALL_PREVIEWS`. */
 export interface VariableOwner {

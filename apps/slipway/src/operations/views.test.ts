@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 it("only a deployment that was live earlier is a rollback target", async () => {
   await using world = await TestSlipway.open();

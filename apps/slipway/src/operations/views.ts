@@ -2,33 +2,33 @@
 
 import type { Selectable } from "kysely";
 
-import { linkName, linkVariables } from "../database/links.ts";
+import { linkName, linkVariables } from "../database/project-links.ts";
 import type { RequestRow } from "../database/requests.ts";
 import { projectRevision, environmentRevision } from "../database/revisions.ts";
 import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
+import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/allowed-actions.ts";
 import { isProjectDeployment } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
-import { diffVersions, type VersionDifference, type ComparedVersion } from "../model/differences.ts";
 import { FAILURE_KINDS, type FailureCode } from "../model/failure-codes.ts";
-import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/gate.ts";
 import type { Instance, InstanceFailure, WorkerReadiness } from "../model/interfaces/region.ts";
 import { readinessFields } from "../model/patch/worker-readiness.ts";
-import { parsePlan, type RunPlan } from "../model/plan.ts";
 import { environmentHosts, publicHost } from "../model/public-hosts.ts";
-import { isInScope, type TokenScope } from "../model/scope.ts";
+import { parsePlan, type RunPlan } from "../model/run-plan.ts";
+import { isInScope, type TokenScope } from "../model/token-scope.ts";
 import { shouldRun, unexpectedStopText } from "../model/unexpected-stop.ts";
+import { diffVersions, type VersionDifference, type ComparedVersion } from "../model/version-diff.ts";
 import type { Worker } from "../model/workers.ts";
 import { decryptVariables } from "../workflows/desired-state.ts";
 import { readBranches, type Branch } from "./branches.ts";
 import { canaryView, type CanaryView } from "./canary-view.ts";
-import { RefusedError, type OperationDeps } from "./core.ts";
-import { readActionContext, readSwitchHistory, listRollbackTargets } from "./deployment-facts.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { readActionContext, readSwitchHistory, listRollbackTargets } from "./deployment-history.ts";
+import { findDestination, type EnvironmentRef } from "./destinations.ts";
 import { readActivity, type EnvironmentActivity } from "./environment-activity.ts";
-import { findDestination, type EnvironmentRef } from "./places.ts";
 import { buildRegionReport } from "./region-report.ts";
 import { requestsInFlight, blockingRequest, type RequestView } from "./request-views.ts";
-import { workflowProblem, type WorkflowProblem } from "./workflow-trouble.ts";
+import { workflowProblem, type WorkflowProblem } from "./workflow-problem.ts";
 
 export interface ProjectView {
   readonly id: string;

@@ -1,4 +1,4 @@
-import type { OperationDeps } from "./core.ts";
+import type { OperationDeps } from "./dependencies.ts";
 
 /** Starts a live deployment that has stopped, unless a user has stopped it. Concurrent calls start it only once. */
 export async function wakeLive(

@@ -1,6 +1,6 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import type { OperationDeps } from "./core.ts";
+import type { OperationDeps } from "./dependencies.ts";
 import type { Views } from "./views.ts";
 
 /** Resolves when an environment's live deployment is healthy and serves requests. */

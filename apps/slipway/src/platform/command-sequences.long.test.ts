@@ -1,4 +1,4 @@
-// Plays a seeded sample of the sequences of `model/environment-machine.long.test.ts` on a real Slipway, one project for each.
+// Plays a seeded sample of the sequences of `model/environment-state-machine.long.test.ts` on a real Slipway, one project for each.
 // Slipway is killed after every round of commands, while their workflows are running. It must still reach the state that the
 // pure state machine predicts, and serve exactly those versions.
 

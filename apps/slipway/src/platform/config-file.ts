@@ -11,8 +11,8 @@ import { getNodeValue, parseTree, type Node } from "jsonc-parser";
 import { readText } from "../app-files/text-files.ts";
 import { closestName } from "../model/closest-name.ts";
 import { errorReason } from "../model/error-reason.ts";
-import { jsonSyntaxError } from "../model/json-fault.ts";
-import { lineNumber } from "../model/user-text.ts";
+import { jsonSyntaxError } from "../model/json-errors.ts";
+import { lineNumber } from "../model/text-decoding.ts";
 import { clustersText, readClusters } from "../runtimes/kubernetes/cluster-settings.ts";
 import {
   resolveDataDir,

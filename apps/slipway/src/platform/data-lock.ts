@@ -7,7 +7,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
-import { asRecord } from "../model/properties.ts";
+import { asRecord } from "../model/as-record.ts";
 import { CONFIG_FILE } from "./config-file.ts";
 
 const LOCK_FILE = "lock.db";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { FolderCaches } from "../builders/folder-caches.ts";
 import { LocalBuilder, type LocalBuilderOptions } from "../builders/local-builder.ts";
-import { DatabaseRecorder } from "../database/database-recorder.ts";
+import { DatabaseRecorder } from "../database/step-recorder.ts";
 import { LocalImages } from "../images/local-images.ts";
 import type { Images } from "../model/interfaces/images.ts";
 import { LOCAL_DOMAIN } from "../model/public-hosts.ts";
@@ -15,13 +15,13 @@ import type { KubernetesRegion, KubernetesRegionOptions } from "../runtimes/kube
 import type { AppFolders } from "../runtimes/local/app-folders.ts";
 import { openRegions } from "../runtimes/local/open-regions.ts";
 import { FileSecrets } from "../secrets/file-secrets.ts";
+import { GitRepositories } from "../sources/git-repositories.ts";
 import { LocalSources } from "../sources/local-sources.ts";
-import { GitRepositories } from "../sources/repositories.ts";
+import type { Dependencies } from "../workflows/dependencies.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
-import type { Dependencies } from "../workflows/machine.ts";
 import type { Config } from "./config.ts";
+import { openDatabase, type OutageOptions } from "./database/open-database.ts";
 import { openStores, type Stores } from "./open-store.ts";
-import { openDatabase, type OutageOptions } from "./rows/open-rows.ts";
 import { systemClock } from "./system-clock.ts";
 
 /** Callbacks that report platform events for display. */

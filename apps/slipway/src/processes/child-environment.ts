@@ -1,6 +1,6 @@
 import { delimiter, dirname, join, relative, sep } from "node:path";
 
-import { OWNER_VARIABLE } from "./leftovers.ts";
+import { OWNER_VARIABLE } from "./orphans.ts";
 
 /**
  * Matches the variables that applications and builds inherit from Slipway's environment: user, machine and network settings.

@@ -8,7 +8,7 @@
 
 import { spawn } from "node:child_process";
 
-import { killWindowsTree } from "./windows-tree.ts";
+import { killWindowsTree } from "./kill-windows-tree.ts";
 
 const EXIT_SIGNALLED = 128;
 const [graceMs, commandLine] = process.argv.slice(2);

@@ -12,9 +12,9 @@ import { seededRandom, until } from "@holdfast/testkit";
 import { CanaryMeasurements } from "../model/canary-measurements.ts";
 import { compareCanary } from "../model/canary-verdict.ts";
 import { addCounts, emptyCounts, SAMPLE_INTERVAL_MS } from "../model/traffic-counts.ts";
-import { BodyStallMonitor, BODY_STALL_MS } from "./body-watch.ts";
+import { BodyStallMonitor, BODY_STALL_MS } from "./body-stall-monitor.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
-import { SLIPWAY_ABSENT_MS, TrafficCounter } from "./traffic.ts";
+import { SLIPWAY_ABSENT_MS, TrafficCounter } from "./traffic-counter.ts";
 
 const [LIVE, CANARY] = ["shop-1", "shop-2"];
 const STEP = `${CANARY}/1/0`;

@@ -1,14 +1,14 @@
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import type { SampleVersion } from "../model/traffic-counts.ts";
-import type { RequestPurpose } from "./request-purpose.ts";
-import type { Upstream } from "./snapshot.ts";
 import {
   cookieAttributes,
   readStickyCookie,
   type LoadBalancer,
   type ClientIdentity,
-} from "./target-choice.ts";
-import type { MeasuredRequest, TrafficCounter } from "./traffic.ts";
+} from "./load-balancer.ts";
+import type { RequestPurpose } from "./request-purpose.ts";
+import type { Upstream } from "./routing-snapshot.ts";
+import type { MeasuredRequest, TrafficCounter } from "./traffic-counter.ts";
 
 /** The number of positions per percentage point. A client is in the canary's share if its position is below the share. */
 const POSITIONS_PER_PERCENT = 100;

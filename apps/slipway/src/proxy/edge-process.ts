@@ -7,12 +7,12 @@ import { fileURLToPath } from "node:url";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
-import { killOrphans, OWNER_VARIABLE } from "../processes/leftovers.ts";
 import { reconnectDetached, LINGER_MS, startDetached } from "../processes/lifeline.ts";
+import { killOrphans, OWNER_VARIABLE } from "../processes/orphans.ts";
 import type { Certificate } from "./certificate.ts";
-import type { EdgeListener, ListenerSettings, EdgePorts } from "./front.ts";
-import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./messages.ts";
-import type { RoutingSnapshot } from "./snapshot.ts";
+import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
+import type { EdgeListener, ListenerSettings, EdgePorts } from "./edge-listener.ts";
+import type { RoutingSnapshot } from "./routing-snapshot.ts";
 
 const PROGRAM = fileURLToPath(new URL("program.ts", import.meta.url));
 /** The initial delay before restarting a process that exited immediately. It doubles with each attempt. */

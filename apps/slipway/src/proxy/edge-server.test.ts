@@ -6,8 +6,8 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { freePort, until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
+import { LISTENER_DEFAULTS } from "./edge-listener.ts";
 import { EdgeServer } from "./edge-server.ts";
-import { LISTENER_DEFAULTS } from "./front.ts";
 import { PublicServer } from "./public-server.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 

@@ -4,12 +4,12 @@ import { request as httpRequest } from "node:http";
 import type { DrainOptions, Edge, EdgeResponse, EdgeRoute, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
-import { checkGrpcHealth } from "../network/http2-question.ts";
+import { checkGrpcHealth } from "../network/http2-probe.ts";
 import type { Certificate } from "./certificate.ts";
+import { LISTENER_DEFAULTS, type EdgeListener, type ListenerSettings } from "./edge-listener.ts";
 import { SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
-import { LISTENER_DEFAULTS, type EdgeListener, type ListenerSettings } from "./front.ts";
 import { PublicServer } from "./public-server.ts";
-import { collectTargets, type RegionView, type RoutingSnapshot } from "./snapshot.ts";
+import { collectTargets, type RegionView, type RoutingSnapshot } from "./routing-snapshot.ts";
 
 /** The timeout for the `EdgeListener` to receive an ACME challenge response. */
 const CHALLENGE_MS_MAX = 10_000;

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 
-import type { RequestOrigin } from "./origin.ts";
+import type { RequestOrigin } from "./request-origin.ts";
 
 type Head = Pick<IncomingMessage, "headers"> & { readonly rawHeaders: readonly string[] };
 type Fields = Record<string, string | string[]>;

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 
 import type { EdgePage } from "./edge-page.ts";
-import type { StreamFraming } from "./relay.ts";
+import type { StreamFraming } from "./stream-relay.ts";
 
 export const DEADLINE_EXCEEDED = 4;
 const FAILED_PRECONDITION = 9;

@@ -1,4 +1,4 @@
-import type { Upstream } from "./snapshot.ts";
+import type { Upstream } from "./routing-snapshot.ts";
 
 /** The weight of the latest request in an instance's failure rate. */
 const LATEST_WEIGHT = 0.1;

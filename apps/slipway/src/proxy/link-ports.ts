@@ -1,7 +1,7 @@
 import type { Server } from "node:http";
 
 import { listen, stopListening } from "../network/listen.ts";
-import type { RoutingSnapshot } from "./snapshot.ts";
+import type { RoutingSnapshot } from "./routing-snapshot.ts";
 
 /** The delay between attempts to listen, in milliseconds. The edge proxy being replaced may still hold the port. */
 const RETRY_MS = 200;

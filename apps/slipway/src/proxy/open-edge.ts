@@ -3,9 +3,9 @@ import { join } from "node:path";
 import type { Clock } from "../model/interfaces/clock.ts";
 import { CertificateAuthority, type AcmeSettings } from "./certificates/certificate-authority.ts";
 import { CertificateRenewer } from "./certificates/certificate-renewer.ts";
+import type { ListenerSettings } from "./edge-listener.ts";
 import { EdgeProcess } from "./edge-process.ts";
 import { EdgeServer } from "./edge-server.ts";
-import type { ListenerSettings } from "./front.ts";
 import { RegionalEdgeServer, type EdgeRegion } from "./regional-edge-server.ts";
 
 /** Command-line settings that determine how clients reach the applications. */

@@ -13,7 +13,7 @@ import { Server, type Socket } from "node:net";
 
 import { errorMessage } from "../model/error-reason.ts";
 import { Lifeline } from "../processes/lifeline.ts";
-import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./messages.ts";
+import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
 import { PublicServer, type ListeningPort } from "./public-server.ts";
 
 /** The interval between traffic reports to Slipway, in milliseconds. */

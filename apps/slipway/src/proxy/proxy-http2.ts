@@ -14,9 +14,9 @@ import {
   type ProxyExchange,
   type ProxyOutcome,
 } from "./proxy-request.ts";
-import { BYTE_FRAMING, relayStream, type CloseStream, type StreamFraming } from "./relay.ts";
-import type { Upstream } from "./snapshot.ts";
-import { CLIENT_CLOSED } from "./traffic.ts";
+import type { Upstream } from "./routing-snapshot.ts";
+import { BYTE_FRAMING, relayStream, type CloseStream, type StreamFraming } from "./stream-relay.ts";
+import { CLIENT_CLOSED } from "./traffic-counter.ts";
 
 const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
 /**

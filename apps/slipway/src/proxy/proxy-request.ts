@@ -10,10 +10,16 @@ import { Transform, type Readable } from "node:stream";
 
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { requestPath, requestHeaders, responseHeaders } from "./forwarded-headers.ts";
-import type { RequestOrigin } from "./origin.ts";
-import { BYTE_FRAMING, SseFraming, relayStream, type CloseStream, type StreamFraming } from "./relay.ts";
-import type { Upstream } from "./snapshot.ts";
-import type { InFlightRequest } from "./under-way.ts";
+import type { InFlightRequest } from "./in-flight-tracker.ts";
+import type { RequestOrigin } from "./request-origin.ts";
+import type { Upstream } from "./routing-snapshot.ts";
+import {
+  BYTE_FRAMING,
+  SseFraming,
+  relayStream,
+  type CloseStream,
+  type StreamFraming,
+} from "./stream-relay.ts";
 
 /** The idle timeout before the response starts, in milliseconds. There is no idle timeout after that. */
 export const RESPONSE_IDLE_MS = 60_000;

@@ -4,11 +4,11 @@ import { finished, type Duplex } from "node:stream";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { requestPath, responseHeaders, upgradeHeaders } from "./forwarded-headers.ts";
-import type { RequestOrigin } from "./origin.ts";
+import type { InFlightRequest } from "./in-flight-tracker.ts";
 import { classifyError, RESPONSE_IDLE_MS, whenConnected, type ProxyOutcome } from "./proxy-request.ts";
-import { BYTE_FRAMING, relayStream, type CloseStream } from "./relay.ts";
-import type { Upstream } from "./snapshot.ts";
-import type { InFlightRequest } from "./under-way.ts";
+import type { RequestOrigin } from "./request-origin.ts";
+import type { Upstream } from "./routing-snapshot.ts";
+import { BYTE_FRAMING, relayStream, type CloseStream } from "./stream-relay.ts";
 import {
   closingFrame,
   WebSocketFraming,

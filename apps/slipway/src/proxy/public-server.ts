@@ -8,27 +8,32 @@ import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { LISTEN_BACKLOG, listen, listenOnFreePort, stopListening } from "../network/listen.ts";
-import { BodyStallMonitor } from "./body-watch.ts";
+import { BodyStallMonitor } from "./body-stall-monitor.ts";
 import { type Certificate, findForHost } from "./certificate.ts";
+import {
+  LISTENER_DEFAULTS,
+  type EdgeListener,
+  type ListenerSettings,
+  type EdgePorts,
+} from "./edge-listener.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { requestPath, SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
-import { LISTENER_DEFAULTS, type EdgeListener, type ListenerSettings, type EdgePorts } from "./front.ts";
 import { isGrpcCall, pageAsStatus } from "./grpc.ts";
-import { Http2Listener, ALPN_PROTOCOLS } from "./http2-front.ts";
+import { H2cDetector } from "./h2c-detector.ts";
+import { Http2Listener, ALPN_PROTOCOLS } from "./http2-listener.ts";
 import { Http2Pool } from "./http2-pool.ts";
+import { InFlightTracker } from "./in-flight-tracker.ts";
 import { LinkPorts } from "./link-ports.ts";
-import { requestOrigin, parseTrustedProxies, type RequestOrigin } from "./origin.ts";
-import { httpsRequired } from "./pages.ts";
-import { H2cDetector } from "./prior-knowledge.ts";
 import { sendHeadersOnly, proxyHttp2 } from "./proxy-http2.ts";
 import { proxyRequest } from "./proxy-request.ts";
 import { proxyUpgrade, rejectUpgrade } from "./proxy-upgrade.ts";
-import type { CloseStream } from "./relay.ts";
+import { requestOrigin, parseTrustedProxies, type RequestOrigin } from "./request-origin.ts";
 import { lacksAsset } from "./request-purpose.ts";
+import type { RoutingSnapshot } from "./routing-snapshot.ts";
 import { RequestRouter, type RoutedRequest } from "./routing.ts";
-import type { RoutingSnapshot } from "./snapshot.ts";
-import { CLIENT_CLOSED, TrafficCounter } from "./traffic.ts";
-import { InFlightTracker } from "./under-way.ts";
+import { httpsRequired } from "./status-pages.ts";
+import type { CloseStream } from "./stream-relay.ts";
+import { CLIENT_CLOSED, TrafficCounter } from "./traffic-counter.ts";
 
 /** The TLS contexts for all certificates, by host name. */
 class TlsContexts {

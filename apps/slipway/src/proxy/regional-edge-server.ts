@@ -9,9 +9,9 @@ import type {
 } from "../model/interfaces/edge.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
+import type { EdgeListener, ListenerSettings } from "./edge-listener.ts";
 import { EdgeServer } from "./edge-server.ts";
-import type { EdgeListener, ListenerSettings } from "./front.ts";
-import type { RegionView } from "./snapshot.ts";
+import type { RegionView } from "./routing-snapshot.ts";
 
 const RETRY_MS = 250;
 /** If all edge proxies drain a deployment within this many milliseconds, none of them had a long request in flight. */

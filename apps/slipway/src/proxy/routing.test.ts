@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 
+import { ADMISSION_SLOT_MS, ADMISSION_SLOTS } from "./admission-queue.ts";
+import { InFlightTracker } from "./in-flight-tracker.ts";
 import { RequestRouter, SAME_INSTANCE_DELAY_MS } from "./routing.ts";
-import { TrafficCounter } from "./traffic.ts";
-import { ADMISSION_SLOT_MS, ADMISSION_SLOTS } from "./turnstile.ts";
-import { InFlightTracker } from "./under-way.ts";
+import { TrafficCounter } from "./traffic-counter.ts";
 
 const HOST = "shop.localhost";
 const REFUSED = { kind: "failed", reason: "refused", isSent: false, isBrokenOff: true };

@@ -1,19 +1,19 @@
 import type { IncomingMessage } from "node:http";
 
 import type { EdgeRoute } from "../model/interfaces/edge.ts";
+import { AdmissionQueue } from "./admission-queue.ts";
 import { CanarySplit } from "./canary-split.ts";
+import { LISTENER_DEFAULTS } from "./edge-listener.ts";
 import type { EdgePage } from "./edge-page.ts";
-import { LISTENER_DEFAULTS } from "./front.ts";
 import { isGrpcCall } from "./grpc.ts";
-import type { RequestOrigin } from "./origin.ts";
-import * as pages from "./pages.ts";
+import type { InFlightRequest, InFlightTracker } from "./in-flight-tracker.ts";
+import { stickyCookie, LoadBalancer, type ClientIdentity } from "./load-balancer.ts";
 import { hasBody, type ProxyOutcome } from "./proxy-request.ts";
+import type { RequestOrigin } from "./request-origin.ts";
 import { requestPurpose } from "./request-purpose.ts";
-import type { DeploymentTargets, RoutingSnapshot, Upstream } from "./snapshot.ts";
-import { stickyCookie, LoadBalancer, type ClientIdentity } from "./target-choice.ts";
-import type { MeasuredRequest, TrafficCounter } from "./traffic.ts";
-import { AdmissionQueue } from "./turnstile.ts";
-import type { InFlightRequest, InFlightTracker } from "./under-way.ts";
+import type { DeploymentTargets, RoutingSnapshot, Upstream } from "./routing-snapshot.ts";
+import * as pages from "./status-pages.ts";
+import type { MeasuredRequest, TrafficCounter } from "./traffic-counter.ts";
 
 /**
  * The maximum number of times that one request is sent, across all instances. The limit prevents a request that crashes an

@@ -5,8 +5,8 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { BlobTreeStore } from "../storage/directory-store.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { BlobTreeStore } from "../storage/blob-tree-store.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 import { LocalSources } from "./local-sources.ts";
 
 it("a directory's source excludes installed dependencies and Slipway's own data", async (t) => {

@@ -16,7 +16,7 @@ import { unpackArchive } from "../storage/archive-file.ts";
 import { readChunks } from "../storage/folder-blobs.ts";
 import { diskFullError, isDiskFull } from "../storage/free-space.ts";
 import { SourceBudget } from "../storage/source-budget.ts";
-import type { GitRepositories } from "./repositories.ts";
+import type { GitRepositories } from "./git-repositories.ts";
 
 const BYTES_PER_KB = 1024;
 const SUFFIX_BYTES = 4;

@@ -4,7 +4,7 @@ import { S3Error } from "@holdfast/server";
 
 import type { BlobInfo, BlobRange, BlobStore } from "../model/interfaces/blobs.ts";
 import { validateBlobFolder, validateBlobKey, verifyDigest } from "./blob-checks.ts";
-import { throwUnavailable, type BucketLocation } from "./bucket-place.ts";
+import { throwUnavailable, type BucketLocation } from "./bucket-location.ts";
 import { readChunks } from "./folder-blobs.ts";
 
 /**

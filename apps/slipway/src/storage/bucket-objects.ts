@@ -1,7 +1,7 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import type { UploadUrlOptions, ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
-import { throwUnavailable, type BucketLocation } from "./bucket-place.ts";
+import { throwUnavailable, type BucketLocation } from "./bucket-location.ts";
 import { writeUpload } from "./folder-objects.ts";
 import { TREE_BYTES_MAX } from "./tar-writer.ts";
 

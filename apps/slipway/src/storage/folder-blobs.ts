@@ -5,7 +5,7 @@ import { dirname, join, relative, sep } from "node:path";
 
 import type { BlobInfo, BlobRange, BlobStore } from "../model/interfaces/blobs.ts";
 import { validateBlobFolder, validateBlobKey, verifyDigest } from "./blob-checks.ts";
-import { DS_STORE } from "./finder-file.ts";
+import { DS_STORE } from "./ds-store.ts";
 import { diskFullError, isDiskFull, requireFreeSpace } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
 import { CHUNK_BYTES } from "./tar-writer.ts";

@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { GitRepositories } from "../sources/repositories.ts";
+import { GitRepositories } from "../sources/git-repositories.ts";
 import { runGit } from "../sources/run-git.ts";
 import { packArchive, unpackArchive } from "./archive-file.ts";
 import { SOURCE_ENTRIES_MAX, SourceBudget } from "./source-budget.ts";

@@ -23,8 +23,8 @@ import type { StepExecution, StepRecorder } from "../model/interfaces/step-recor
 import type { FileTree, TreeStore } from "../model/interfaces/tree-store.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import type { Worker } from "../model/workers.ts";
+import type { Dependencies } from "../workflows/dependencies.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
-import type { Dependencies } from "../workflows/machine.ts";
 
 const PORT_BASE = 3000;
 const ADDRESS: Address = { host: "127.0.0.1", port: PORT_BASE };

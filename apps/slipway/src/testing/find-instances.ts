@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { findOwnedProcesses } from "../processes/leftovers.ts";
+import { findOwnedProcesses } from "../processes/orphans.ts";
 
 /** Returns the pids of a data directory's supervisors and of the programs that they run. Linux only. */
 export function findInstances(directory: string): {

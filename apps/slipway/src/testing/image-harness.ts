@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { LocalImages, type LocalImagesOptions } from "../images/local-images.ts";
-import { BlobTreeStore } from "../storage/directory-store.ts";
+import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { FolderBlobs } from "../storage/folder-blobs.ts";
 
 /** Opens a real `LocalImages` on a new store, without registry credentials. */

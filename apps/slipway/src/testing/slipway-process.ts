@@ -11,9 +11,9 @@ import { fileURLToPath } from "node:url";
 import { until, TemporaryDirectory, Child } from "@holdfast/testkit";
 
 import { readServerInfo } from "../platform/data-lock.ts";
-import { stopDetached } from "../platform/left-running.ts";
-import { findOwnedProcesses } from "../processes/leftovers.ts";
-import { killProcesses } from "./end-all.ts";
+import { stopDetached } from "../platform/detached-processes.ts";
+import { findOwnedProcesses } from "../processes/orphans.ts";
+import { killProcesses } from "./kill-processes.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 /**

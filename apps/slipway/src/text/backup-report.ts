@@ -1,7 +1,7 @@
 import { formatLine } from "@holdfast/ui/text";
 
 import type { BackupStatus } from "../model/backup-status.ts";
-import { formatRelative } from "./elapsed.ts";
+import { formatRelative } from "./format-time.ts";
 
 /** Describes the scheduled backups for `status` and `doctor`. `isFine` is false if an operator must act. */
 export function reportBackups(

@@ -1,19 +1,19 @@
 import { shellQuote, formatLine } from "@holdfast/ui/text";
 
+import type { DeploymentAction } from "../model/allowed-actions.ts";
+import { PRODUCTION } from "../model/environment-names.ts";
 import type { EnvironmentPlan } from "../model/environment-plan.ts";
-import type { DeploymentAction } from "../model/gate.ts";
-import { formatInstanceFailure } from "../model/instance-trouble.ts";
-import { PRODUCTION } from "../model/production.ts";
+import { formatInstanceFailure } from "../model/instance-failure.ts";
 import { workerLabel } from "../model/workers.ts";
 import type { CanaryView } from "../operations/canary-view.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryLines, deadlineText } from "./canary-report.ts";
-import { formatElapsed, formatRelative } from "./elapsed.ts";
+import { formatElapsed, formatRelative } from "./format-time.ts";
 import { planRows } from "./plan-report.ts";
 import { activeSteps } from "./progress-view.ts";
 import { formatCommand, formatMessage, sourceText, workersText, type CliInvocation } from "./report.ts";
 import type { TextStyle } from "./style.ts";
-import { releaseBlocker, waitingReason } from "./waiting.ts";
+import { releaseBlocker, waitingReason } from "./wait-reasons.ts";
 
 const NAME_WIDTH = 15;
 

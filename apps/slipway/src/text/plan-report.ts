@@ -1,7 +1,7 @@
 /** Describes an environment's plan, for the CLI, `git push` and the dashboard. */
 
 import type { EnvironmentPlan, PlannedRequest } from "../model/environment-plan.ts";
-import { requestText } from "./waiting.ts";
+import { requestText } from "./wait-reasons.ts";
 
 const NAME_WIDTH = 12;
 

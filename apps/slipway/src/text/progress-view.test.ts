@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
-import { formatElapsed } from "./elapsed.ts";
+import { formatElapsed } from "./format-time.ts";
 import { printable } from "./printable.ts";
 import { ProgressView } from "./progress-view.ts";
 import { createStyle } from "./style.ts";

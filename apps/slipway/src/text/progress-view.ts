@@ -5,14 +5,14 @@
 
 import { formatLine } from "@holdfast/ui/text";
 
-import { runningSteps, pendingWorkers, startingWorkers } from "../operations/follow.ts";
+import { runningSteps, pendingWorkers, startingWorkers } from "../operations/follow-deployment.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { canaryProgress, deadlineText } from "./canary-report.ts";
-import { formatElapsed } from "./elapsed.ts";
+import { formatElapsed } from "./format-time.ts";
 import { controlSequence } from "./printable.ts";
 import { formatCommand, formatMessage, type CliInvocation } from "./report.ts";
 import type { TextStyle } from "./style.ts";
-import { waitingReason } from "./waiting.ts";
+import { waitingReason } from "./wait-reasons.ts";
 
 const REDRAW_MS = 100;
 const MOMENT_MS = 1_500;

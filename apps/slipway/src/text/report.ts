@@ -2,13 +2,13 @@
 
 import { formatLine } from "@holdfast/ui/text";
 
+import { PRODUCTION } from "../model/environment-names.ts";
 import { describeFailure } from "../model/failure.ts";
 import { shortImageName } from "../model/image-name.ts";
-import { PRODUCTION } from "../model/production.ts";
-import { failingWorkers, startingWorkers } from "../operations/follow.ts";
+import { failingWorkers, startingWorkers } from "../operations/follow-deployment.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryLines } from "./canary-report.ts";
-import { formatElapsed } from "./elapsed.ts";
+import { formatElapsed } from "./format-time.ts";
 import { killCommand, stopHint } from "./shell-hints.ts";
 import type { TextStyle } from "./style.ts";
 

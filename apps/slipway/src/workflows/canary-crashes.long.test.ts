@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { CanaryHarness } from "../testing/canary-world.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { CanaryHarness } from "../testing/canary-harness.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 /**
  * Plays a rollout in which Slipway crashes right after its `count`th transaction. The caller of that transaction never

@@ -7,9 +7,9 @@ import type { InstanceProblem } from "../model/canary.ts";
 import { errorReason } from "../model/error-reason.ts";
 import { isHealthyStatus } from "../model/healthy-status.ts";
 import type { Instance } from "../model/interfaces/region.ts";
-import { parsePlan, type RunPlan } from "../model/plan.ts";
-import type { Dependencies } from "./machine.ts";
-import { waitUntil, runUntilPreempted, type RequestRef } from "./precedence.ts";
+import { parsePlan, type RunPlan } from "../model/run-plan.ts";
+import type { Dependencies } from "./dependencies.ts";
+import { waitUntil, runUntilPreempted, type RequestRef } from "./request-precedence.ts";
 
 /** How long an instance must run after a crash. An instance in a crash loop can be healthy between its crashes. */
 const STABLE_MS = 10_000;

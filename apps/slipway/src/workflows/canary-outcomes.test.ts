@@ -6,8 +6,8 @@ import { describe, it } from "node:test";
 import { readCanary, writeCanary } from "../database/canaries.ts";
 import { describePassedStep } from "../model/canary.ts";
 import { countRequest, emptyCounts } from "../model/traffic-counts.ts";
-import { CanaryHarness, CANARY_STEPS } from "../testing/canary-world.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { CanaryHarness, CANARY_STEPS } from "../testing/canary-harness.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 const ADA = { actor: "ada" };
 

@@ -5,7 +5,7 @@ import { until } from "@holdfast/testkit";
 
 import { readCanary } from "../database/canaries.ts";
 import { findRequest } from "../database/requests.ts";
-import { openRollout } from "../testing/canary-world.ts";
+import { openRollout } from "../testing/canary-harness.ts";
 
 const ADA = { actor: "ada" };
 const BAD = { errors: { fra: 50 } };

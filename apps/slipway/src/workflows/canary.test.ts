@@ -3,9 +3,9 @@ import { describe, it } from "node:test";
 
 import { readCanary } from "../database/canaries.ts";
 import { copyRows } from "../database/copy-rows.ts";
-import { transitionStatus } from "../database/transition.ts";
-import { CanaryHarness, openRollout } from "../testing/canary-world.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { transitionStatus } from "../database/status-transition.ts";
+import { CanaryHarness, openRollout } from "../testing/canary-harness.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 const ADA = { actor: "ada" };
 const BAD = { errors: { fra: 50 } };

@@ -20,19 +20,25 @@ import {
   planCanarySteps,
   type Canary,
 } from "../model/canary.ts";
-import { reasonToSkipCanary } from "../model/environment-machine.ts";
+import { PRODUCTION } from "../model/environment-names.ts";
+import { reasonToSkipCanary } from "../model/environment-state-machine.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
-import { parsePlan } from "../model/plan.ts";
-import { PRODUCTION } from "../model/production.ts";
 import { canCompareCanary } from "../model/request-order.ts";
+import { parsePlan } from "../model/run-plan.ts";
 import { instanceProblem, HEALTH_RECHECK_MS } from "./canary-health.ts";
-import { failDeployment } from "./give-up.ts";
-import { conflictWarnings } from "./leaving-files.ts";
+import { trackedStep, type Dependencies } from "./dependencies.ts";
+import { awaitRequests } from "./drain-requests.ts";
+import { failDeployment } from "./fail-deployment.ts";
+import { conflictWarnings } from "./file-handover.ts";
 import { isFailing, promoteIfLiveIsDown } from "./live-health.ts";
-import { awaitRequests } from "./long-requests.ts";
-import { trackedStep, type Dependencies } from "./machine.ts";
-import { reportEvent, loadState, waitUntil, runUntilPreempted, type RequestRef } from "./precedence.ts";
+import {
+  reportEvent,
+  loadState,
+  waitUntil,
+  runUntilPreempted,
+  type RequestRef,
+} from "./request-precedence.ts";
 
 interface Decision {
   readonly isNeeded: boolean;

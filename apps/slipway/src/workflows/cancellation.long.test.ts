@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { CanaryHarness } from "../testing/canary-world.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { CanaryHarness } from "../testing/canary-harness.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 async function inFlight({ engine }: TestSlipway) {
   return (await Array.fromAsync(engine.list())).filter(({ status }) => status !== "completed");

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 it("a rollback waits until a version that is kept warm has scaled up", async () => {
   await using world = await TestSlipway.open();

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { parsePlan } from "../model/plan.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { parsePlan } from "../model/run-plan.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 import { checkVersion } from "./check-version.ts";
 
 /** Whether the first of two regions may be skipped when it is unreachable and when it is full, after the second has responded. */

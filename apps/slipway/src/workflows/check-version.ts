@@ -4,9 +4,9 @@ import { TerminalError, type Context } from "@holdfast/sdk";
 
 import { withWarnings } from "../model/image-warnings.ts";
 import type { RegionCheckRequest, RegionCheckResult, Region } from "../model/interfaces/region.ts";
-import { parsePlan, type RunPlan } from "../model/plan.ts";
+import { parsePlan, type RunPlan } from "../model/run-plan.ts";
+import { trackedStep, type Dependencies } from "./dependencies.ts";
 import { buildWebSpec, buildWorkerSpecs } from "./desired-state.ts";
-import { trackedStep, type Dependencies } from "./machine.ts";
 import { mustStopLiveFirst, requireRegion } from "./regions.ts";
 
 const MESSAGES_MAX = 50;

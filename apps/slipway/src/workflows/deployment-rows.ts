@@ -3,15 +3,15 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import type { DbTransaction } from "../database/database.ts";
-import { linkedServices } from "../database/links.ts";
-import { transitionStatus } from "../database/transition.ts";
+import { linkedServices } from "../database/project-links.ts";
+import { transitionStatus } from "../database/status-transition.ts";
 import { APP_IMAGE } from "../model/cluster-patch.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import { parseImageName } from "../model/image-name.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
-import { countInstances, createRunPlan, type RunPlan } from "../model/plan.ts";
-import { parseScope } from "../model/scope.ts";
-import type { Dependencies } from "./machine.ts";
+import { countInstances, createRunPlan, type RunPlan } from "../model/run-plan.ts";
+import { parseScope } from "../model/token-scope.ts";
+import type { Dependencies } from "./dependencies.ts";
 
 export async function storePlan(
   machine: Dependencies,

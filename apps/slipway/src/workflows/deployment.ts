@@ -1,28 +1,28 @@
 import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { linkVariables } from "../database/links.ts";
-import { readVariableRows } from "../database/variables-of.ts";
+import { linkVariables } from "../database/project-links.ts";
+import { readVariableRows } from "../database/variables.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
+import { PRODUCTION } from "../model/environment-names.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
 import { formatFileCount, type FileTree } from "../model/interfaces/tree-store.ts";
-import { parsePlan } from "../model/plan.ts";
-import { PRODUCTION } from "../model/production.ts";
-import { parseScope } from "../model/scope.ts";
-import { resolveImage } from "./adopt-image.ts";
-import { fetchArtifact, unpackArtifact, UNPACK_RETRY } from "./bring-up.ts";
+import { parsePlan } from "../model/run-plan.ts";
+import { parseScope } from "../model/token-scope.ts";
 import { runCheckStep, needsVersionCheck } from "./check-version.ts";
+import { trackedStep, type Dependencies } from "./dependencies.ts";
 import { advanceStatus, storePlan, supersedeBuild } from "./deployment-rows.ts";
 import { decryptVariables } from "./desired-state.ts";
-import { toDeploymentFailure, failDeployment } from "./give-up.ts";
+import { toDeploymentFailure, failDeployment } from "./fail-deployment.ts";
+import { requireFileAccess } from "./file-handover.ts";
 import { warningsBeforeStart } from "./image-warnings.ts";
-import { requireFileAccess } from "./leaving-files.ts";
-import { trackedStep, type Dependencies } from "./machine.ts";
 import { executeRequest, finishRequest } from "./request.ts";
-import { STORE_RETRY, withStoreRetry } from "./store-patience.ts";
+import { resolveImage } from "./resolve-image.ts";
+import { fetchArtifact, unpackArtifact, UNPACK_RETRY } from "./start-deployment.ts";
+import { STORE_RETRY, withStoreRetry } from "./store-retry.ts";
 
 export interface DeployRequest {
   readonly deployment: string;

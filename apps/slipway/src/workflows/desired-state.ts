@@ -6,8 +6,8 @@ import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
-import { clusterSpec, parsePlan, commonSpec, type RunPlan } from "../model/plan.ts";
 import { addPublicRoutes } from "../model/public-hosts.ts";
+import { clusterSpec, parsePlan, commonSpec, type RunPlan } from "../model/run-plan.ts";
 import { RouteDistributor } from "./region-routes.ts";
 
 /** A route without its version. All routes from one pass share the same version. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { whenServed } from "../operations/when-served.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 import { formatLiveState } from "../text/deployment-report.ts";
 
 const HOST = "shop.localhost";

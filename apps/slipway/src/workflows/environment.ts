@@ -9,17 +9,19 @@ import {
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { dispatch } from "../database/environment-state.ts";
 import { requestsToStart } from "../database/requests.ts";
-import { allowWake, transitionStatus } from "../database/transition.ts";
+import { allowWake, transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { earlierStarts } from "../model/request-order.ts";
-import { startDeployment, unpackArtifact, UNPACK_RETRY } from "./bring-up.ts";
 import { instanceProblem, isReadyForSwitch } from "./canary-health.ts";
 import { checkVersion } from "./check-version.ts";
-import { failDeployment } from "./give-up.ts";
-import { rejectConflictingFiles } from "./leaving-files.ts";
-import { storedPlan, drainLiveVersion } from "./long-requests.ts";
-import { trackedStep, type Dependencies } from "./machine.ts";
+import { trackedStep, type Dependencies } from "./dependencies.ts";
+import { storedPlan, drainLiveVersion } from "./drain-requests.ts";
+import { failDeployment } from "./fail-deployment.ts";
+import { rejectConflictingFiles } from "./file-handover.ts";
+import { retirementStop, type StopCause } from "./handler-references.ts";
+import { deleteDeployment, deletePreview, endPreview, hasActiveWorkflow } from "./preview.ts";
+import { mustStopLiveFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
 import {
   isInterruption,
   reportEvent,
@@ -29,10 +31,8 @@ import {
   loadState,
   runUntilPreempted,
   type RequestRef,
-} from "./precedence.ts";
-import { deleteDeployment, deletePreview, endPreview, hasActiveWorkflow } from "./preview.ts";
-import { retirementStop, type StopCause } from "./references.ts";
-import { mustStopLiveFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
+} from "./request-precedence.ts";
+import { startDeployment, unpackArtifact, UNPACK_RETRY } from "./start-deployment.ts";
 import { untilSwitched } from "./switch-completion.ts";
 import { uninterruptible } from "./uninterruptible.ts";
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { DatabaseRecorder } from "../database/database-recorder.ts";
 import { imagesToKeep } from "../database/images-to-keep.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { DatabaseRecorder } from "../database/step-recorder.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 /** Every build yields an image that is named after its deployment. */
 async function openWithImages() {

@@ -1,13 +1,13 @@
 /** Warnings about how an image runs in its regions. They appear in step descriptions, never in the journal. */
 
 import type { DbReader } from "../database/database.ts";
-import { linkVariables } from "../database/links.ts";
-import { readVariableRows } from "../database/variables-of.ts";
+import { linkVariables } from "../database/project-links.ts";
+import { readVariableRows } from "../database/variables.ts";
 import { checkFailedWarning, clusterImageWarnings } from "../model/image-warnings.ts";
-import { parsePlan, commonSpec, type RunPlan } from "../model/plan.ts";
+import { parsePlan, commonSpec, type RunPlan } from "../model/run-plan.ts";
 import { unsavedFilesText } from "../model/unsaved-files-text.ts";
-import { fileWarnings } from "./leaving-files.ts";
-import type { Dependencies } from "./machine.ts";
+import type { Dependencies } from "./dependencies.ts";
+import { fileWarnings } from "./file-handover.ts";
 
 /**
  * Returns the warnings that are known once the image has been pulled, including the files that will be lost with the live

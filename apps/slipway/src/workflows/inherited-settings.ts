@@ -4,9 +4,9 @@
  */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { diffVersions } from "../model/differences.ts";
-import { parsePlan, type RunPlan } from "../model/plan.ts";
-import type { Dependencies } from "./machine.ts";
+import { parsePlan, type RunPlan } from "../model/run-plan.ts";
+import { diffVersions } from "../model/version-diff.ts";
+import type { Dependencies } from "./dependencies.ts";
 
 type ImageSource = Extract<DeploymentSource, { readonly kind: "image" }>;
 

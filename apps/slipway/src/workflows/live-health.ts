@@ -1,8 +1,8 @@
 /** Detects that the live version is down. A canary cannot be compared with it then, and must not be limited to its share. */
 
 import type { Canary } from "../model/canary.ts";
-import type { Dependencies } from "./machine.ts";
-import { reportEvent, type RequestRef } from "./precedence.ts";
+import type { Dependencies } from "./dependencies.ts";
+import { reportEvent, type RequestRef } from "./request-precedence.ts";
 
 /**
  * Returns true if the deployment's last start has failed, or if none of its web instances is healthy and all of them keep

@@ -3,8 +3,8 @@ import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
 import { FAILURE_KINDS } from "../model/failure-codes.ts";
-import { CanaryHarness } from "../testing/canary-world.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { CanaryHarness } from "../testing/canary-harness.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 const PREVIEW = "shop-next.localhost";
 

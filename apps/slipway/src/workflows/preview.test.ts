@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 it("a preview is removed with all its data, even during a deployment to it", async () => {
   await using world = await TestSlipway.open();

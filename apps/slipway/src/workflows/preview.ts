@@ -2,9 +2,9 @@
 
 import { dispatch } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { transitionStatus } from "../database/transition.ts";
+import { transitionStatus } from "../database/status-transition.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import type { Dependencies } from "./machine.ts";
+import type { Dependencies } from "./dependencies.ts";
 
 /**
  * Deletes the preview's branch, removes its route, and stops its deployments. Returns those deployments and the workflow

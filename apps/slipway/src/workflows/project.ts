@@ -5,11 +5,11 @@ import type { DbTransaction } from "../database/database.ts";
 import { dispatch } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { projectRevision, readRevisions } from "../database/revisions.ts";
-import { transitionStatus } from "../database/transition.ts";
+import { transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import type { Dependencies } from "./machine.ts";
+import type { Dependencies } from "./dependencies.ts";
+import { environmentActivate, projectPurge } from "./handler-references.ts";
 import { deleteDeployment } from "./preview.ts";
-import { environmentActivate, projectPurge } from "./references.ts";
 import { uninterruptible } from "./uninterruptible.ts";
 
 /**

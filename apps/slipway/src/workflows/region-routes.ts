@@ -1,7 +1,7 @@
 import type { DbReader } from "../database/database.ts";
 import type { UnversionedRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
-import { parsePlan } from "../model/plan.ts";
+import { parsePlan } from "../model/run-plan.ts";
 import { toServiceName } from "../model/service-discovery.ts";
 
 type Routes = ReadonlyMap<string, UnversionedRoute>;

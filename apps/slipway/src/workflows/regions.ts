@@ -1,8 +1,8 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import type { Region } from "../model/interfaces/region.ts";
-import type { RunPlan } from "../model/plan.ts";
-import type { Dependencies } from "./machine.ts";
+import type { RunPlan } from "../model/run-plan.ts";
+import type { Dependencies } from "./dependencies.ts";
 
 /** @throws TerminalError "no_region". Waiting for the region could keep a stopped live version offline indefinitely. */
 export function requireRegion(regions: readonly Region[], name: string): Region {

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { createRandom } from "@holdfast/simulator/random";
 
-import { TestSlipway } from "../testing/world.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 
 const SEED = process.env["HOLDFAST_SEED"] ?? "request-order";
 const ROUNDS = 6;

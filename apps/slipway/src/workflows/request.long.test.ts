@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 import { BuildQueue } from "../builders/build-queue.ts";
 import { dispatch } from "../database/environment-state.ts";
 import type { BuildRequest } from "../model/interfaces/builder.ts";
-import { TestSlipway } from "../testing/world.ts";
-import { requestWaitText } from "../text/waiting.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
+import { requestWaitText } from "../text/wait-reasons.ts";
 
 const ADA = { actor: "ada" };
 

@@ -6,10 +6,17 @@ import { dispatch } from "../database/environment-state.ts";
 import { findRequest } from "../database/requests.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { exclusiveRelease } from "../model/request-order.ts";
-import { startDeployment, resumeRelease, unpackArtifact, UNPACK_RETRY } from "./bring-up.ts";
 import { planCanary, rollOutCanary, withdrawCanary } from "./canary.ts";
-import { storedPlan } from "./long-requests.ts";
-import { trackedStep, type Dependencies } from "./machine.ts";
+import { trackedStep, type Dependencies } from "./dependencies.ts";
+import { storedPlan } from "./drain-requests.ts";
+import {
+  environmentActivate,
+  environmentRemove,
+  environmentSettle,
+  environmentStop,
+} from "./handler-references.ts";
+import { mustStopLiveFirst } from "./regions.ts";
+import { holdsReleaseLock } from "./release-lock.ts";
 import {
   isInterruption,
   reportEvent,
@@ -19,10 +26,8 @@ import {
   waitUntil,
   runUntilPreempted,
   type RequestRef,
-} from "./precedence.ts";
-import { environmentActivate, environmentRemove, environmentSettle, environmentStop } from "./references.ts";
-import { mustStopLiveFirst } from "./regions.ts";
-import { holdsReleaseLock } from "./release-turn.ts";
+} from "./request-precedence.ts";
+import { startDeployment, resumeRelease, unpackArtifact, UNPACK_RETRY } from "./start-deployment.ts";
 
 const input = z.object({ id: z.string() });
 

@@ -1,9 +1,9 @@
 import { CancelledError, service, TerminalError } from "@holdfast/sdk";
 
 import { stopIfUnrouted } from "../database/activate.ts";
-import { awaitRequests, whenUnused } from "./long-requests.ts";
-import type { Dependencies } from "./machine.ts";
-import type { RetirementRequest } from "./references.ts";
+import type { Dependencies } from "./dependencies.ts";
+import { awaitRequests, whenUnused } from "./drain-requests.ts";
+import type { RetirementRequest } from "./handler-references.ts";
 
 /** Stops a deployment that has been replaced. It can be restarted from its artifact. */
 export function defineRetirement(machine: Dependencies) {

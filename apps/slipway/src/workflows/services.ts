@@ -1,8 +1,8 @@
 import type { Servable } from "@holdfast/sdk";
 
+import type { Dependencies } from "./dependencies.ts";
 import { defineDeployment } from "./deployment.ts";
 import { defineEnvironment } from "./environment.ts";
-import type { Dependencies } from "./machine.ts";
 import { defineProject } from "./project.ts";
 import { defineRequest } from "./request.ts";
 import { defineRetirement } from "./retirement.ts";

@@ -2,9 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Activation } from "../database/activate.ts";
 import { pendingRequests } from "../database/requests.ts";
-import { storedPlan } from "./long-requests.ts";
-import type { Dependencies } from "./machine.ts";
-import { waitUntil, type RequestRef } from "./precedence.ts";
+import type { Dependencies } from "./dependencies.ts";
+import { storedPlan } from "./drain-requests.ts";
+import { waitUntil, type RequestRef } from "./request-precedence.ts";
 
 /** How long a switch waits for its last region with `"ready": "all but one"`, in milliseconds. */
 const DISPENSABLE_MS = 10_000;

@@ -4,8 +4,8 @@ import { describe, it } from "node:test";
 import { TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { OneOffCommands } from "../operations/commands.ts";
-import { TestSlipway } from "../testing/world.ts";
+import { OneOffCommands } from "../operations/one-off-commands.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
 import { outcomeReport } from "../text/report.ts";
 import { createStyle } from "../text/style.ts";
 

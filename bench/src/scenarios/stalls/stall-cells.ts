@@ -8,8 +8,8 @@ import { mainThreadCpuMs, usageOf } from "../../machine/usage.ts";
 import type { Cell, CellContext } from "../cell.ts";
 import type { Measurement } from "../measurement.ts";
 import { warmUp } from "../warm-up.ts";
-import { measureStalls, type Stalls } from "./bystander.ts";
 import { StallClient } from "./stall-client.ts";
+import { measureStalls, type Stalls } from "./stall-probe.ts";
 import { WORKLOADS, type Workload } from "./workloads.ts";
 
 const HANDLERS = fileURLToPath(new URL("../../handlers/holdfast-stalls.ts", import.meta.url));

@@ -3,7 +3,7 @@ import type { AlertTestResult } from "@holdfast/protocol";
 import { changeOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-client.ts";
 
 export const test: Command = defineCommand({
   description:

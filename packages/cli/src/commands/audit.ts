@@ -2,9 +2,9 @@ import { auditActionText, type AuditEntry } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { readInstant } from "../invocations/filter-options.ts";
+import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
-import { relativeTime } from "../output/time.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-client.ts";
 import { readCount } from "../shared/read-option.ts";
 
 const LIMIT_DEFAULT = 50;

@@ -20,8 +20,8 @@ import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import { programVersion } from "../program-version.ts";
 import { backupFailure } from "../server/backup-failure.ts";
-import { verifyBackupStream } from "../shared/checked-backup.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-client.ts";
+import { verifyBackupStream } from "../shared/verify-backup.ts";
 
 const STDOUT = "-";
 const PROGRESS_BYTES = 32 * 1024 * 1024;

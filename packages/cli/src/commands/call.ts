@@ -1,11 +1,11 @@
 import { parseDuration } from "@holdfast/protocol";
 
-import { callArgs, callOptions, readCall } from "../calling/call-options.ts";
 import { CliError } from "../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { printValue } from "../output/value.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { callArgs, callOptions, readCall } from "../handler-calls/call-options.ts";
+import { printValue } from "../output/print-value.ts";
+import { connectClient } from "../shared/connect-client.ts";
 import { readDuration } from "../shared/read-option.ts";
 
 export const call: Command = defineCommand({

@@ -12,13 +12,13 @@ import {
 } from "@holdfast/protocol";
 import type { ValueCodec } from "@holdfast/sdk";
 
-import { findCatchOrFinally } from "../check/error-blocks.ts";
-import { journalMessages } from "../check/journals.ts";
-import type { CheckerMessage } from "../check/judge-process.ts";
-import { guardOmittedFields, hasOmissionMarker, watchOmittedFields } from "../check/left-out.ts";
 import { defineCommand, type Command } from "../command.ts";
 import { toFileError } from "../dev/file-error.ts";
 import { importExports, loadServices, ImportedSdk } from "../dev/load-services.ts";
+import { findCatchOrFinally } from "../replay-check/catch-blocks.ts";
+import type { CheckerMessage } from "../replay-check/checker-process.ts";
+import { journalMessages } from "../replay-check/journal-source.ts";
+import { guardOmittedFields, hasOmissionMarker, watchOmittedFields } from "../replay-check/omitted-fields.ts";
 
 const NO_KEY = {
   kind: "cannot-tell",

@@ -10,16 +10,21 @@ import {
   type EndpointManifest,
 } from "@holdfast/protocol";
 
-import { FileReplayCheck } from "../check/check-file.ts";
-import { fetchBaselines, fetchJournals, readJournalFile, type JournalSource } from "../check/journals.ts";
 import { CliError, usageError } from "../cli-error.ts";
 import { defineCommand, type Command } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readFilter, filterOptions, type FilterValues } from "../invocations/filter-options.ts";
 import type { Output } from "../output/output.ts";
-import { printCheckReport } from "../shared/check-view.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { FileReplayCheck } from "../replay-check/check-file.ts";
+import {
+  fetchBaselines,
+  fetchJournals,
+  readJournalFile,
+  type JournalSource,
+} from "../replay-check/journal-source.ts";
+import { connectClient } from "../shared/connect-client.ts";
+import { printCheckReport } from "../shared/replay-check-view.ts";
 import { showTriggers } from "../shared/trigger-view.ts";
 
 const PROGRESS_EVERY = 500;

@@ -1,7 +1,7 @@
 import { formatSetting } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-client.ts";
 
 export const config: Command = defineCommand({
   description: "docs/reference/configuration.md describes every setting.",

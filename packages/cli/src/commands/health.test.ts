@@ -3,8 +3,8 @@ import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { QueryHarness } from "../../../server/src/query/testing/query-harness.ts";
-import { runInProcess } from "../testing/run-here.ts";
+import { QueryHarness } from "../../../server/src/sql/testing/query-harness.ts";
+import { runInProcess } from "../testing/run-in-process.ts";
 
 test("the printed status is ok only if the exit code is 0", async (t) => {
   const { server } = await QueryHarness.start(t, [service("mail", { send: async () => "sent" })]);

@@ -2,9 +2,9 @@ import { countNoun, incidentCountsText, formatPause, formatBytes, type HealthInf
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
+import { fullTime } from "../output/format-time.ts";
 import type { Output } from "../output/output.ts";
-import { fullTime } from "../output/time.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-client.ts";
 
 export const health: Command = defineCommand({
   description:

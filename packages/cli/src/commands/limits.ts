@@ -1,7 +1,7 @@
 import { formatDuration, formatBytes, UNLIMITED, type LimitInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-client.ts";
 
 export const limits: Command = defineCommand({
   args: [],

@@ -3,7 +3,7 @@ import { flushCompileCache } from "node:module";
 import { runPartitionProcess } from "@holdfast/server/supervisor";
 
 import { defineCommand, type Command } from "../command.ts";
-import { toErrorReport } from "../failure.ts";
+import { toErrorReport } from "../error-report.ts";
 import { tuneGarbageCollector } from "../server/garbage-collector.ts";
 import { startFailure } from "../server/start-failure.ts";
 

@@ -1,7 +1,7 @@
-import { callArgs, callOptions, readCall } from "../calling/call-options.ts";
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
-import { fullTime } from "../output/time.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { callArgs, callOptions, readCall } from "../handler-calls/call-options.ts";
+import { fullTime } from "../output/format-time.ts";
+import { connectClient } from "../shared/connect-client.ts";
 import { readDuration } from "../shared/read-option.ts";
 
 export const send: Command = defineCommand({

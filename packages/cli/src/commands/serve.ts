@@ -8,8 +8,8 @@ import { hasPartitions } from "@holdfast/server/partitions";
 import type { RunningSupervisor } from "@holdfast/server/supervisor";
 
 import { defineCommand, type Command } from "../command.ts";
+import { errorReportLines, toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
-import { errorReportLines, toErrorReport } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import { tuneGarbageCollector } from "../server/garbage-collector.ts";
 import { logSink } from "../server/log-sink.ts";

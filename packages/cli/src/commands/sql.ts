@@ -3,7 +3,7 @@ import { formatQueryValue, rowsAsObjects, type QueryValue } from "@holdfast/prot
 import { usageError } from "../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import type { Column } from "../output/table.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-client.ts";
 
 const TABLES =
   "SELECT table_name AS \"table\", group_concat(column_name, ', ') AS columns FROM information_schema.columns GROUP BY 1";

@@ -33,6 +33,6 @@ export const version: Command = defineCommand({
 });
 
 async function serverVersion(options: ConnectionValues, environment: Environment): Promise<VersionInfo> {
-  const { connectClient } = await import("../shared/connect-to.ts");
+  const { connectClient } = await import("../shared/connect-client.ts");
   return connectClient(options, environment).admin.version();
 }

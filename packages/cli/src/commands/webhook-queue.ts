@@ -9,9 +9,9 @@ import {
 import { usageError } from "../cli-error.ts";
 import { changeOptions, confirmOption, connectionOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
+import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn } from "../output/output.ts";
-import { relativeTime } from "../output/time.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-client.ts";
 import { limitOptions, showRows } from "../shared/show-rows.ts";
 
 const TARGET = { name: "target", help: "SERVICE or SERVICE/HANDLER; default all", optional: true } as const;

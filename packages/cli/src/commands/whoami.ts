@@ -1,5 +1,5 @@
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
-import { connectClient } from "../shared/connect-to.ts";
+import { connectClient } from "../shared/connect-client.ts";
 
 export const whoami: Command = defineCommand({
   description: "See docs/operations/security.md#roles for the permissions of each role.",

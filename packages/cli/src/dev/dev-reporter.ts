@@ -10,12 +10,12 @@ import {
 } from "@holdfast/protocol";
 import type { LogLine } from "@holdfast/server";
 
-import { curlCommand } from "../calling/curl-line.ts";
-import { errorReportLines, type ErrorReport } from "../failure.ts";
+import { errorReportLines, type ErrorReport } from "../error-report.ts";
+import { curlCommand } from "../handler-calls/curl-command.ts";
+import type { TextStyle } from "../output/colors.ts";
 import type { Output } from "../output/output.ts";
-import type { TextStyle } from "../output/paint.ts";
-import { printCheckGroups } from "../shared/check-view.ts";
-import type { FileError } from "./messages.ts";
+import { printCheckGroups } from "../shared/replay-check-view.ts";
+import type { FileError } from "./ipc-messages.ts";
 
 export type DevServerInfo = { readonly ingressUrl: string; readonly adminUrl: string; readonly data: string };
 

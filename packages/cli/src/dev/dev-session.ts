@@ -6,11 +6,11 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import type { AdminClient } from "@holdfast/client";
 
-import { toErrorReport } from "../failure.ts";
+import { toErrorReport } from "../error-report.ts";
 import { untilAborted } from "../server/stop-signal.ts";
 import { lastPort, rememberPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
-import { DRAIN_MS } from "./messages.ts";
+import { DRAIN_MS } from "./ipc-messages.ts";
 import { ServicesProcess, type ServicesProcessOptions, type StartOutcome } from "./services-process.ts";
 import { WatchedFiles } from "./watched-files.ts";
 

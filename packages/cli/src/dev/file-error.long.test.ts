@@ -5,7 +5,7 @@ import { temporaryDirectory } from "@holdfast/testkit";
 
 import { loadProject, writeFiles, type Files } from "../testing/load-project.ts";
 import { toFileError } from "./file-error.ts";
-import type { FileError } from "./messages.ts";
+import type { FileError } from "./ipc-messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
 async function errorOf(text: string, others: Files = {}): Promise<FileError> {

@@ -7,7 +7,7 @@ import { withCauses } from "@holdfast/protocol";
 
 import { GENERATED_SOURCE } from "../loader/generated-modules.ts";
 import { findFailedImport } from "../loader/module-hooks.ts";
-import type { FileError } from "./messages.ts";
+import type { FileError } from "./ipc-messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
 const PLACES_SHOWN = 8;

@@ -7,7 +7,7 @@ import { ENDPOINT_FACTORY, type Servable } from "@holdfast/protocol";
 import type * as Sdk from "@holdfast/sdk";
 
 import { registerProject } from "../loader/module-hooks.ts";
-import type { FileListener } from "../loader/projects.ts";
+import type { FileListener } from "../loader/project-configs.ts";
 
 /** The SDK's package name when installed, and its name in a checkout. */
 const SDK_NAMES: readonly string[] = ["holdfast", "@holdfast/sdk"];

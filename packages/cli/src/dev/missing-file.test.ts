@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { runInProcess } from "../testing/run-here.ts";
+import { runInProcess } from "../testing/run-in-process.ts";
 
 test("dev suggests an existing services file if the given file is missing", async () => {
   using directory = new TemporaryDirectory();

@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 
 import { selfCommand } from "../shared/self-command.ts";
-import type { FileError, FromServicesMessage, ToServicesMessage } from "./messages.ts";
+import type { FileError, FromServicesMessage, ToServicesMessage } from "./ipc-messages.ts";
 
 /** The time that the process has to exit after the drain timeout, in milliseconds. */
 const EXIT_MS_MAX = 2_000;

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import type { ProjectInfo } from "./inspect-project.ts";
-import { readPackageJson } from "./manifest.ts";
+import { readPackageJson } from "./package-json.ts";
 import { ancestorDirectories } from "./project-directory.ts";
 
 const FORMATTERS = { prettier: ["--write"], oxfmt: [], "@biomejs/biome": ["check", "--write"] };

@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { readCompilerSettings, type CompilerSettings } from "./compiler-settings.ts";
-import { dependencyNames, existingScripts, readPackageJson, type PackageJson } from "./manifest.ts";
 import { workspaceRoot } from "./package-commands.ts";
+import { dependencyNames, existingScripts, readPackageJson, type PackageJson } from "./package-json.ts";
 import { listSources } from "./project-directory.ts";
 
 /** The keys that a package manager writes when it adds a package in an empty directory. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { planInstallations, nodeUpgradeHint } from "./install-tools.ts";
-import { dependencyNames } from "./manifest.ts";
+import { dependencyNames } from "./package-json.ts";
 
 const commands = (machine, project = {}, name = "npm") =>
   planInstallations(

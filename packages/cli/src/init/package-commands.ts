@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { readPackageJson } from "./manifest.ts";
+import { readPackageJson } from "./package-json.ts";
 import { ancestorDirectories, readText } from "./project-directory.ts";
 
 /** npm comes last, because an accidental `npm install` leaves its lock file in the projects of other managers. */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 
-import { runInProcess } from "../testing/run-here.ts";
+import { runInProcess } from "../testing/run-in-process.ts";
 
 function project(t, files = {}) {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-init-"));

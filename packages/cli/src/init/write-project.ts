@@ -3,11 +3,11 @@ import { dirname, join } from "node:path";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
+import { GITIGNORE_ENTRIES, servicesSource, testSource, TSCONFIG } from "./file-templates.ts";
 import type { ProjectInfo } from "./inspect-project.ts";
-import { formatPackageJson } from "./manifest.ts";
+import { formatPackageJson } from "./package-json.ts";
 import type { SamplePlan } from "./plan-sample.ts";
 import { readText } from "./project-directory.ts";
-import { GITIGNORE_ENTRIES, servicesSource, testSource, TSCONFIG } from "./project-files.ts";
 
 export type WrittenProject = {
   /** The project-relative paths of the files that were created or changed. */

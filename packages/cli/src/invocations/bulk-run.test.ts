@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
 
-import { toErrorReport } from "../failure.ts";
+import { toErrorReport } from "../error-report.ts";
 import { served } from "../testing/command-harness.ts";
 import { runBulk } from "./bulk-run.ts";
 

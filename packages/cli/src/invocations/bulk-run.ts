@@ -9,8 +9,8 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
+import { toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
-import { toErrorReport } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import { restartQuestionLines, type CommandLine } from "./restart-questions.ts";
 

@@ -8,10 +8,10 @@ import {
   type InvocationSummary,
 } from "@holdfast/protocol";
 
+import type { TextStyle } from "../output/colors.ts";
+import { relativeTime } from "../output/format-time.ts";
 import type { Output } from "../output/output.ts";
-import type { TextStyle } from "../output/paint.ts";
 import type { Cell, Column } from "../output/table.ts";
-import { relativeTime } from "../output/time.ts";
 
 export type ExtraColumn = "duration" | "reason" | "deployment";
 type Extra = { readonly column: Column; readonly cell: (summary: InvocationSummary) => string };

@@ -8,10 +8,10 @@ import { pathToFileURL } from "node:url";
 
 import type TypeScript from "typescript";
 
-import { getOrCompute, type Project, type ProjectConfigs } from "./projects.ts";
+import { getOrCompute, type Project, type ProjectConfigs } from "./project-configs.ts";
 import type { ImportResolver } from "./resolver.ts";
 import { assertValidScript, sourceError } from "./source-error.ts";
-import { isCompilable, isSdk, type SourceFiles } from "./sources.ts";
+import { isCompilable, isSdk, type SourceFiles } from "./source-files.ts";
 import { loadTypeScript } from "./typescript.ts";
 
 /** The options of a tsconfig that change the behavior of the emitted code, apart from those that `emitOptions` computes. */

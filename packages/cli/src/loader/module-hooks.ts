@@ -9,9 +9,9 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { Compiler } from "./compiler.ts";
 import { commonJsFacade, jsonFacade } from "./generated-modules.ts";
 import { nativeFiles, nativeFilesSync } from "./native-files.ts";
-import { isInNodeModules, ProjectConfigs, type FileListener } from "./projects.ts";
+import { isInNodeModules, ProjectConfigs, type FileListener } from "./project-configs.ts";
 import { firstMissingPath, ImportResolver, type ModuleFormat } from "./resolver.ts";
-import { isCompilable, isSdk, SourceFiles } from "./sources.ts";
+import { isCompilable, isSdk, SourceFiles } from "./source-files.ts";
 import { COMPILER_IMPORTER } from "./typescript.ts";
 
 export type FailedImport = { readonly specifier: string; readonly importer: string };

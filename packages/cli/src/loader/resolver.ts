@@ -7,7 +7,7 @@ import { dirname, resolve } from "node:path";
 
 import type TypeScript from "typescript";
 
-import { getOrCompute, type Project, type ProjectConfigs } from "./projects.ts";
+import { getOrCompute, type Project, type ProjectConfigs } from "./project-configs.ts";
 import { loadTypeScript } from "./typescript.ts";
 
 export type ModuleFormat = "module" | "commonjs";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 
-import { errorReportLines } from "../failure.ts";
+import { errorReportLines } from "../error-report.ts";
 import { Output } from "./output.ts";
 
 const HOSTILE = "a\u001b[2J\u001b[31m\u009b\u202e\r\nError: forged";

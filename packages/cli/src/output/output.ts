@@ -12,7 +12,7 @@ import { toCsv, formatLine, formatLines, stringifyExactJson, type QueryResponse 
 
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
-import { colorize, noColor, shouldUseColor, type Paint } from "./paint.ts";
+import { colorize, noColor, shouldUseColor, type Paint } from "./colors.ts";
 import { formatFields, formatTable, type Cell, type Column } from "./table.ts";
 
 export type OutputOptions = { readonly json: boolean; readonly noColour: boolean };

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { toSingleLine, formatLine, formatLines } from "@holdfast/protocol";
 import { displayWidth } from "@holdfast/ui/text";
 
-import { colorize } from "./paint.ts";
+import { colorize } from "./colors.ts";
 import { formatFields, formatTable } from "./table.ts";
 
 test("columns are as wide as their widest cell, and lines have no trailing spaces", () => {

@@ -1,7 +1,7 @@
 import { formatLine } from "@holdfast/protocol";
 import { COLUMN_GAP, tableLines, displayWidth, type TableCell } from "@holdfast/ui/text";
 
-import { noColor, type Paint, type TextStyle } from "./paint.ts";
+import { noColor, type Paint, type TextStyle } from "./colors.ts";
 
 export type Column = {
   readonly title: string;

@@ -17,7 +17,7 @@ import {
 } from "@holdfast/server";
 import { needsLinks, temporaryDirectory } from "@holdfast/testkit";
 
-import { toErrorReport } from "../failure.ts";
+import { toErrorReport } from "../error-report.ts";
 import { failureExitCode, startFailure } from "./start-failure.ts";
 
 const error = (message: string, fields: object): Error => Object.assign(new Error(message), fields);

@@ -6,9 +6,9 @@ import {
   type ServiceChange,
 } from "@holdfast/protocol";
 
+import { fullTime } from "../output/format-time.ts";
 import type { Output } from "../output/output.ts";
 import type { Cell } from "../output/table.ts";
-import { fullTime } from "../output/time.ts";
 import { showTriggers } from "./trigger-view.ts";
 
 export function deploymentStatusCell({ status, reachability }: DeploymentInfo): Cell {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { QueryHarness } from "../../../server/src/query/testing/query-harness.ts";
+import { QueryHarness } from "../../../server/src/sql/testing/query-harness.ts";
 import { addressesOf, commandsWith } from "../testing/command-harness.ts";
 import { warnIfNotStarted } from "./promise-address.ts";
 

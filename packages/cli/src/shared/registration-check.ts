@@ -11,7 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Output } from "../output/output.ts";
-import { printCheckReport } from "./check-view.ts";
+import { printCheckReport } from "./replay-check-view.ts";
 
 /**
  * Runs the replay check and then registers the deployment. Throws before the check if a dry run shows that the server would

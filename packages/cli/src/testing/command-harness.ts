@@ -15,7 +15,7 @@ import {
   type Json,
 } from "@holdfast/testkit";
 
-import { runInProcess } from "./run-here.ts";
+import { runInProcess } from "./run-in-process.ts";
 
 type Variables = Readonly<Record<string, string>>;
 

@@ -3,7 +3,7 @@
 import { natsProgram, NatsServers, postgresPrograms, PostgresServer } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
-import { streamAdmin } from "../../../server/src/server/testing/shared-logs.ts";
+import { streamAdmin } from "../../../server/src/hosts/standalone/testing/shared-logs.ts";
 
 export type LogBackend = {
   url(log: string): string;

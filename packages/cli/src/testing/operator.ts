@@ -5,7 +5,7 @@ import { connect, type Client, type InvocationDetail } from "@holdfast/client";
 import type { Servable } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { QueryHarness } from "../../../server/src/query/testing/query-harness.ts";
+import { QueryHarness } from "../../../server/src/sql/testing/query-harness.ts";
 import { addressesOf, commandsWith, served } from "./command-harness.ts";
 
 type Version = {

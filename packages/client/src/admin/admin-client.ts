@@ -46,17 +46,17 @@ import {
   type VersionInfo,
 } from "@holdfast/protocol";
 
-import { formatQueueOptions } from "../address.ts";
+import { formatQueueOptions } from "../call-address.ts";
 import { errorFromResponse, HoldfastClientError } from "../errors.ts";
 import { PromiseHandle } from "../promise-handle.ts";
 import { jsonBody, type Transport, utf8Header } from "../transport.ts";
-import { followChanges, type Change, type ChangeOptions } from "./changes.ts";
+import { followChanges, type Change, type ChangeOptions } from "./change-stream.ts";
 import { EventAdmin } from "./event-admin.ts";
-import { handOver } from "./hand-over.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
 import { KafkaClusterAdmin, SubscriptionAdmin } from "./kafka-admin.ts";
+import { handOver } from "./leader-handover.ts";
 import { LimitRuleAdmin } from "./limit-rule-admin.ts";
-import { listItems, type ListResponse } from "./listed.ts";
+import { listItems, type ListResponse } from "./list-response.ts";
 import { toBodyStream } from "./response-body.ts";
 import { StateAdmin } from "./state-admin.ts";
 import { ListAdmin, StreamAdmin } from "./stream-admin.ts";

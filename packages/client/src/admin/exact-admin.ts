@@ -1,7 +1,7 @@
 /** The console's entry point. It does not refer to `DECODED_VALUES`, so the page does not contain the value encoder. */
 import { defaultFetch } from "#default-fetch";
 
-import { ServerSelector } from "../servers.ts";
+import { ServerSelector } from "../server-selector.ts";
 import { bearerHeader, Transport } from "../transport.ts";
 import { EXACT_VALUES } from "../value-format.ts";
 import { AdminClient } from "./admin-client.ts";

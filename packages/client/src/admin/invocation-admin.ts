@@ -24,7 +24,7 @@ import type {
 import { formatTagFilter, UNLIMITED } from "@holdfast/protocol";
 
 import { jsonBody, type RequestOptions, type Transport } from "../transport.ts";
-import { listItems, type ListResponse } from "./listed.ts";
+import { listItems, type ListResponse } from "./list-response.ts";
 import { toBodyStream } from "./response-body.ts";
 
 const POLL_MS_MIN = 50;

@@ -8,7 +8,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
-import { listItems, type ListResponse } from "./listed.ts";
+import { listItems, type ListResponse } from "./list-response.ts";
 
 /** Manages limit rules, which control how many invocations may run concurrently and how fast they start. */
 export class LimitRuleAdmin {

@@ -1,7 +1,7 @@
 import type { TagInfo } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
-import { listItems, type ListResponse } from "./listed.ts";
+import { listItems, type ListResponse } from "./list-response.ts";
 
 /** A service, or one of its handlers. */
 export type TagTarget = { readonly service: string; readonly handler?: string };

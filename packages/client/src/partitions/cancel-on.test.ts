@@ -5,7 +5,7 @@ import { connect } from "@holdfast/client";
 import { event, handler, serve, service, workflow } from "@holdfast/sdk";
 import { freePort, TemporaryDirectory } from "@holdfast/testkit";
 
-import { growData, serveUnpartitioned } from "../../../server/src/server/testing/partitions.ts";
+import { growData, serveUnpartitioned } from "../../../server/src/hosts/standalone/testing/partitions.ts";
 import { connectPartitions } from "../testing/partitions.ts";
 
 const removed = event<string>("removed", { key: (org) => org });

@@ -5,7 +5,7 @@ import { connect } from "@holdfast/client";
 import { object } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { serveUnpartitioned } from "../../../server/src/server/testing/partitions.ts";
+import { serveUnpartitioned } from "../../../server/src/hosts/standalone/testing/partitions.ts";
 import { connectPartitions } from "../testing/partitions.ts";
 
 const relay = object("relay", {

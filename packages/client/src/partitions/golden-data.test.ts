@@ -13,7 +13,7 @@ import { workflow } from "@holdfast/sdk";
 import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { createData } from "../../../server/src/server/testing/partitions.ts";
+import { createData } from "../../../server/src/hosts/standalone/testing/partitions.ts";
 import { connectPartitions } from "../testing/partitions.ts";
 
 const FIXTURE = fileURLToPath(

@@ -13,7 +13,7 @@ import { fileURLToPath } from "node:url";
 import { event, handler, object, service, workflow } from "@holdfast/sdk";
 import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { createData } from "../../../server/src/server/testing/partitions.ts";
+import { createData } from "../../../server/src/hosts/standalone/testing/partitions.ts";
 import { connectPartitions } from "../testing/partitions.ts";
 
 const FIXTURE = fileURLToPath(

@@ -5,7 +5,7 @@ import { connect } from "@holdfast/client";
 import { event, object, serve, service } from "@holdfast/sdk";
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { growData, serveUnpartitioned } from "../../../server/src/server/testing/partitions.ts";
+import { growData, serveUnpartitioned } from "../../../server/src/hosts/standalone/testing/partitions.ts";
 import { connectPartitions } from "../testing/partitions.ts";
 
 const KEYS = ["a", "b", "c", "d", "e", "f"];

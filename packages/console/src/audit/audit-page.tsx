@@ -15,10 +15,10 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { Timestamp } from "../parts/names.tsx";
+import { Page } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
 
 // The filters of the audit page, as stored in the URL.
 

@@ -20,16 +20,16 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { DeploymentName } from "../components/deployment-name.tsx";
+import { FailureText } from "../components/failure-text.tsx";
+import { Timestamp, TargetLabel } from "../components/inline-labels.tsx";
+import { invocationState } from "../components/invocation-state.ts";
+import { statusText } from "../components/status-text.ts";
+import { StoredValue } from "../components/stored-value.tsx";
 import { entryTypeLabel } from "../invocations/journal-rows.ts";
-import { DeploymentName } from "../parts/deployment-name.tsx";
-import { FailureText } from "../parts/failure-text.tsx";
-import { invocationState } from "../parts/invocation-state.ts";
-import { Timestamp, TargetLabel } from "../parts/names.tsx";
-import { statusText } from "../parts/sentence.ts";
-import { StoredValue } from "../parts/stored-value.tsx";
 
 type ComparePageProps = {
   readonly id: string;

@@ -16,10 +16,10 @@ import {
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
-import { useHasRole, useSession, withReason } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { Page } from "../app/page.tsx";
+import { useHasRole, useSession, withReason } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 
 const EVERY_MS = 10_000;
 

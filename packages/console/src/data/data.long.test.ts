@@ -5,10 +5,10 @@ import { before, describe, test } from "node:test";
 import { event, handler, object, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { press, pressAndConfirm, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
-import { failedCommands } from "../testing/same-outside.ts";
+import { failedCommands } from "../testing/equivalent-commands.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
 const message = event("said");

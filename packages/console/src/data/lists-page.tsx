@@ -5,9 +5,9 @@ import { errorText, linkTo, UserText, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { StoredValue } from "../parts/stored-value.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { StoredValue } from "../components/stored-value.tsx";
 import { DataPage, ScopeLabel, toCliOptions, type DataPageSpec } from "./data-page.tsx";
 
 const ITEMS_SHOWN = 10;

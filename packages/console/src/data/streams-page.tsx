@@ -4,7 +4,7 @@ import { countNoun, formatBytes } from "@holdfast/protocol";
 import { UserText, formatElapsed, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../parts/names.tsx";
+import { Timestamp } from "../components/inline-labels.tsx";
 import { DataPage, ScopeLabel, toCliOptions, type DataPageSpec } from "./data-page.tsx";
 
 const STREAMS: DataPageSpec<StreamInfo> = {

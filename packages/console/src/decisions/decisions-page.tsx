@@ -4,13 +4,13 @@ import { EmptyState, Icon, linkTo, UserText, formatCount, formatElapsed, StatusI
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { Timestamp, TargetLabel } from "../components/inline-labels.tsx";
+import { waitState } from "../components/invocation-state.ts";
+import { ErrorMessage } from "../components/use-async-action.tsx";
 import { InvocationInput } from "../invocations/invocation-values.tsx";
-import { waitState } from "../parts/invocation-state.ts";
-import { Timestamp, TargetLabel } from "../parts/names.tsx";
-import { ErrorMessage } from "../parts/use-work.tsx";
 import { DecisionForm } from "./decision-form.tsx";
 
 const EVERY_MS = 5_000;

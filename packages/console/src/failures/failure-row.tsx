@@ -4,10 +4,10 @@ import { toSingleLine } from "@holdfast/protocol";
 import { Badge, linkTo, UserText, formatCount, formatTime, Sparkline, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { CANCELLED, FAILED } from "../parts/invocation-state.ts";
-import { Timestamp } from "../parts/names.tsx";
-import { TagCounts } from "../parts/tags.tsx";
-import { BulkRetry } from "./try-again.tsx";
+import { Timestamp } from "../components/inline-labels.tsx";
+import { CANCELLED, FAILED } from "../components/invocation-state.ts";
+import { TagCounts } from "../components/tags.tsx";
+import { BulkRetry } from "./bulk-retry.tsx";
 
 /** The length of a shortened deployment id. The CLI also accepts id prefixes. */
 const ID_LENGTH = "dp_".length + 6;

@@ -5,8 +5,8 @@ import { before, describe, test } from "node:test";
 import { service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 

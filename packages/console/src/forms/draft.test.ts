@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { z } from "zod";
 
 import { initialDraft, EMPTY_DRAFT, parseDraft, type FormDraft } from "./draft.ts";
-import { schemaToField, type FormField } from "./field.ts";
+import { schemaToField, type FormField } from "./schema-fields.ts";
 
 const order = z.object({
   ok: z.boolean().describe("Ship it?"),

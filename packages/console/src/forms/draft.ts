@@ -1,8 +1,8 @@
 /** Models the input that the user has entered so far, and converts it to a value. */
 import { isSameJson } from "@holdfast/protocol";
 
-import type { FormField, NamedField } from "./field.ts";
-import { parseJsonInput } from "./typed-json.ts";
+import { parseJsonInput } from "./json-input.ts";
+import type { FormField, NamedField } from "./schema-fields.ts";
 
 export type FormDraft = {
   /** The entered text for strings, numbers and JSON, or the selected index for choices. "" if nothing was entered. */

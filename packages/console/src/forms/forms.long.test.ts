@@ -6,8 +6,8 @@ import { handler, object, service } from "@holdfast/sdk";
 import type { Page } from "playwright-core";
 import { z } from "zod";
 
+import { press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 
 const ask = service("ask", { person: async (ctx) => ctx.awakeable().promise });

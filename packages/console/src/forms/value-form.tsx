@@ -5,7 +5,7 @@ import { VERBATIM_TEXT } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
 
-import { formatJson } from "../parts/value-text.ts";
+import { formatJson } from "../components/value-text.ts";
 import {
   initialDraft,
   EMPTY_DRAFT,
@@ -14,8 +14,8 @@ import {
   type FormDraft,
   type FieldErrors,
 } from "./draft.ts";
-import { schemaToField, type FormField, type NamedField } from "./field.ts";
 import { schemaExample } from "./schema-example.ts";
+import { schemaToField, type FormField, type NamedField } from "./schema-fields.ts";
 
 /** The maximum number of choices that are shown as radio buttons. Longer lists use a dropdown. */
 const RADIOS_MAX = 4;

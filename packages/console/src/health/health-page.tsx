@@ -15,13 +15,13 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { DiskChart } from "../history/level-charts.tsx";
-import { BarWithLegend, type BarSegment } from "../parts/bar.tsx";
-import { Timestamp } from "../parts/names.tsx";
-import { ClusterServers } from "./servers.tsx";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
+import { BarWithLegend, type BarSegment } from "../components/stacked-bar.tsx";
+import { DiskChart } from "../history/gauge-charts.tsx";
+import { ClusterServers } from "./cluster-servers.tsx";
 
 const EVERY_MS = 2_000;
 

@@ -5,8 +5,8 @@ import { before, describe, test } from "node:test";
 import { service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { dragAcross, press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { dragAcross, press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 
 const till = () =>

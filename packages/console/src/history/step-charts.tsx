@@ -4,7 +4,7 @@ import { ChartGroup, Section, formatElapsed, formatTime, type ChartSpec, type Ti
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { HistoryErrorMessage } from "./history-problem.tsx";
+import { HistoryErrorMessage } from "./history-error.tsx";
 import type { ChartSubject } from "./traffic-charts.tsx";
 import { intervalMeans } from "./traffic.ts";
 import { releaseMarkers, useHistory } from "./use-history.ts";

@@ -23,7 +23,7 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { HistoryErrorMessage } from "./history-problem.tsx";
+import { HistoryErrorMessage } from "./history-error.tsx";
 import { intervalMeans, TRAFFIC_KINDS, computeTraffic, type TrafficMetrics } from "./traffic.ts";
 import { releaseMarkers, useHistory } from "./use-history.ts";
 

@@ -1,8 +1,8 @@
 import type { HistoryFilter, HistoryInfo } from "@holdfast/protocol";
 import { refreshIntervalMs, type ChartMarker, type TimeRange } from "@holdfast/ui";
 
-import { useSession } from "../frame/session.ts";
-import { useFetch, type FetchState } from "../frame/use-answer.ts";
+import { useSession } from "../app/session.ts";
+import { useFetch, type FetchState } from "../app/use-fetch.ts";
 
 /** The most intervals that a chart shows. It allows ten-second intervals for the last 15 minutes. */
 const CHART_POINTS = 100;

@@ -4,9 +4,9 @@ import { CommandLine, Icon, UserText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { BULK_CANCEL, BULK_RESUME, BULK_MOVE, BULK_RETRY } from "../parts/bulk-offers.ts";
-import { useBulkAction, type BulkRunner } from "../parts/bulk.tsx";
-import { PauseButton, RollbackButton } from "../services/ways-out.tsx";
+import { BULK_CANCEL, BULK_RESUME, BULK_MOVE, BULK_RETRY } from "../components/bulk-actions.ts";
+import { useBulkAction, type BulkRunner } from "../components/use-bulk-action.tsx";
+import { PauseButton, RollbackButton } from "../services/remediation-buttons.tsx";
 
 const OFFERS = { retry: BULK_RETRY, resume: BULK_RESUME, move: BULK_MOVE, cancel: BULK_CANCEL };
 

@@ -11,7 +11,7 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { DiskChart } from "../history/level-charts.tsx";
+import { DiskChart } from "../history/gauge-charts.tsx";
 import { SelectedRange, TrafficCharts, type TrafficChartName } from "../history/traffic-charts.tsx";
 
 const FAILING = ["failures", "throughput"] as const;

@@ -3,12 +3,12 @@ import { incidentClosureReason, formatIncidentPeriod, type Incident } from "@hol
 import { EmptyState, errorText, linkTo, UserText, Section, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { ErrorMessage } from "../parts/use-work.tsx";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useAcknowledgement } from "./acknowledge.tsx";
-import { IncidentImpact } from "./affected.tsx";
 import { IncidentActions } from "./incident-actions.tsx";
 import { IncidentCharts } from "./incident-charts.tsx";
+import { IncidentImpact } from "./incident-impact.tsx";
 import { incidentState, LocalTimeText } from "./incident-state.tsx";
 import { IncidentTimeline } from "./incident-timeline.tsx";
 import { incidentTitle } from "./incident-title.ts";

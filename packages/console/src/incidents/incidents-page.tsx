@@ -2,8 +2,8 @@
 import { EmptyState, errorText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { ErrorMessage } from "../parts/use-work.tsx";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { ErrorMessage } from "../components/use-async-action.tsx";
 import { IncidentRows } from "./incident-rows.tsx";
 import { LocalTimeText } from "./incident-state.tsx";
 import { useIncidents } from "./use-incidents.ts";

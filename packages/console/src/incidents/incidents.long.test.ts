@@ -5,9 +5,9 @@ import { test } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
+import { press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER, launch } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
-import { startOutageScenario } from "../testing/bad-morning.ts";
+import { startOutageScenario } from "../testing/outage-scenario.ts";
 
 test(
   "the bad morning has five incidents and a poisoned order; five alerts are sent, and one is urgent",

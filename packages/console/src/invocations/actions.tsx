@@ -5,10 +5,10 @@ import { errorText, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { parseJsonInput } from "../forms/typed-json.ts";
-import { useIdentity, useHasRole, useSession, withReason } from "../frame/session.ts";
-import { formatJson } from "../parts/value-text.ts";
-import type { RestartRequest } from "./run-again.tsx";
+import { useIdentity, useHasRole, useSession, withReason } from "../app/session.ts";
+import { formatJson } from "../components/value-text.ts";
+import { parseJsonInput } from "../forms/json-input.ts";
+import type { RestartRequest } from "./restart-dialog.tsx";
 
 type ActionSpec = ActionOffer & { readonly action: InvocationAction };
 

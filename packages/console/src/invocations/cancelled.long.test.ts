@@ -4,8 +4,8 @@ import { describe, test } from "node:test";
 
 import { service, TerminalError } from "@holdfast/sdk";
 
+import { press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 
 const work = service("work", {

@@ -14,9 +14,9 @@ import { fieldValue, Form, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { waitState } from "../parts/invocation-state.ts";
-import { searchFieldProps } from "./list-keys.tsx";
+import { waitState } from "../components/invocation-state.ts";
 import { validateFilter, type ListFilters } from "./list-query.ts";
+import { searchFieldProps } from "./list-shortcuts.tsx";
 
 /** The label of each chip, as in "Service payments". */
 const LABELS: Readonly<Record<FilterName, string>> = {

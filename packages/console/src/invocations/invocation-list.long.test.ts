@@ -7,8 +7,8 @@ import { until } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
 import { z } from "zod";
 
+import { press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 

@@ -25,18 +25,17 @@ import {
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch, type FetchState } from "../frame/use-answer.ts";
-import { useBulkAction } from "../parts/bulk.tsx";
-import { invocationState } from "../parts/invocation-state.ts";
-import { Timestamp, shortIds, TargetLabel } from "../parts/names.tsx";
-import { statusText } from "../parts/sentence.ts";
-import { TagLink } from "../parts/tags.tsx";
-import { ErrorMessage } from "../parts/use-work.tsx";
-import { CountsByTag } from "./by-tag.tsx";
+import { Page } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch, type FetchState } from "../app/use-fetch.ts";
+import { Timestamp, shortIds, TargetLabel } from "../components/inline-labels.tsx";
+import { invocationState } from "../components/invocation-state.ts";
+import { statusText } from "../components/status-text.ts";
+import { TagLink } from "../components/tags.tsx";
+import { ErrorMessage } from "../components/use-async-action.tsx";
+import { useBulkAction } from "../components/use-bulk-action.tsx";
+import { CountsByTag } from "./counts-by-tag.tsx";
 import { FilterBar } from "./filter-bar.tsx";
-import { ListShortcuts } from "./list-keys.tsx";
 import {
   listApiPath,
   listCliArgs,
@@ -47,6 +46,7 @@ import {
   type ListFilters,
   type ListQuery,
 } from "./list-query.ts";
+import { ListShortcuts } from "./list-shortcuts.tsx";
 import { listQueryToSql } from "./list-sql.ts";
 import { SavedViews } from "./saved-views.tsx";
 import { SelectionBar, type RowSelection } from "./selection-bar.tsx";

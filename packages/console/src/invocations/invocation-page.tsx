@@ -17,26 +17,26 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { Page, placeholderPage } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
 import { AuditEntries } from "../audit/audit-page.tsx";
+import { DeploymentName } from "../components/deployment-name.tsx";
+import { FailureText } from "../components/failure-text.tsx";
+import { Timestamp, ShortId, TargetLabel } from "../components/inline-labels.tsx";
+import { invocationState } from "../components/invocation-state.ts";
+import { statusText } from "../components/status-text.ts";
+import { TagLink } from "../components/tags.tsx";
 import { InvocationDecisions } from "../decisions/decisions-page.tsx";
-import { UpcomingPromises } from "../decisions/promises-ahead.tsx";
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
+import { UpcomingPromises } from "../decisions/upcoming-promises.tsx";
 import { Blockers, SlotHolders } from "../objects/blockers.tsx";
-import { DeploymentName } from "../parts/deployment-name.tsx";
-import { FailureText } from "../parts/failure-text.tsx";
-import { invocationState } from "../parts/invocation-state.ts";
-import { Timestamp, ShortId, TargetLabel } from "../parts/names.tsx";
-import { statusText } from "../parts/sentence.ts";
-import { TagLink } from "../parts/tags.tsx";
 import { InvocationActions } from "./actions.tsx";
 import { CallTree } from "./call-tree.tsx";
 import { InvocationValues } from "./invocation-values.tsx";
 import { isFailingStep } from "./journal-rows.ts";
 import { StepExecutions, Journal } from "./journal.tsx";
-import { RestartDialog, type RestartRequest } from "./run-again.tsx";
-import { RescheduleForm } from "./start-time.tsx";
+import { RescheduleForm } from "./reschedule-form.tsx";
+import { RestartDialog, type RestartRequest } from "./restart-dialog.tsx";
 import { TimeSpent } from "./time-spent.tsx";
 
 /** The refresh interval. It is short so that the user can watch the invocation make progress. */

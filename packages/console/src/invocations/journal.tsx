@@ -22,17 +22,17 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { FailureText } from "../parts/failure-text.tsx";
-import { Timestamp } from "../parts/names.tsx";
-import { formatJson } from "../parts/value-text.ts";
-import { JournalValue } from "./entry-value.tsx";
+import { useHasRole, useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { FailureText } from "../components/failure-text.tsx";
+import { Timestamp } from "../components/inline-labels.tsx";
+import { formatJson } from "../components/value-text.ts";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
+import { JournalValue } from "./journal-value.tsx";
 import { RecordOutcome } from "./record-outcome.tsx";
-import type { RestartRequest } from "./run-again.tsx";
+import type { RestartRequest } from "./restart-dialog.tsx";
 import { LiveOutput, useStepOutput } from "./step-output.tsx";
-import { useJournalEntries } from "./use-entries.ts";
+import { useJournalEntries } from "./use-journal-entries.ts";
 
 type JournalProps = {
   readonly detail: InvocationDetail;

@@ -5,8 +5,8 @@ import { describe, test } from "node:test";
 import { object, service, TerminalError, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 

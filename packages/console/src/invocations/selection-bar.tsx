@@ -3,8 +3,8 @@ import type { InvocationFilter, InvocationSummary } from "@holdfast/client";
 import { formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { BULK_ACTIONS } from "../parts/bulk-offers.ts";
-import type { BulkRunner } from "../parts/bulk.tsx";
+import { BULK_ACTIONS } from "../components/bulk-actions.ts";
+import type { BulkRunner } from "../components/use-bulk-action.tsx";
 
 /** The selected ids, or "all" for every invocation that matches the list's filters. */
 export type RowSelection = ReadonlySet<string> | "all";

@@ -5,8 +5,8 @@ import { describe, test } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
+import { press } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 
 const STATEMENT = `${"ä ".repeat(50_000)}the last line`;

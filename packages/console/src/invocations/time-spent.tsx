@@ -10,8 +10,8 @@ import {
 import { formatElapsed, type BarFill } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { BarWithLegend } from "../parts/bar.tsx";
-import { useJournalEntries } from "./use-entries.ts";
+import { BarWithLegend } from "../components/stacked-bar.tsx";
+import { useJournalEntries } from "./use-journal-entries.ts";
 
 const FILLS: Readonly<Record<TimeKind, BarFill>> = {
   steps: "run",

@@ -6,9 +6,9 @@ import { object, service, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { servePartitions } from "../../../server/src/server/testing/partitions.ts";
+import { servePartitions } from "../../../server/src/hosts/standalone/testing/partitions.ts";
+import { press, pressAndConfirm, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKENS } from "../testing/console-harness.ts";
 
 const math = service("math", { double: async (_ctx, n: number) => 2 * n });

@@ -5,11 +5,11 @@ import { errorText, DetailList, linkTo, UserText, formatCount, type DetailRow } 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { useHasRole, useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { BarWithLegend } from "../parts/bar.tsx";
-import { Timestamp } from "../parts/names.tsx";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { useHasRole, useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
+import { BarWithLegend } from "../components/stacked-bar.tsx";
 import {
   jobHeading,
   jobBarSegments,
@@ -17,7 +17,7 @@ import {
   jobState,
   restartWarnings,
   jobRequester,
-} from "./job-words.ts";
+} from "./job-text.ts";
 
 const EVERY_MS = 1_000;
 const CRUMBS = [{ name: "Bulk actions", href: linkTo(["jobs"]) }];

@@ -5,12 +5,12 @@ import { countNoun } from "@holdfast/protocol";
 import { Badge, EmptyState, errorText, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { StackedBar } from "../parts/bar.tsx";
-import { Timestamp } from "../parts/names.tsx";
-import { jobHeading, jobBarSegments, jobProgressText, jobState, jobRequester } from "./job-words.ts";
+import { Page } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
+import { StackedBar } from "../components/stacked-bar.tsx";
+import { jobHeading, jobBarSegments, jobProgressText, jobState, jobRequester } from "./job-text.ts";
 
 const EVERY_MS = 2_000;
 

@@ -5,8 +5,8 @@ import { before, describe, test } from "node:test";
 import { connect } from "@holdfast/client";
 import { until } from "@holdfast/testkit";
 
+import { heading, press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKENS } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 

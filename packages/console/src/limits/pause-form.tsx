@@ -3,9 +3,9 @@ import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
 import { fieldValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession, withReason } from "../frame/session.ts";
-import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
-import { readRulePattern, RuleTargetFields } from "./rule-name.tsx";
+import { useSession, withReason } from "../app/session.ts";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { readRulePattern, RuleTargetFields } from "./rule-target-fields.tsx";
 
 type PauseFormProps = {
   /** The service, handler or key to pause. If absent, the form asks what to pause. */

@@ -8,9 +8,9 @@ import { fieldValue, Form, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../frame/session.ts";
-import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
-import { readRulePattern, RuleTargetFields } from "./rule-name.tsx";
+import { useSession } from "../app/session.ts";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { readRulePattern, RuleTargetFields } from "./rule-target-fields.tsx";
 
 type RuleFormProps = {
   /** The rule to edit. Undefined for a new rule. */

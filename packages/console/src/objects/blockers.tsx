@@ -6,9 +6,9 @@ import type { BlockedBy, InvocationSummary } from "@holdfast/client";
 import { Badge, linkTo, MessageText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { invocationState } from "../parts/invocation-state.ts";
-import { TargetLabel } from "../parts/names.tsx";
-import { statusText } from "../parts/sentence.ts";
+import { TargetLabel } from "../components/inline-labels.tsx";
+import { invocationState } from "../components/invocation-state.ts";
+import { statusText } from "../components/status-text.ts";
 
 export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy }): JSX.Element {
   const isDeadlock = circleFrom !== undefined;

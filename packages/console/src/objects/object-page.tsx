@@ -18,11 +18,11 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { QueueChart } from "../history/level-charts.tsx";
-import { Timestamp } from "../parts/names.tsx";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
+import { QueueChart } from "../history/gauge-charts.tsx";
 import { Blockers } from "./blockers.tsx";
 import { ObjectState, type ObjectAddress } from "./object-state.tsx";
 

@@ -4,11 +4,11 @@ import { errorText, DetailList, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { StoredValue } from "../parts/stored-value.tsx";
-import { VALUE_LENGTH_MAX, toValuePreview, formatJson } from "../parts/value-text.ts";
-import { StateEntryEditor } from "./entry-editor.tsx";
+import { useHasRole, useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { StoredValue } from "../components/stored-value.tsx";
+import { VALUE_LENGTH_MAX, toValuePreview, formatJson } from "../components/value-text.ts";
+import { StateEntryEditor } from "./state-entry-editor.tsx";
 
 export type ObjectAddress = {
   readonly service: string;

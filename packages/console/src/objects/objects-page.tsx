@@ -17,11 +17,11 @@ import {
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { waitState } from "../parts/invocation-state.ts";
-import { ErrorMessage } from "../parts/use-work.tsx";
+import { Page } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { waitState } from "../components/invocation-state.ts";
+import { ErrorMessage } from "../components/use-async-action.tsx";
 
 const PATH = ["objects"];
 const EVERY_MS = 5_000;

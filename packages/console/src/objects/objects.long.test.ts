@@ -8,10 +8,10 @@ import { object, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 
+import { press, pressAndConfirm, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
-import { failedCommands } from "../testing/same-outside.ts";
+import { failedCommands } from "../testing/equivalent-commands.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
 const LARGE = 10_000_000;

@@ -11,15 +11,15 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
+import { Page } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
 import { SelectedRange, TrafficCharts } from "../history/traffic-charts.tsx";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
 import { LocalTimeText } from "../incidents/incident-state.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
 import { NoServices, ServiceTable } from "../services/service-table.tsx";
-import { InFlightCounts } from "./in-flight.tsx";
+import { InFlightCounts } from "./in-flight-counts.tsx";
 
 const SERVICES_EVERY_MS = 5_000;
 const INCIDENTS_SHOWN = 6;

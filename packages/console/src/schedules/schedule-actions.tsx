@@ -5,8 +5,8 @@ import { fieldValue, Form, goTo, ConfirmDialog, formatCount, useConfirmation } f
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession, withReason } from "../frame/session.ts";
-import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
+import { useSession, withReason } from "../app/session.ts";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 
 type ActionsProps = { readonly info: ScheduleInfo; readonly onDone: () => void };
 

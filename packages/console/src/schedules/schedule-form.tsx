@@ -5,10 +5,10 @@ import { fieldValue, Form, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
-import { NextOccurrences } from "./next-times.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { NextOccurrences } from "./next-occurrences.tsx";
 import { ScheduleWarnings } from "./schedule-warnings.tsx";
 
 type Field = readonly [name: string, label: string, placeholder: string];

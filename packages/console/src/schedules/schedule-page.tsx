@@ -4,12 +4,12 @@ import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
 import { DetailList, linkTo, UserText, formatCount, type DetailRow } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { useHasRole, useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { Timestamp } from "../parts/names.tsx";
-import { NextOccurrences } from "./next-times.tsx";
-import { OccurrenceOutcome } from "./outcome.tsx";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { useHasRole, useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
+import { NextOccurrences } from "./next-occurrences.tsx";
+import { OccurrenceOutcome } from "./occurrence-outcome.tsx";
 import { ScheduleActions } from "./schedule-actions.tsx";
 import { SCHEDULE_STATES } from "./schedule-state.ts";
 import { ScheduleWarnings } from "./schedule-warnings.tsx";

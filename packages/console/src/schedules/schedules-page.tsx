@@ -16,11 +16,11 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { useHasRole, useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { Timestamp } from "../parts/names.tsx";
-import { OccurrenceOutcome } from "./outcome.tsx";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { useHasRole, useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
+import { OccurrenceOutcome } from "./occurrence-outcome.tsx";
 import { ScheduleForm } from "./schedule-form.tsx";
 import { SCHEDULE_STATES } from "./schedule-state.ts";
 

@@ -5,8 +5,8 @@ import { describe, test } from "node:test";
 import { handler, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { heading, press, pressAndConfirm, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 

@@ -3,7 +3,7 @@ import type { AdminClient } from "@holdfast/client";
 import { formatTagFilter, type SearchResult } from "@holdfast/protocol";
 import { linkTo, type SearchSource, type SearchItem } from "@holdfast/ui";
 
-import { invocationState } from "../parts/invocation-state.ts";
+import { invocationState } from "../components/invocation-state.ts";
 
 export function consoleSearch(admin: AdminClient): SearchSource {
   return {

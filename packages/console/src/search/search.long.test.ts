@@ -4,8 +4,8 @@ import { before, describe, test } from "node:test";
 
 import { handler, service } from "@holdfast/sdk";
 
+import { heading, press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 

@@ -10,15 +10,15 @@ import { errorText, fieldValue, Form, linkTo, StatusIcon, useConfirmation } from
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
+import { useHasRole, useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { FailureText } from "../components/failure-text.tsx";
+import { invocationState } from "../components/invocation-state.ts";
+import { statusText } from "../components/status-text.ts";
+import { StoredValue } from "../components/stored-value.tsx";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { requireSafeNumbers } from "../forms/large-numbers.ts";
 import { useValueForm } from "../forms/value-form.tsx";
-import { useHasRole, useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { FailureText } from "../parts/failure-text.tsx";
-import { invocationState } from "../parts/invocation-state.ts";
-import { statusText } from "../parts/sentence.ts";
-import { StoredValue } from "../parts/stored-value.tsx";
-import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
 
 const EVERY_MS = 1_000;
 const REPEAT = {

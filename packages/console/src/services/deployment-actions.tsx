@@ -4,10 +4,10 @@ import { useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../frame/session.ts";
-import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
-import { DeploymentConfirm, type DeploymentPrompt } from "./deployment-question.tsx";
-import { RollbackButton } from "./ways-out.tsx";
+import { useHasRole, useSession } from "../app/session.ts";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { DeploymentConfirm, type DeploymentPrompt } from "./deployment-confirm.tsx";
+import { RollbackButton } from "./remediation-buttons.tsx";
 
 type DeploymentActionsProps = {
   readonly deployment: DeploymentInfo;

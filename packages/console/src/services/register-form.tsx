@@ -3,10 +3,10 @@ import { fieldValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../frame/session.ts";
-import { ErrorMessage, useAsyncAction } from "../parts/use-work.tsx";
-import { RegistrationChanges } from "./changes.tsx";
-import { previewRegistration, type RegistrationPreview } from "./trial.ts";
+import { useHasRole, useSession } from "../app/session.ts";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { RegistrationChanges } from "./registration-changes.tsx";
+import { previewRegistration, type RegistrationPreview } from "./registration-preview.ts";
 
 export function RegisterForm({ onDone }: { readonly onDone: () => void }): JSX.Element | null {
   const [isOpen, setIsOpen] = useState(false);

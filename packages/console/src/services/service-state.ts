@@ -3,8 +3,8 @@ import type { ServiceInfo } from "@holdfast/client";
 import type { Incident } from "@holdfast/protocol";
 import { sumValues, type BadgeState } from "@holdfast/ui";
 
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
 import { TRAFFIC_KINDS, computeTraffic } from "../history/traffic.ts";
 import { useHistory } from "../history/use-history.ts";
 

@@ -20,7 +20,7 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { HistoryErrorMessage } from "../history/history-problem.tsx";
+import { HistoryErrorMessage } from "../history/history-error.tsx";
 import { TRAFFIC_KINDS, computeTraffic, type TrafficMetrics } from "../history/traffic.ts";
 import { useHistory } from "../history/use-history.ts";
 import { SERVICE_STATES, useServiceStates } from "./service-state.ts";

@@ -16,14 +16,14 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
+import { Page, placeholderPage } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
-import { Timestamp } from "../parts/names.tsx";
 import { DeploymentActions } from "./deployment-actions.tsx";
-import { SinceNames, UnservedInvocations } from "./open-work.tsx";
 import { RegisterForm } from "./register-form.tsx";
+import { SinceNames, UnservedInvocations } from "./required-versions.tsx";
 import { NoServices, ServiceTable } from "./service-table.tsx";
 
 const EVERY_MS = 5_000;

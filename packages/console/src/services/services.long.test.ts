@@ -6,8 +6,8 @@ import { handler, object, raw, service, workflow, type ServedEndpoint, TerminalE
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
+import { heading, press, pressAndConfirm, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press, pressAndConfirm, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 

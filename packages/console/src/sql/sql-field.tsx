@@ -6,7 +6,7 @@ import { Form, isComposing } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
-import { completeSql, type SqlCompletions, type SqlSchema } from "./completion.ts";
+import { completeSql, type SqlCompletions, type SqlSchema } from "./autocomplete.ts";
 
 type SqlFieldProps = {
   readonly text: string;

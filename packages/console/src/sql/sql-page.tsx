@@ -8,11 +8,11 @@ import { errorText, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
-import { useSession } from "../frame/session.ts";
-import { useFetch } from "../frame/use-answer.ts";
-import { ErrorMessage } from "../parts/use-work.tsx";
-import type { SqlSchema } from "./completion.ts";
+import { Page } from "../app/page.tsx";
+import { useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { ErrorMessage } from "../components/use-async-action.tsx";
+import type { SqlSchema } from "./autocomplete.ts";
 import { ResultTable } from "./result-table.tsx";
 import { SqlField } from "./sql-field.tsx";
 

@@ -11,8 +11,8 @@ import { serve, type Servable, type ServedEndpoint } from "@holdfast/sdk";
 import { EngineProcess, TemporaryDirectory, until, type EngineOptions } from "@holdfast/testkit";
 import type { Browser, Page } from "playwright-core";
 
+import { findUsabilityIssues, speedUpPolling, openTab } from "../../../ui/src/testing/browser-tabs.ts";
 import { launch } from "../../../ui/src/testing/browser.ts";
-import { findUsabilityIssues, speedUpPolling, openTab } from "../../../ui/src/testing/tabs.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 export const TOKEN = "a token, with spaces";

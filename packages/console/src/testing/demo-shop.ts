@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { serve, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { startOutageScenario } from "./bad-morning.ts";
+import { startOutageScenario } from "./outage-scenario.ts";
 
 let failuresLeft = 4;
 

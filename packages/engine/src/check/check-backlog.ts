@@ -1,7 +1,7 @@
 /** Checks that the backlog agrees with the invocation rows, and that it will be served. */
 import type { Invocation } from "../rows.ts";
-import { nextBacklogStep } from "../rules/backlog-drain.ts";
-import { idInBacklog } from "../rules/backlog.ts";
+import { nextBacklogStep } from "../rules/dispatch/backlog-drain.ts";
+import { idInBacklog } from "../rules/dispatch/backlog.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export class BacklogCheck {

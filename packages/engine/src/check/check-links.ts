@@ -1,7 +1,7 @@
 /** Checks that the partitions of one installation belong together, and agree about the messages between them. */
 import { readSentTime } from "../codec/partition-codec.ts";
+import type { PartitionLayout, Placement } from "../partition-placement.ts";
 import type { PartitionLinkRow } from "../partition-rows.ts";
-import type { PartitionLayout, Placement } from "../placement.ts";
 import { outboxMessageKey } from "../tables/partition-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 

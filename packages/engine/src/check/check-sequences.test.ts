@@ -7,9 +7,9 @@ import type { TimerRow } from "../rows.ts";
 import type { Table } from "../tables/table.ts";
 import type { Tables } from "../tables/tables.ts";
 import { sessionMessage } from "../testing/attempt.ts";
-import { rowsUnder } from "../testing/dump.ts";
-import { bytesOf, object } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { rowsUnder } from "../testing/dump-tables.ts";
+import { bytesOf, object } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 import { checkTables } from "./check-tables.ts";
 
 const CHAT = "streams//chat";

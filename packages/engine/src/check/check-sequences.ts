@@ -1,10 +1,10 @@
 /** Checks streams and lists: their pages, writers, references and timers. */
 import type { Invocation, ObjectRow } from "../rows.ts";
-import { remoteOwnerOfStream } from "../rules/remote-streams.ts";
+import { remoteOwnerOfStream } from "../rules/streams/remote-streams.ts";
 import type { ListRow, Sequence, StreamRow } from "../sequence-rows.ts";
 import { listKey, pageKey } from "../tables/sequence-tables.ts";
 import type { Tables } from "../tables/tables.ts";
-import { scanPrefix } from "./prefix-rows.ts";
+import { scanPrefix } from "./scan-prefix.ts";
 import type { SliceTimers } from "./slice-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;

@@ -4,14 +4,14 @@
  * corrupt files.
  */
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
-import { isInBacklog } from "../rules/backlog.ts";
-import { callGroupKey } from "../rules/call-groups.ts";
-import { areBucketsOpen, bucketPath, heldSlotBuckets, scopeBuckets } from "../rules/limit-buckets.ts";
-import { claimPosition, queuedId, queuePosition } from "../rules/limit-queues.ts";
-import { isWithinRate } from "../rules/limit-rates.ts";
-import { isSliceTimer } from "../rules/slices.ts";
-import { isDeliveryTask } from "../rules/tasks.ts";
-import { hasUnclaimedPromise } from "../rules/unclaimed-promises.ts";
+import { isDeliveryTask } from "../rules/core/deferred-tasks.ts";
+import { isSliceTimer } from "../rules/core/work-budget.ts";
+import { isInBacklog } from "../rules/dispatch/backlog.ts";
+import { callGroupKey } from "../rules/dispatch/call-groups.ts";
+import { hasUnclaimedPromise } from "../rules/journal/unclaimed-promises.ts";
+import { areBucketsOpen, bucketPath, heldSlotBuckets, scopeBuckets } from "../rules/limits/limit-buckets.ts";
+import { claimPosition, queuedId, queuePosition } from "../rules/limits/limit-queues.ts";
+import { isWithinRate } from "../rules/limits/rate-limits.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
 import { outboxMessageKey } from "../tables/partition-tables.ts";
 import {

@@ -18,7 +18,7 @@ import {
   anyRecord,
   anyText,
   anyTimer,
-} from "../testing/any-rows.ts";
+} from "../testing/row-arbitraries.ts";
 import { RECORD_FORMAT_VERSION } from "../versions.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { decodeInvocation, encodeInvocation } from "./invocation-codec.ts";
@@ -94,7 +94,7 @@ test("record kinds have unique, consecutive codes that start at 0", () => {
     assert.equal(
       RECORD_KIND_CODES[kind],
       index,
-      `give the newest kind the code ${RECORD_KINDS.length - 1}: ACTION_RECORDS in record.ts, or codec/record-codec.ts`,
+      `give the newest kind the code ${RECORD_KINDS.length - 1}: ACTION_RECORDS in log-record.ts, or codec/record-codec.ts`,
     );
   }
 });

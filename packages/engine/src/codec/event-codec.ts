@@ -11,7 +11,7 @@ import type {
   RetainedEventRow,
   SubscriberStart,
 } from "../event-rows.ts";
-import type { EmitEventRecord } from "../record.ts";
+import type { EmitEventRecord } from "../log-record.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
 import { readArray, rowCodec, type RowCodec } from "./row-version.ts";
 

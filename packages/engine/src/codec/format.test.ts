@@ -9,11 +9,11 @@ import { test } from "node:test";
 
 import { IS_UPDATING } from "@holdfast/testkit";
 
-import { createPage } from "../page-row.ts";
-import { ACTION_KINDS, actionRecord, type LogRecord, type RecordBody } from "../record.ts";
+import { ACTION_KINDS, actionRecord, type LogRecord, type RecordBody } from "../log-record.ts";
 import type { Invocation, BucketRow, LimitRulesRow } from "../rows.ts";
+import { createPage } from "../sequence-page.ts";
 import { AT, BODIES, failure, manifest, target } from "../testing/first-format-records.ts";
-import { bytesOf } from "../testing/handlers.ts";
+import { bytesOf } from "../testing/manifest-builders.ts";
 import { BinaryWriter } from "./binary.ts";
 import { BATCH_CODEC, EVENT_CODEC, PENDING_EVENT_CODEC } from "./event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "./invocation-codec.ts";

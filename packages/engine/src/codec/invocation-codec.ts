@@ -11,7 +11,7 @@
  * An unknown format is rejected. Each row is written in the oldest format that can represent it, so that an older server can
  * read it.
  */
-import { INVOCATION_EVENTS_MAX } from "../limits.ts";
+
 import type {
   IdlePeriod,
   RestartInheritance,
@@ -23,6 +23,7 @@ import type {
   OpenOperation,
   Waiter,
 } from "../rows.ts";
+import { INVOCATION_EVENTS_MAX } from "../settings.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { joinParts, toByteParts, partsLength, type ByteParts } from "./byte-parts.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";

@@ -11,8 +11,8 @@ import {
 import fc from "fast-check";
 
 import type { JournalEntry } from "../rows.ts";
-import { service } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { service } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 import { DecodeError } from "./binary.ts";
 import { decodeJournalChunk, encodeJournalChunk } from "./journal-codec.ts";
 

@@ -20,8 +20,6 @@ import {
   parseExactJson,
 } from "@holdfast/protocol";
 
-import { defaultApplySettings, type ApplySettings } from "../limits.ts";
-import type { Placement } from "../placement.ts";
 import {
   ACTION_KINDS,
   ACTION_RECORDS,
@@ -39,9 +37,11 @@ import {
   type RestartCarryOver,
   type RestartRecord,
   type SessionMessage,
-} from "../record.ts";
+} from "../log-record.ts";
+import type { Placement } from "../partition-placement.ts";
 import type { CallExtras, ServiceOverrides } from "../rows.ts";
 import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
+import { defaultApplySettings, type ApplySettings } from "../settings.ts";
 import { RECORD_FORMAT_VERSION } from "../versions.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";

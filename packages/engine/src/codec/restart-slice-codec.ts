@@ -1,5 +1,5 @@
 /** Encodes the slices of a large restart. The JSON field names are stored on disk. */
-import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../record.ts";
+import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../log-record.ts";
 import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
 import { decodeJournalChunk, encodeJournalChunk } from "./journal-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";

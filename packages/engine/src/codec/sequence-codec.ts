@@ -1,6 +1,6 @@
 /** Encodes the rows of streams and lists. */
 import { must } from "../assert.ts";
-import type { SequencePage } from "../page-row.ts";
+import type { SequencePage } from "../sequence-page.ts";
 import { SEQUENCE_ENTRY_KINDS, type ListRow, type Sequence, type StreamRow } from "../sequence-rows.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
 import { readArray, rowCodec, type RowCodec } from "./row-version.ts";

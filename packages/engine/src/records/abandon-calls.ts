@@ -1,10 +1,10 @@
 /** Ends the wait of a failed invocation for its cancelled callees. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { ActionRecords } from "../record.ts";
-import { isWaitingForCallees } from "../rules/ending-state.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { endCalleeWait } from "../rules/journal.ts";
-import { rejectCompleted, rejectNotFound } from "../rules/refusals.ts";
+import type { ActionRecords } from "../log-record.ts";
+import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectCompleted, rejectNotFound } from "../rules/core/rejections.ts";
+import { endCalleeWait } from "../rules/journal/journal.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function abandonCalls(context: ApplyContext, record: ActionRecords["abandon-calls"]): ApplyOutcome {

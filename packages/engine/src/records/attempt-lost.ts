@@ -2,19 +2,23 @@
 import { ErrorBehavior } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
-import type { AttemptLostRecord } from "../record.ts";
-import { failAttempt } from "../rules/attempt-end.ts";
+import type { AttemptLostRecord } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectStaleAttempt } from "../rules/core/rejections.ts";
 import {
   DEPLOYMENT_BUSY,
   DEPLOYMENT_UNAVAILABLE,
   recordBreakerRejection,
   SESSION_CLOSED,
-} from "../rules/breaker.ts";
-import { cancelCallTree } from "../rules/cancel-tree.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { carryOverInterruptions } from "../rules/interruptions.ts";
-import { rejectStaleAttempt } from "../rules/refusals.ts";
-import { countUndeliveredAttempt, neverReachedHandler, START_REJECTED } from "../rules/unreached.ts";
+} from "../rules/deployments/circuit-breaker.ts";
+import { carryOverInterruptions } from "../rules/dispatch/interrupted-attempts.ts";
+import {
+  countUndeliveredAttempt,
+  neverReachedHandler,
+  START_REJECTED,
+} from "../rules/dispatch/undelivered-attempts.ts";
+import { failAttempt } from "../rules/lifecycle/attempt-end.ts";
+import { cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
 
 export function applyAttemptLost(context: ApplyContext, record: AttemptLostRecord): ApplyOutcome {
   const known = context.tables.invocations.get(record.id);

@@ -1,11 +1,11 @@
 /** Ends one wait of a cycle that spans partitions. The server finds the cycle, and the partition of the wait's target applies this. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { BreakDeadlockRecord } from "../record.ts";
-import { failWait } from "../rules/deadlock-slices.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { releaseCancelledCall } from "../rules/release-call.ts";
-import { waitTargets } from "../rules/wait-search.ts";
-import { hasWaiter } from "../rules/waiters.ts";
+import type { BreakDeadlockRecord } from "../log-record.ts";
+import { waitTargets } from "../rules/calls/wait-chain-search.ts";
+import { hasWaiter } from "../rules/calls/waiters.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { failWait } from "../rules/lifecycle/deferred-deadlock-search.ts";
+import { releaseCancelledCall } from "../rules/lifecycle/release-cancelled-call.ts";
 
 /** A repeated or outdated record changes nothing, because the target has lost its waiter or its own wait. */
 export function breakDeadlock(

@@ -3,9 +3,9 @@ import { test } from "node:test";
 
 import { CANCEL_SIGNAL, ErrorBehavior, MessageType, type ErrorMessage } from "@holdfast/protocol";
 
-import { describeEffect, describeResult } from "../testing/describe.ts";
-import { object, service, RESTATE } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { describeEffect, describeResult } from "../testing/format-values.ts";
+import { object, service, RESTATE } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send"]), object("cart", ["add"])] });

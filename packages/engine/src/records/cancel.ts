@@ -1,8 +1,8 @@
 /** Cancels invocations. */
 import type { ApplyOutcome } from "../effect.ts";
-import { cancelCallTree } from "../rules/cancel-tree.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { neverReachedHandler } from "../rules/unreached.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { neverReachedHandler } from "../rules/dispatch/undelivered-attempts.ts";
+import { cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
 import type { Tables } from "../tables/tables.ts";
 import { previewKill } from "./kill.ts";
 

@@ -9,11 +9,15 @@ import { HANDLER_RULE_PREFIX, toRuleOptions, serviceOfRule, type RuleLimits } fr
 
 import { must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import { LIMIT_RULES_MAX } from "../limits.ts";
-import type { ChangeLimitRulesRecord, LimitRuleChange } from "../record.ts";
+import type { ChangeLimitRulesRecord, LimitRuleChange } from "../log-record.ts";
 import type { Invocation, LimitRule, LimitRulesRow } from "../rows.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { setHandlerBucket } from "../rules/limit-buckets.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { reassignSlot } from "../rules/dispatch/bucket-sweeps.ts";
+import { dropClaim, startWaiting } from "../rules/dispatch/fair-scheduling.ts";
+import { startAttempt } from "../rules/dispatch/next-attempt.ts";
+import { syncSharedRules } from "../rules/dispatch/permit-reports.ts";
+import { scheduleBucketDrain, requestBucketSweep } from "../rules/limits/deferred-queue-work.ts";
+import { setHandlerBucket } from "../rules/limits/limit-buckets.ts";
 import {
   bucketSubtree,
   compareByAge,
@@ -21,14 +25,10 @@ import {
   joinQueue,
   leaveQueue,
   queuePosition,
-} from "../rules/limit-queues.ts";
-import { scheduleRateTimer } from "../rules/limit-rates.ts";
-import { syncSharedRules } from "../rules/limit-reports.ts";
-import { findHandlerBucket, ruleNeedsBucket, ruleRootBucket } from "../rules/limit-rules.ts";
-import { scheduleBucketDrain, requestBucketSweep } from "../rules/limit-slices.ts";
-import { reassignSlot } from "../rules/limit-sweeps.ts";
-import { dropClaim, startWaiting } from "../rules/limit-turns.ts";
-import { startAttempt } from "../rules/next-attempt.ts";
+} from "../rules/limits/limit-queues.ts";
+import { findHandlerBucket, ruleNeedsBucket, ruleRootBucket } from "../rules/limits/limit-rules.ts";
+import { scheduleRateTimer } from "../rules/limits/rate-limits.ts";
+import { LIMIT_RULES_MAX } from "../settings.ts";
 import { compareCodeUnits } from "../tables/key-order.ts";
 import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
 

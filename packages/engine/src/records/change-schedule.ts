@@ -2,10 +2,10 @@
 import type { ScheduleSettings } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
-import type { ChangeScheduleRecord } from "../record.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { isOccurrenceCovered, unstartedRuns } from "../rules/schedule-coverage.ts";
-import { deleteSchedule } from "../rules/schedule-profile.ts";
+import type { ChangeScheduleRecord } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { isOccurrenceCovered, unstartedRuns } from "../rules/schedules/schedule-coverage.ts";
+import { deleteSchedule } from "../rules/schedules/schedule-profile.ts";
 import {
   setScheduleTimer,
   changeScheduleSettings,
@@ -14,7 +14,7 @@ import {
   replanSchedule,
   scheduleSettings,
   withoutReplacedTiming,
-} from "../rules/schedules.ts";
+} from "../rules/schedules/schedules.ts";
 import type { ScheduleChange, ScheduleRow } from "../schedule-rows.ts";
 import { compareCodeUnits } from "../tables/key-order.ts";
 import { admitManualRun } from "./schedules-due.ts";

@@ -5,11 +5,11 @@
 import type { ServerSchema } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
-import type { CompletePromiseRecord } from "../record.ts";
-import type { ApplyContext, Rejection } from "../rules/fold.ts";
-import { NEXT_RUN_PROMISE } from "../rules/next-run.ts";
-import { latestWorkflowRun, settlePromise, type PromiseName } from "../rules/promises.ts";
-import { removeReleasedRun } from "../rules/submit.ts";
+import type { CompletePromiseRecord } from "../log-record.ts";
+import type { ApplyContext, Rejection } from "../rules/core/apply-context.ts";
+import { latestWorkflowRun, settlePromise, type PromiseName } from "../rules/journal/durable-promises.ts";
+import { removeReleasedRun } from "../rules/lifecycle/submit.ts";
+import { NEXT_RUN_PROMISE } from "../rules/lifecycle/workflow-run-reservation.ts";
 import type { ObjectName, Tables } from "../tables/tables.ts";
 
 export function completePromiseFromOutside(

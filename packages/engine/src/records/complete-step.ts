@@ -2,11 +2,11 @@
 import { MessageType } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
-import type { ActionRecords } from "../record.ts";
-import { recordProgress } from "../rules/attempt-end.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { appendNotification } from "../rules/journal.ts";
-import { rejectCompleted, rejectNotFound } from "../rules/refusals.ts";
+import type { ActionRecords } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectCompleted, rejectNotFound } from "../rules/core/rejections.ts";
+import { appendNotification } from "../rules/journal/journal.ts";
+import { recordProgress } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./resume.ts";
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { ServiceOverrides } from "../rows.ts";
-import { object, service, workflow } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { object, service, workflow } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 
 const MAIL = { ...service("mail", ["send", "list"]), journalRetentionMs: 5_000 };
 

@@ -1,7 +1,7 @@
 /** Sets options of a service that override those of its deployment. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { ConfigureServiceRecord } from "../record.ts";
-import type { ApplyContext } from "../rules/fold.ts";
+import type { ConfigureServiceRecord } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
 
 /**
  * Sets the overrides on the service's newest revision. They are not carried over to a newer revision, and they are dropped

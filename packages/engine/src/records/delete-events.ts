@@ -1,11 +1,11 @@
 /** Deletes events on an operator's request, and the markers of expired events. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { DeleteEventsRecord, ForgetEventsRecord } from "../record.ts";
-import { removeFromBatch } from "../rules/event-starts.ts";
-import { deleteEvent } from "../rules/event-topics.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { sendToPartition } from "../rules/partition-outbox.ts";
-import { rejectBusyPartitions } from "../rules/shared-events.ts";
+import type { DeleteEventsRecord, ForgetEventsRecord } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectBusyPartitions } from "../rules/events/event-broadcast.ts";
+import { deleteEvent } from "../rules/events/event-topics.ts";
+import { removeFromBatch } from "../rules/lifecycle/start-subscribers.ts";
+import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { EXPIRED_EVENT_PREFIX } from "../tables/event-tables.ts";
 
 /** The coordinator sends the deletion after the events, so every partition applies it. */

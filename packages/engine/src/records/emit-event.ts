@@ -6,18 +6,18 @@ import { eventProblem, pickFlowControl, flowControlProblem, hasRenamedSubscriber
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { EventStatus, NewEvent, EventRecipient, SubscriberStart } from "../event-rows.ts";
-import { PENDING_EVENTS_MAX } from "../limits.ts";
-import { COORDINATOR } from "../placement.ts";
-import type { EmitEventRecord } from "../record.ts";
-import { startCancelSweep } from "../rules/cancel-on.ts";
-import { cancelBatchedEvents, queueSubscriberStarts } from "../rules/event-starts.ts";
-import { storeEvent } from "../rules/event-topics.ts";
-import { wakeEventWaiters } from "../rules/event-waits.ts";
-import type { ApplyContext, Rejection } from "../rules/fold.ts";
-import { countMissedEvent, recipientName } from "../rules/lost-subscriptions.ts";
-import { latestWorkflowRun } from "../rules/promises.ts";
-import { broadcastEvent, rejectBusyPartitions } from "../rules/shared-events.ts";
-import { isRejection, rejectFullInbox, resolveTarget } from "../rules/submit.ts";
+import type { EmitEventRecord } from "../log-record.ts";
+import { COORDINATOR } from "../partition-placement.ts";
+import type { ApplyContext, Rejection } from "../rules/core/apply-context.ts";
+import { broadcastEvent, rejectBusyPartitions } from "../rules/events/event-broadcast.ts";
+import { storeEvent } from "../rules/events/event-topics.ts";
+import { countMissedEvent, recipientName } from "../rules/events/lost-subscriptions.ts";
+import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
+import { wakeEventWaiters } from "../rules/journal/event-waits.ts";
+import { startCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
+import { cancelBatchedEvents, queueSubscriberStarts } from "../rules/lifecycle/start-subscribers.ts";
+import { isRejection, rejectFullInbox, resolveTarget } from "../rules/lifecycle/submit.ts";
+import { PENDING_EVENTS_MAX } from "../settings.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
 
 type Plan = { readonly isDuplicate: boolean; readonly starts: readonly SubscriberStart[] };

@@ -1,10 +1,10 @@
 /** Applies the settings that the engine started with. They apply to all later records. */
-import type { EngineStartedRecord } from "../record.ts";
-import { syncDeclaredSchedules } from "../rules/declared-schedules.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { syncSharedRules } from "../rules/limit-reports.ts";
-import { reconstructReleases } from "../rules/releases.ts";
-import { setAllUnclaimedExpiries } from "../rules/unclaimed-promises.ts";
+import type { EngineStartedRecord } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { reconstructReleases } from "../rules/deployments/releases.ts";
+import { syncSharedRules } from "../rules/dispatch/permit-reports.ts";
+import { setAllUnclaimedExpiries } from "../rules/journal/unclaimed-promises.ts";
+import { syncDeclaredSchedules } from "../rules/schedules/declared-schedules.ts";
 import { hasBehavior } from "../versions.ts";
 
 export function applyEngineStarted(

@@ -5,9 +5,9 @@ import { MessageType } from "@holdfast/protocol";
 
 import { checkTables } from "../check/check-tables.ts";
 import { sessionMessage } from "../testing/attempt.ts";
-import { rowsUnder } from "../testing/dump.ts";
+import { rowsUnder } from "../testing/dump-tables.ts";
 import { fillOutbox } from "../testing/full-outbox.ts";
-import { bytesOf, object } from "../testing/handlers.ts";
+import { bytesOf, object } from "../testing/manifest-builders.ts";
 import { Partitions } from "../testing/partitions.ts";
 
 const handlers = [

@@ -1,11 +1,11 @@
-/** Applies the messages that carry events between partitions. See `rules/shared-events.ts`. */
+/** Applies the messages that carry events between partitions. See `events/event-broadcast.ts`. */
 import type { EmitMessage, EventMessage } from "../event-rows.ts";
-import { advanceCancelClock } from "../rules/cancel-clock.ts";
-import { startCancelSweep } from "../rules/cancel-on.ts";
-import { deleteEvent, storeEvent } from "../rules/event-topics.ts";
-import { wakeEventWaiters } from "../rules/event-waits.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { reportEventPressure } from "../rules/shared-events.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { reportEventPressure } from "../rules/events/event-broadcast.ts";
+import { deleteEvent, storeEvent } from "../rules/events/event-topics.ts";
+import { wakeEventWaiters } from "../rules/journal/event-waits.ts";
+import { startCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
+import { advanceCancelClock } from "../rules/partitions/cancel-clock.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
 import { acceptEvent } from "./emit-event.ts";
 

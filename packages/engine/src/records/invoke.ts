@@ -3,15 +3,15 @@ import { decodeMessage, MessageType, type InputCommand } from "@holdfast/protoco
 
 import type { ApplyOutcome } from "../effect.ts";
 import { matchesJsonHash } from "../json-hash.ts";
-import type { InvokeRecord } from "../record.ts";
+import type { InvokeRecord } from "../log-record.ts";
 import type { HandlerTarget } from "../rows.ts";
-import { rejectWrongPartition, rejectSplitGroup } from "../rules/call-placement.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { cachedDigest } from "../rules/input-digest.ts";
-import { rejectFullOutbox } from "../rules/partition-outbox.ts";
-import { forwardSubmission } from "../rules/remote-starts.ts";
-import { hasStrictIdempotency } from "../rules/restate.ts";
-import { isRejection, resolveTarget, submitInvocation } from "../rules/submit.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { cachedDigest } from "../rules/core/input-digest.ts";
+import { hasStrictIdempotency } from "../rules/deployments/restate-compatibility.ts";
+import { rejectWrongPartition, rejectSplitGroup } from "../rules/dispatch/call-placement.ts";
+import { forwardSubmission } from "../rules/lifecycle/forward-submission.ts";
+import { isRejection, resolveTarget, submitInvocation } from "../rules/lifecycle/submit.ts";
+import { rejectFullOutbox } from "../rules/partitions/partition-outbox.ts";
 
 export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyOutcome {
   // Resolve the target again, because a deployment may have been registered since the proposer resolved it.

@@ -1,8 +1,8 @@
 /** Kills invocations. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { killCallTree } from "../rules/kill-tree.ts";
-import { rejectNotFound, rejectCompleted } from "../rules/refusals.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectNotFound, rejectCompleted } from "../rules/core/rejections.ts";
+import { killCallTree } from "../rules/lifecycle/kill-tree.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /**

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { ApplyOutcome } from "../effect.ts";
-import { describeValue } from "../testing/describe.ts";
-import { bytesOf, object, service } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { describeValue } from "../testing/format-values.ts";
+import { bytesOf, object, service } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 
 const KEY = "cart\u0000ada";
 

@@ -1,10 +1,10 @@
 /** Replaces the state of an object or workflow, for operators. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { PatchStateRecord } from "../record.ts";
+import type { PatchStateRecord } from "../log-record.ts";
 import type { ObjectRow } from "../rows.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { clearLists } from "../rules/lists.ts";
-import { editObject } from "../rules/locks.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { editObject } from "../rules/dispatch/object-locks.ts";
+import { clearLists } from "../rules/streams/state-lists.ts";
 import { toObjectKey } from "../tables/tables.ts";
 
 /**

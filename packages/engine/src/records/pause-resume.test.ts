@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { describeEffect } from "../testing/describe.ts";
-import { service } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { describeEffect } from "../testing/format-values.ts";
+import { service } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send"])] });

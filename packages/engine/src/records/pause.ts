@@ -1,9 +1,9 @@
 /** Pauses an invocation until an operator resumes it. */
 import type { ApplyOutcome } from "../effect.ts";
-import { pauseInvocation } from "../rules/attempt-end.ts";
-import { isInBacklog } from "../rules/backlog.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { rejectNotFound, rejectCompleted, rejectNotStarted } from "../rules/refusals.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectNotFound, rejectCompleted, rejectNotStarted } from "../rules/core/rejections.ts";
+import { isInBacklog } from "../rules/dispatch/backlog.ts";
+import { pauseInvocation } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /**

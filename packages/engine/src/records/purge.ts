@@ -1,10 +1,10 @@
 /** Removes a completed invocation, or only its journal, at an operator's request. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { ActionRecords } from "../record.ts";
-import { removeCompleted } from "../rules/completion.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { rejectNotFound } from "../rules/refusals.ts";
-import { removeJournal } from "../rules/restate-kill.ts";
+import type { ActionRecords } from "../log-record.ts";
+import { removeJournal } from "../rules/calls/restate-kill.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectNotFound } from "../rules/core/rejections.ts";
+import { removeCompleted } from "../rules/lifecycle/completion.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function purgeInvocation(context: ApplyContext, record: ActionRecords["purge"]): ApplyOutcome {

@@ -1,11 +1,11 @@
 /** Delivers a retained event to one subscriber. The event records the delivery, so a repeated request starts nothing. */
 import type { ApplyOutcome } from "../effect.ts";
 import type { RetainedEventRow } from "../event-rows.ts";
-import type { RedeliverEventRecord } from "../record.ts";
-import { queueSubscriberStarts } from "../rules/event-starts.ts";
-import { editEvent } from "../rules/event-topics.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { recipientName, uncountMissedEvent } from "../rules/lost-subscriptions.ts";
+import type { RedeliverEventRecord } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { editEvent } from "../rules/events/event-topics.ts";
+import { recipientName, uncountMissedEvent } from "../rules/events/lost-subscriptions.ts";
+import { queueSubscriberStarts } from "../rules/lifecycle/start-subscribers.ts";
 import { splitTopicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 import { planEvent } from "./emit-event.ts";

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import type { HandlerOptions, ServiceManifest } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
-import { findDeploymentByUrl } from "../rules/deployments.ts";
-import { object, service } from "../testing/handlers.ts";
-import { World, type RegisterOptions } from "../testing/world.ts";
+import { findDeploymentByUrl } from "../rules/deployments/deployments.ts";
+import { object, service } from "../testing/manifest-builders.ts";
+import { World, type RegisterOptions } from "../testing/test-world.ts";
 
 const MAIL = service("mail", ["send", "list"]);
 

@@ -2,12 +2,12 @@
 import { hasRenamedSubscriber, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
-import type { RegisterDeploymentRecord } from "../record.ts";
+import type { RegisterDeploymentRecord } from "../log-record.ts";
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
-import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments.ts";
-import { invalidFailureHandler } from "../rules/failure-handlers.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { recordReleases, withoutSinceNames } from "../rules/releases.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments/deployments.ts";
+import { recordReleases, withoutSinceNames } from "../rules/deployments/releases.ts";
+import { invalidFailureHandler } from "../rules/lifecycle/failure-handlers.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function registerDeployment(context: ApplyContext, record: RegisterDeploymentRecord): ApplyOutcome {

@@ -4,15 +4,15 @@ import { decodeMessage, MessageType, type InputCommand, type Result } from "@hol
 import { assert } from "../assert.ts";
 import type { InvokeMessage, LookupMessage, RemoteRequester } from "../partition-rows.ts";
 import type { Invocation } from "../rows.ts";
-import { findCallConflict } from "../rules/call-conflicts.ts";
-import { cancelLocalCallee, taskCancelReason } from "../rules/cancel-tree.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { sendToPartition } from "../rules/partition-outbox.ts";
-import { latestWorkflowRun } from "../rules/promises.ts";
-import { addAlias } from "../rules/remote-tasks.ts";
-import { submitInvocation, type SubmitResult } from "../rules/submit.ts";
-import { isDeliveryTask } from "../rules/tasks.ts";
-import { addWaiter } from "../rules/waiters.ts";
+import { findCallConflict } from "../rules/calls/call-conflicts.ts";
+import { addWaiter } from "../rules/calls/waiters.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { isDeliveryTask } from "../rules/core/deferred-tasks.ts";
+import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
+import { cancelLocalCallee, taskCancelReason } from "../rules/lifecycle/cancel-tree.ts";
+import { submitInvocation, type SubmitResult } from "../rules/lifecycle/submit.ts";
+import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
+import { addAlias } from "../rules/partitions/remote-tasks.ts";
 import { invocationOutput } from "./attempt-messages/attach.ts";
 import { rescheduleResult } from "./attempt-messages/reschedule.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { partitionOfId } from "../placement.ts";
-import { object, service, workflow } from "../testing/handlers.ts";
+import { partitionOfId } from "../partition-placement.ts";
+import { object, service, workflow } from "../testing/manifest-builders.ts";
 import { Partitions } from "../testing/partitions.ts";
 
 const SERVICES = [service("shop", ["buy"]), object("cart", ["add"]), workflow("order", [])];

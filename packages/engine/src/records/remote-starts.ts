@@ -1,19 +1,19 @@
 /** Starts the invocations of schedules, subscriptions and the database outbox that belong to this partition, and reports back. */
 import { assert } from "../assert.ts";
 import type { InvokeMessage, RemoteStartMessage } from "../partition-rows.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { sendToPartition } from "../rules/partition-outbox.ts";
-import { addAlias } from "../rules/remote-tasks.ts";
-import { applyRunReport } from "../rules/schedules.ts";
-import { rejectFullInbox, submitInvocation, type Submission } from "../rules/submit.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectFullInbox, submitInvocation, type Submission } from "../rules/lifecycle/submit.ts";
+import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
+import { addAlias } from "../rules/partitions/remote-tasks.ts";
+import { applyRunReport } from "../rules/schedules/schedules.ts";
 import type { ScheduleRunReport } from "../schedule-rows.ts";
 import { aliasKey } from "../tables/partition-tables.ts";
 import { documentKey } from "../tables/tables.ts";
 import { cancelInvocation } from "./cancel.ts";
 import { applyInvoke } from "./invoke.ts";
-import { storeDocuments } from "./keep-documents.ts";
 import { killInvocation } from "./kill.ts";
 import { findConflictingRun } from "./schedules-due.ts";
+import { storeDocuments } from "./store-documents.ts";
 
 /** Returns false if the message has another sender. */
 export function serveRemoteStart(

@@ -1,10 +1,10 @@
 /** Removes a deployment that nothing uses. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { RemoveDeploymentRecord } from "../record.ts";
+import type { RemoveDeploymentRecord } from "../log-record.ts";
 import type { DeploymentRow } from "../rows.ts";
-import { resetBreaker } from "../rules/breaker.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { recordReleases } from "../rules/releases.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { resetBreaker } from "../rules/deployments/circuit-breaker.ts";
+import { recordReleases } from "../rules/deployments/releases.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function removeDeployment(context: ApplyContext, record: RemoveDeploymentRecord): ApplyOutcome {

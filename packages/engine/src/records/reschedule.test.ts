@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { describeEntry } from "../testing/describe.ts";
-import { object, service } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { describeEntry } from "../testing/format-values.ts";
+import { object, service } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send"]), object("cart", ["add"])] });

@@ -1,10 +1,10 @@
 /** Changes the start time of a delayed invocation. */
 import type { ApplyOutcome } from "../effect.ts";
-import { startDueInvocation } from "../rules/admission.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { rejectNotFound } from "../rules/refusals.ts";
-import { notScheduledMessage } from "../rules/stored-messages.ts";
-import { clearTimer, setTimer } from "../rules/timers.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectNotFound } from "../rules/core/rejections.ts";
+import { clearTimer, setTimer } from "../rules/core/timers.ts";
+import { notScheduledMessage } from "../rules/core/versioned-messages.ts";
+import { startDueInvocation } from "../rules/lifecycle/admission.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Sets a new start time. If `startAt` is 0 or in the past, the invocation starts immediately. */

@@ -24,9 +24,9 @@ import {
 
 import { must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import type { RestartRecord } from "../record.ts";
+import type { RestartRecord } from "../log-record.ts";
 import type { JournalEntry } from "../rows.ts";
-import type { PausableWork } from "../rules/work.ts";
+import type { PausableWork } from "../rules/core/pausable-work.ts";
 import type { PendingCommand } from "./restart-waits.ts";
 
 type ResultCommand = RunCommand | CallCommand | GetPromiseCommand | AttachInvocationCommand;

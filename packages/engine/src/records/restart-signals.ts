@@ -5,9 +5,9 @@
 import { decodeMessage, MessageType, type SignalNotification } from "@holdfast/protocol";
 
 import type { Invocation, JournalEntry } from "../rows.ts";
-import { isCancelSignal } from "../rules/cancel-signal.ts";
-import { setExtras, type ApplyContext } from "../rules/fold.ts";
-import { isAbortedRestart, latestRestartId } from "../rules/identity.ts";
+import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { isCancelSignal } from "../rules/journal/cancel-signal.ts";
+import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-identity.ts";
 import { sendSignal } from "./signal.ts";
 
 export function isSignal(entry: JournalEntry): boolean {

@@ -1,5 +1,5 @@
 /**
- * Applies one slice of a large restart. The server plans each slice (`server/src/admin/restart/sliced-restart.ts`).
+ * Applies one slice of a large restart. The server plans each slice (`server/src/admin/operations/restart/sliced-restart.ts`).
  *
  * 1. The first slice creates the new invocation with only its input, and stores the plan. The invocation takes its lock or
  *    its workflow key, but `extras.partial` prevents an attempt.
@@ -14,16 +14,16 @@ import { decodeMessage, MessageType, type Command, type Failure } from "@holdfas
 
 import { assert, must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../record.ts";
+import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
-import { setExtras, type ApplyContext } from "../rules/fold.ts";
-import { latestRestartId } from "../rules/identity.ts";
-import { completeCommand, appendEntry, extendJournal } from "../rules/journal.ts";
-import { startAttempt } from "../rules/next-attempt.ts";
-import { recordBudget } from "../rules/slices.ts";
+import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { recordBudget } from "../rules/core/work-budget.ts";
+import { startAttempt } from "../rules/dispatch/next-attempt.ts";
+import { completeCommand, appendEntry, extendJournal } from "../rules/journal/journal.ts";
+import { latestRestartId } from "../rules/restarts/restart-identity.ts";
 import { toObjectKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
-import { joinRemoteCallee } from "./attempt-messages/remote.ts";
+import { joinRemoteCallee } from "./attempt-messages/remote-call.ts";
 import { isSignal, markEndOfCopy } from "./restart-signals.ts";
 import { reopenWait } from "./restart-waits.ts";
 import {

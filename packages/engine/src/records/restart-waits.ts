@@ -6,14 +6,14 @@ import { MessageType, type Command } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { Invocation } from "../rows.ts";
-import { getCallMode, setCallMode } from "../rules/call-ownership.ts";
-import { setCallDeadline } from "../rules/deadlines.ts";
-import type { ApplyContext } from "../rules/fold.ts";
+import { getCallMode, setCallMode } from "../rules/calls/call-ownership.ts";
+import { setCallDeadline } from "../rules/calls/deadlines.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
 import { requestEventCommand } from "./attempt-messages/event.ts";
 import { waitForPromise } from "./attempt-messages/promise.ts";
-import { joinRemoteCallee } from "./attempt-messages/remote.ts";
+import { joinRemoteCallee } from "./attempt-messages/remote-call.ts";
 import { applyRun, applySleep } from "./attempt-messages/steps.ts";
 
 export type PendingCommand = {

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { ApplyOutcome } from "../effect.ts";
-import { describeEffect } from "../testing/describe.ts";
-import { bytesOf, object, service, workflow } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { describeEffect } from "../testing/format-values.ts";
+import { bytesOf, object, service, workflow } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send"]), object("cart", ["add"]), workflow("flow", [])] });

@@ -2,38 +2,38 @@
  * Restarts a completed invocation as a new one, from the beginning or after a prefix of its journal. The old invocation
  * keeps its outcome. For a workflow, the new invocation becomes the key's run, with the same state and promises. The record
  * specifies which results to omit from the prefix and which keys to keep. The server computes both
- * (`server/src/admin/restart`).
+ * (`server/src/admin/operations/restart`).
  */
 import { decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import type { RestartRecord } from "../record.ts";
+import type { RestartRecord } from "../log-record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
-import { admitInvocation } from "../rules/admission.ts";
-import { pinToDeployment } from "../rules/attempt-start.ts";
-import { isDetached } from "../rules/call-ownership.ts";
-import { rejectWrongPartition } from "../rules/call-placement.ts";
-import { watchCancelEvents } from "../rules/cancel-on.ts";
-import { countCancel, isCancelSignal } from "../rules/cancel-signal.ts";
-import { checkDeployment } from "../rules/deployments.ts";
-import { eventStartPosition } from "../rules/event-waits.ts";
-import { addInvocationEvent, newInvocationEvent } from "../rules/events.ts";
-import { setExtras, type ApplyContext } from "../rules/fold.ts";
-import { isAbortedRestart, latestRestartId } from "../rules/identity.ts";
-import { appendEntry, recordSignal } from "../rules/journal.ts";
-import { rejectUnconfirmed } from "../rules/late-replies.ts";
-import { retainList } from "../rules/lists.ts";
-import { editObject } from "../rules/locks.ts";
-import { newInvocation } from "../rules/new-invocation.ts";
-import { latestWorkflowRun } from "../rules/promises.ts";
-import { rejectNotFound } from "../rules/refusals.ts";
-import { rejectUnseeded, checkRestateVersion } from "../rules/restate.ts";
-import { newestSchemaStamp } from "../rules/schema-stamp.ts";
-import { extractTags } from "../rules/tags.ts";
-import { unmarkOutdatedRestart } from "../rules/unhandled-failures.ts";
-import { keepRequestedDeployment } from "../rules/unreached.ts";
-import { runToCompletion, ROW_READ_COST, type PausableWork } from "../rules/work.ts";
+import { isDetached } from "../rules/calls/call-ownership.ts";
+import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { addInvocationEvent, newInvocationEvent } from "../rules/core/invocation-events.ts";
+import { runToCompletion, ROW_READ_COST, type PausableWork } from "../rules/core/pausable-work.ts";
+import { rejectNotFound } from "../rules/core/rejections.ts";
+import { extractTags } from "../rules/core/tags.ts";
+import { checkDeployment } from "../rules/deployments/deployments.ts";
+import { rejectUnseeded, checkRestateVersion } from "../rules/deployments/restate-compatibility.ts";
+import { newestSchemaStamp } from "../rules/deployments/schema-stamp.ts";
+import { pinToDeployment } from "../rules/dispatch/attempt-start.ts";
+import { rejectWrongPartition } from "../rules/dispatch/call-placement.ts";
+import { editObject } from "../rules/dispatch/object-locks.ts";
+import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
+import { countCancel, isCancelSignal } from "../rules/journal/cancel-signal.ts";
+import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
+import { eventStartPosition } from "../rules/journal/event-waits.ts";
+import { appendEntry, recordSignal } from "../rules/journal/journal.ts";
+import { rejectUnconfirmed } from "../rules/journal/late-replies.ts";
+import { admitInvocation } from "../rules/lifecycle/admission.ts";
+import { watchCancelEvents } from "../rules/lifecycle/cancel-on-event.ts";
+import { newInvocation } from "../rules/lifecycle/new-invocation.ts";
+import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-identity.ts";
+import { unmarkOutdatedRestart } from "../rules/restarts/unhandled-failures.ts";
+import { retainList } from "../rules/streams/state-lists.ts";
 import type { Tables } from "../tables/tables.ts";
 import { keepsOnlyInput, buildRestartJournal, type RestartJournal } from "./restart-journal.ts";
 import { markEndOfCopy, inheritSignals } from "./restart-signals.ts";

@@ -1,18 +1,18 @@
 /** Resumes an invocation, on its own deployment or on another one. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { ActionRecords } from "../record.ts";
+import type { ActionRecords } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
-import { pinToDeployment } from "../rules/attempt-start.ts";
-import { startFromBacklog } from "../rules/backlog-drain.ts";
-import { isInBacklog } from "../rules/backlog.ts";
-import { allowAttempt } from "../rules/breaker.ts";
-import { checkDeployment } from "../rules/deployments.ts";
-import { addInvocationEvent, newInvocationEvent } from "../rules/events.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { releaseSlot } from "../rules/limit-turns.ts";
-import { startAttempt } from "../rules/next-attempt.ts";
-import { rejectNotFound, rejectCompleted, rejectNotStarted } from "../rules/refusals.ts";
-import { keepRequestedDeployment } from "../rules/unreached.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { addInvocationEvent, newInvocationEvent } from "../rules/core/invocation-events.ts";
+import { rejectNotFound, rejectCompleted, rejectNotStarted } from "../rules/core/rejections.ts";
+import { allowAttempt } from "../rules/deployments/circuit-breaker.ts";
+import { checkDeployment } from "../rules/deployments/deployments.ts";
+import { pinToDeployment } from "../rules/dispatch/attempt-start.ts";
+import { startFromBacklog } from "../rules/dispatch/backlog-drain.ts";
+import { isInBacklog } from "../rules/dispatch/backlog.ts";
+import { releaseSlot } from "../rules/dispatch/fair-scheduling.ts";
+import { startAttempt } from "../rules/dispatch/next-attempt.ts";
+import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Starts an attempt now, for a paused, suspended or backing-off invocation. */

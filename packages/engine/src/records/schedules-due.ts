@@ -9,15 +9,16 @@ import {
   type ScheduleSettings,
 } from "@holdfast/protocol";
 
-import { SCHEDULE_RUNS_MAX } from "../limits.ts";
-import { toRoutedId } from "../placement.ts";
+import { toRoutedId } from "../partition-placement.ts";
 import type { HandlerTarget } from "../rows.ts";
-import { groupedRoutingKey } from "../rules/call-placement.ts";
-import { hasReleasedKey } from "../rules/failure-retention.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { rejectFullOutbox, sendToPartition } from "../rules/partition-outbox.ts";
-import { latestWorkflowRun } from "../rules/promises.ts";
-import { forwardSubmission } from "../rules/remote-starts.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { groupedRoutingKey } from "../rules/dispatch/call-placement.ts";
+import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
+import { hasRunStarted } from "../rules/journal/unclaimed-promises.ts";
+import { forwardSubmission } from "../rules/lifecycle/forward-submission.ts";
+import { isRejection, resolveTarget, submitInvocation, type Submission } from "../rules/lifecycle/submit.ts";
+import { rejectFullOutbox, sendToPartition } from "../rules/partitions/partition-outbox.ts";
+import { hasReleasedKey } from "../rules/restarts/failure-retention.ts";
 import {
   setScheduleTimer,
   dropWaitingRuns,
@@ -25,9 +26,7 @@ import {
   recordNotRun,
   recordRunStart,
   scheduleSettings,
-} from "../rules/schedules.ts";
-import { isRejection, resolveTarget, submitInvocation, type Submission } from "../rules/submit.ts";
-import { hasRunStarted } from "../rules/unclaimed-promises.ts";
+} from "../rules/schedules/schedules.ts";
 import type {
   DueOccurrence,
   NotRunReason,
@@ -36,6 +35,7 @@ import type {
   ScheduleRun,
   ScheduleTick,
 } from "../schedule-rows.ts";
+import { SCHEDULE_RUNS_MAX } from "../settings.ts";
 import { timerDue, type Tables } from "../tables/tables.ts";
 import { cancelInvocation } from "./cancel.ts";
 import { killInvocation } from "./kill.ts";

@@ -5,8 +5,8 @@
 import { TAGS_MAX, type TagPath } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
-import type { SetTagPathsRecord } from "../record.ts";
-import type { ApplyContext } from "../rules/fold.ts";
+import type { SetTagPathsRecord } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
 
 export function setTagPaths(
   { tables }: ApplyContext,

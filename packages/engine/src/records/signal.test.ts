@@ -3,8 +3,8 @@ import { test } from "node:test";
 
 import { formatAwakeableId, formatInvocationId } from "@holdfast/protocol";
 
-import { service } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { service } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send"])] });

@@ -3,11 +3,11 @@ import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { Invocation } from "../rows.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { inFlightSuccessor } from "../rules/identity.ts";
-import { journalLimits, mayJournalBeFull } from "../rules/journal-limits.ts";
-import { appendNotification, recordSignal } from "../rules/journal.ts";
-import { rejectNotFound, rejectCompleted } from "../rules/refusals.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectNotFound, rejectCompleted } from "../rules/core/rejections.ts";
+import { journalLimits, mayJournalBeFull } from "../rules/journal/journal-limits.ts";
+import { appendNotification, recordSignal } from "../rules/journal/journal.ts";
+import { inFlightSuccessor } from "../rules/restarts/restart-identity.ts";
 import { cancelInvocation } from "./cancel.ts";
 
 export type SignalAddress = {

@@ -6,7 +6,7 @@ import { MessageType } from "@holdfast/protocol";
 import { checkTables } from "../check/check-tables.ts";
 import { streamKey } from "../tables/sequence-tables.ts";
 import { fillOutbox } from "../testing/full-outbox.ts";
-import { bytesOf, object } from "../testing/handlers.ts";
+import { bytesOf, object } from "../testing/manifest-builders.ts";
 import { Partitions } from "../testing/partitions.ts";
 
 /** Returns a stream in partition 2, and a running writer in the given partition. */

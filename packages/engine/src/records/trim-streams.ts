@@ -1,9 +1,9 @@
 /** Removes entries of streams for an operator, for the disk budget, or after the default limits were lowered. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { TrimStreamsRecord } from "../record.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { deleteStreamEntries, expireStream, isEvictable } from "../rules/streams.ts";
-import { clearTimer } from "../rules/timers.ts";
+import type { TrimStreamsRecord } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { clearTimer } from "../rules/core/timers.ts";
+import { deleteStreamEntries, expireStream, isEvictable } from "../rules/streams/streams.ts";
 
 export function trimStreams(context: ApplyContext, { keys, cause }: TrimStreamsRecord): ApplyOutcome {
   let removed = 0;

@@ -3,8 +3,8 @@ import { test } from "node:test";
 
 import type { ServiceManifest } from "@holdfast/protocol";
 
-import { endpoint, service } from "../testing/handlers.ts";
-import { World } from "../testing/world.ts";
+import { endpoint, service } from "../testing/manifest-builders.ts";
+import { World } from "../testing/test-world.ts";
 
 const MAIL = service("mail", ["send"]);
 const POST = service("post", ["send"]);

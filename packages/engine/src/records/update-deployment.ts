@@ -1,9 +1,9 @@
 /** Updates a deployment in place, for invocations that are pinned to it and cannot continue at its current address. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { UpdateDeploymentRecord } from "../record.ts";
-import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments.ts";
-import type { ApplyContext } from "../rules/fold.ts";
-import { recordReleases } from "../rules/releases.ts";
+import type { UpdateDeploymentRecord } from "../log-record.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments/deployments.ts";
+import { recordReleases } from "../rules/deployments/releases.ts";
 
 /**
  * Applies the update. Existing services keep their revisions, so the update does not change which deployment is the newest.

@@ -1,8 +1,8 @@
 /** Combines the options of a handler and its service with the server's defaults. */
 import { mapDurationOptions, mapFlagOptions, type HandlerOptions } from "@holdfast/protocol";
 
-import { defaultApplySettings, RETENTION_NAMES, type ApplySettings } from "../limits.ts";
 import type { HandlerSettings } from "../rows.ts";
+import { defaultApplySettings, RETENTION_NAMES, type ApplySettings } from "../settings.ts";
 
 export function resolveSettings(
   handler: HandlerOptions,

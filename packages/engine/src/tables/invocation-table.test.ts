@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { encodeInvocation } from "../codec/invocation-codec.ts";
-import { service } from "../testing/handlers.ts";
+import { service } from "../testing/manifest-builders.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
-import { World } from "../testing/world.ts";
+import { World } from "../testing/test-world.ts";
 import { invocationTable } from "./invocation-table.ts";
 
 function world(): World {

@@ -1,9 +1,9 @@
 /** Stores a partition's placement and its outboxes in the `meta` table. An engine with one partition has none of these rows. */
 import { must } from "../assert.ts";
 import { jsonCodec } from "../codec/event-codec.ts";
+import { COORDINATOR, partitionOfId, routeToPartition, type Placement } from "../partition-placement.ts";
 import type { PartitionLinkRow, PlacementRow } from "../partition-rows.ts";
 import type { PermitLedgerRow, PermitsRow } from "../permit-rows.ts";
-import { COORDINATOR, partitionOfId, routeToPartition, type Placement } from "../placement.ts";
 import { metaTable, type RowSource, type Table } from "./table.ts";
 
 const PLACEMENT_KEY = "partitions/placement";
@@ -32,7 +32,7 @@ function linkKey(partition: number): string {
 export class PartitionTables {
   /** The encoded messages that their receivers have not acknowledged. */
   readonly messages: Table<Uint8Array>;
-  /** The in-flight invocation that a call joined, by the ID that its sender chose. See `rules/remote-tasks.ts`. */
+  /** The in-flight invocation that a call joined, by the ID that its sender chose. See `partitions/remote-tasks.ts`. */
   readonly aliases: Table<string>;
   /** The buckets with permits that the current record has changed. The set is empty between records. */
   readonly touchedBuckets = new Set<string>();

@@ -6,7 +6,7 @@ import { must } from "../assert.ts";
 import { BinaryReader, BinaryWriter } from "../codec/binary.ts";
 import { decodeJournalChunk, encodeJournalChunk } from "../codec/journal-codec.ts";
 import { readPlannedRestart, writePlannedRestart } from "../codec/restart-slice-codec.ts";
-import type { PlannedRestart } from "../record.ts";
+import type { PlannedRestart } from "../log-record.ts";
 import type { JournalEntry } from "../rows.ts";
 import { Table, type RowSource } from "./table.ts";
 

@@ -1,7 +1,6 @@
 /** The tables of schedules and their keys. They are stored in the table `meta`. */
 import { decodeJsonRow, encodeJsonRow } from "../codec/row-codec.ts";
 import { hashText } from "../hash.ts";
-import { SCHEDULE_ENTRIES_MAX } from "../limits.ts";
 import type {
   CoveredPeriod,
   ScheduleEntryRow,
@@ -9,6 +8,7 @@ import type {
   ScheduleRow,
   ScheduleTotalsRow,
 } from "../schedule-rows.ts";
+import { SCHEDULE_ENTRIES_MAX } from "../settings.ts";
 import { Table, type RowSource } from "./table.ts";
 
 /** Declared schedules have their own key prefix, so that a deploy does not have to read the others. */

@@ -3,7 +3,7 @@ import type { StreamName } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import { LIST_CODEC, PAGE_CODEC, STREAM_CODEC } from "../codec/sequence-codec.ts";
-import { addPageEntry, pageEntries, createPage, type SequencePage } from "../page-row.ts";
+import { addPageEntry, pageEntries, createPage, type SequencePage } from "../sequence-page.ts";
 import type { ListRow, PageSummary, Sequence, SequenceEntry, StreamRow } from "../sequence-rows.ts";
 import { metaTable, type RowSource, type Table } from "./table.ts";
 

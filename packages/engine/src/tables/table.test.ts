@@ -3,9 +3,9 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { bytesOf, service, workflow } from "../testing/handlers.ts";
+import { bytesOf, service, workflow } from "../testing/manifest-builders.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
-import { World } from "../testing/world.ts";
+import { World } from "../testing/test-world.ts";
 import type { CheckpointWrite } from "./packed-writes.ts";
 import { Table, type RowSealing } from "./table.ts";
 

@@ -36,7 +36,6 @@ import {
   encodeTagPaths,
   encodeTimer,
 } from "../codec/row-codec.ts";
-import { defaultApplySettings, type ApplySettings } from "../limits.ts";
 import type { ReleaseHistoryRow } from "../release-rows.ts";
 import type {
   DeploymentRow,
@@ -55,6 +54,7 @@ import type {
   HandlerTarget,
   TimerRow,
 } from "../rows.ts";
+import { defaultApplySettings, type ApplySettings } from "../settings.ts";
 import { hasBehavior, type Behavior } from "../versions.ts";
 import { DeadlockTables } from "./deadlock-tables.ts";
 import { EventTables } from "./event-tables.ts";

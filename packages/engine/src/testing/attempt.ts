@@ -16,9 +16,9 @@ import {
 
 import { assert } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import type { RecordBody, SessionMessage } from "../record.ts";
-import { describeMessage, describeOutcome } from "./describe.ts";
-import { bytesOf, parseAddress, runId, type Address } from "./handlers.ts";
+import type { RecordBody, SessionMessage } from "../log-record.ts";
+import { describeMessage, describeOutcome } from "./format-values.ts";
+import { bytesOf, parseAddress, runId, type Address } from "./manifest-builders.ts";
 
 /** The interface that an attempt needs from the test world. */
 export interface AttemptHost {

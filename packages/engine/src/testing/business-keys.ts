@@ -3,8 +3,8 @@ import { encodeMessage, MessageType, type Queueing, type ServiceManifest } from 
 
 import type { NewEvent } from "../event-rows.ts";
 import { sessionMessage } from "./attempt.ts";
-import { bytesOf, parseAddress } from "./handlers.ts";
-import type { World } from "./world.ts";
+import { bytesOf, parseAddress } from "./manifest-builders.ts";
+import type { World } from "./test-world.ts";
 
 const cancelOn = ["stop"];
 

@@ -3,9 +3,9 @@ import { MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
 import { sessionMessage } from "./attempt.ts";
-import { parseAddress } from "./handlers.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
-import type { World } from "./world.ts";
+import { parseAddress } from "./manifest-builders.ts";
+import type { World } from "./test-world.ts";
 
 const LIVE_MAX = 16;
 const TARGETS = ["mail/send", "mail/send", "hasty/go", "cart/ada/add", "cart/bo/add"];

@@ -1,6 +1,6 @@
 /** The final checks of a random history. */
 import { assert } from "../assert.ts";
-import type { World } from "./world.ts";
+import type { World } from "./test-world.ts";
 
 /**
  * Kills the invocations that are not queued, one by one. Asserts that every invocation that waits for a lock or a slot

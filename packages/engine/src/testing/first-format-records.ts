@@ -1,7 +1,8 @@
 /** Sample records of the first format. `codec/format.test.ts` pins their bytes, so they must not change. */
-import type { ApplySettings } from "../limits.ts";
-import type { RecordBody } from "../record.ts";
-import { bytesOf, endpoint, object, service, workflow } from "./handlers.ts";
+
+import type { RecordBody } from "../log-record.ts";
+import type { ApplySettings } from "../settings.ts";
+import { bytesOf, endpoint, object, service, workflow } from "./manifest-builders.ts";
 
 export const AT = 1_763_856_000_000;
 

@@ -1,5 +1,5 @@
-import { OUTBOX_BYTES_MAX } from "../limits.ts";
-import type { World } from "./world.ts";
+import { OUTBOX_BYTES_MAX } from "../settings.ts";
+import type { World } from "./test-world.ts";
 
 /** Makes an outbox appear full to records, but not to the checks of the tables. The returned function undoes this. */
 export function fillOutbox({ tables }: World, to: number): () => void {

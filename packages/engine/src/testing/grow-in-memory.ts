@@ -1,8 +1,9 @@
 /** Divides partitions among stores in memory. */
-import { StateMachine } from "../apply.ts";
-import { dividePartitions } from "../growth/grow.ts";
-import type { PartitionLayout } from "../placement.ts";
-import type { LogRecord } from "../record.ts";
+
+import { dividePartitions } from "../growth/divide-partitions.ts";
+import type { LogRecord } from "../log-record.ts";
+import type { PartitionLayout } from "../partition-placement.ts";
+import { StateMachine } from "../state-machine.ts";
 import type { RowSource } from "../tables/table.ts";
 import { Tables } from "../tables/tables.ts";
 import type { MemoryRows } from "./memory-rows.ts";

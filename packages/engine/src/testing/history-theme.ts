@@ -2,8 +2,8 @@
  * Defines the hooks through which a theme extends random histories. The hooks consume no random numbers in a history without
  * a theme, so such histories are unaffected.
  */
-import type { RecordBody } from "../record.ts";
-import type { World } from "./world.ts";
+import type { RecordBody } from "../log-record.ts";
+import type { World } from "./test-world.ts";
 
 /** Gives a theme access to the history's random numbers, and lets it apply records. */
 export type Draws = {

@@ -15,12 +15,12 @@ import {
   routeToPartition,
   callRoutingKey,
   type PartitionLayout,
-} from "../placement.ts";
+} from "../partition-placement.ts";
 import type { Invocation } from "../rows.ts";
-import { pendingCountRecords } from "../rules/limit-reports.ts";
+import { pendingCountRecords } from "../rules/dispatch/permit-reports.ts";
 import type { Attempt } from "./attempt.ts";
-import { parseAddress, type Address } from "./handlers.ts";
-import { World, type InvokeOptions, type RegisterOptions, type WorldOptions } from "./world.ts";
+import { parseAddress, type Address } from "./manifest-builders.ts";
+import { World, type InvokeOptions, type RegisterOptions, type WorldOptions } from "./test-world.ts";
 
 /** Creates IDs in the format of the server, because their partition keys determine the owner. */
 class PartitionWorld extends World {

@@ -1,11 +1,11 @@
 /** Extends random histories with handler rules, rates, weights, pauses, call options, and bursts of calls that have to queue. */
 import { encodeMessage, MessageType, type Queueing } from "@holdfast/protocol";
 
-import type { LimitRuleChange } from "../record.ts";
+import type { LimitRuleChange } from "../log-record.ts";
 import { timerDue } from "../tables/tables.ts";
 import { sessionMessage } from "./attempt.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
-import type { World } from "./world.ts";
+import type { World } from "./test-world.ts";
 
 const PATTERNS = [
   ...["mail/*", "mail/*", "mail/*", "mail/send", "cart/*", "cart/add", "cart/ada/*"].map(

@@ -2,11 +2,11 @@
 import { MessageType, type SdkMessage, type ServiceManifest, type StreamWrite } from "@holdfast/protocol";
 
 import type { NewEvent, EventRecipient } from "../event-rows.ts";
-import { defaultApplySettings } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
+import { defaultApplySettings } from "../settings.ts";
 import { sessionMessage } from "./attempt.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
-import type { World } from "./world.ts";
+import type { World } from "./test-world.ts";
 
 /** More invocations than these make a history slow without adding coverage. */
 const LIVE_MAX = 14;

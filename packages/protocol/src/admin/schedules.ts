@@ -7,7 +7,7 @@ import type {
   ScheduleOptions,
   ScheduleSettings,
 } from "../schedules.ts";
-import type { Page } from "./page.ts";
+import type { Page } from "./pagination.ts";
 
 export const SCHEDULE_STATUSES = ["active", "paused", "ended"] as const;
 

@@ -11,8 +11,8 @@ import {
 import { UsageError } from "../errors.ts";
 import { checkSingleton } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import { optionalString, requireHandlerRef, toStoredString } from "./arguments.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
+import { optionalString, requireHandlerRef, toStoredString } from "./validate-arguments.ts";
 
 export interface CallAddress<Options> {
   readonly service: string;

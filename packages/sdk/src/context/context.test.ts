@@ -1,6 +1,6 @@
 /**
  * Tests the context against a scripted engine. Behavior that needs a clock is tested in
- * packages/server/src/embedded/timing.test.ts.
+ * packages/server/src/hosts/embedded/timing.test.ts.
  */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
@@ -13,7 +13,7 @@ import { inProcessEndpoint } from "../endpoint/in-process.ts";
 import { TerminalError } from "../errors.ts";
 import { object } from "../services/service.ts";
 import { workflow } from "../services/workflow.ts";
-import { drive, errorIn, failureIn, valueOf } from "../testing/drive.ts";
+import { drive, errorIn, failureIn, valueOf } from "../testing/drive-handler.ts";
 import { FakeEngine, type FakeEngineOptions } from "../testing/fake-engine.ts";
 import { INVOCATION_ID, signal } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";

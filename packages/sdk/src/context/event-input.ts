@@ -3,8 +3,8 @@ import { EVENTS_HEADER, splitBatch, type EventHeader, type InputCommand } from "
 
 import type { EventSubscription } from "../definition/event.ts";
 import { PauseError } from "../errors.ts";
+import { scopeField } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
-import { scopeField } from "../replay/stored-values.ts";
 import type { StandardIssue, StandardResult, StandardSchema } from "../standard-schema.ts";
 
 /** Returns the events that started an invocation, or undefined if it was called. */

@@ -14,16 +14,16 @@ import { toMilliseconds } from "../definition/durations.ts";
 import { requireEvent } from "../definition/event.ts";
 import { EMIT_OPTIONS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
-import type { EntryFunction } from "../replay/commands.ts";
+import type { EntryFunction } from "../replay/command-tracker.ts";
 import type { Operation } from "../replay/operations.ts";
 import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { describeIssues, type StandardSchema } from "../standard-schema.ts";
 import type { EmitOptions, WaitForOptions } from "../stream-types.ts";
-import { optionalString, toStoredString } from "./arguments.ts";
 import { eventScope } from "./call-address.ts";
-import type { SchemaReaders } from "./checked-waits.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
+import type { SchemaReaders } from "./schema-readers.ts";
+import { optionalString, toStoredString } from "./validate-arguments.ts";
 
 export function emitEvent(
   session: Session,

@@ -35,15 +35,30 @@ import type { DefinedHandler } from "../definition/definition.ts";
 import { waitMs } from "../definition/durations.ts";
 import { CALL_OPTIONS, SEND_OPTIONS, WAIT_FOR_OPTIONS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
-import { cleanupSession } from "../replay/cleanup-view.ts";
+import { cleanupSession } from "../replay/cleanup-session.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import type { Operation, ResultReader } from "../replay/operations.ts";
 import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
+import { inputLocation, readWithoutValue, scopeField } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
-import { inputLocation, readWithoutValue, scopeField } from "../replay/stored-values.ts";
 import type { StandardSchema } from "../standard-schema.ts";
 import type { EmitOptions, StreamOptions, StreamWriter, WaitForOptions } from "../stream-types.ts";
+import { splitCallArgs, requireFlowControl } from "./call-address.ts";
+import { triggerEvents } from "./event-input.ts";
+import { emitEvent, EventWaits } from "./events.ts";
+import { HandlerLog } from "./handler-log.ts";
+import { DurableNamedPromise } from "./named-promise.ts";
+import { race } from "./race.ts";
+import { SeededRandom, randomValueName } from "./random.ts";
+import { withRecordedDurations } from "./recorded-durations.ts";
+import { parseRunOptions } from "./run-options.ts";
+import { SchemaReaders } from "./schema-readers.ts";
+import { SinceDecisions } from "./since.ts";
+import { KeyState } from "./state.ts";
+import { readRawInput } from "./stored-input.ts";
+import { handlerStream } from "./stream.ts";
+import { TimedWaits } from "./timed-waits.ts";
 import {
   requireAwakeableId,
   toHeaders,
@@ -52,22 +67,7 @@ import {
   throwInvalidStep,
   requireHandlerRef,
   toStoredString,
-} from "./arguments.ts";
-import { splitCallArgs, requireFlowControl } from "./call-address.ts";
-import { SchemaReaders } from "./checked-waits.ts";
-import { triggerEvents } from "./event-input.ts";
-import { emitEvent, EventWaits } from "./events.ts";
-import { HandlerLog } from "./log.ts";
-import { DurableNamedPromise } from "./named-promise.ts";
-import { race } from "./race.ts";
-import { SeededRandom, randomValueName } from "./random.ts";
-import { withRecordedDurations } from "./recorded-durations.ts";
-import { parseRunOptions } from "./run-options.ts";
-import { SinceDecisions } from "./since.ts";
-import { KeyState } from "./state.ts";
-import { readRawInput } from "./stored-input.ts";
-import { handlerStream } from "./stream.ts";
-import { TimedWaits } from "./waits.ts";
+} from "./validate-arguments.ts";
 
 let requireItself: (context: HandlerContext | undefined, what: string) => Session;
 

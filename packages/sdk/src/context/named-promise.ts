@@ -10,12 +10,12 @@ import {
 import type { NamedPromise, Peek, Settled, Wait } from "../context.ts";
 import { isTerminalError, TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { AttemptOver, failureToError, toFailure } from "../replay/failure.ts";
+import { AttemptOver, failureToError, toFailure } from "../replay/error-conversion.ts";
 import { neverSettles, type Operation } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import type { PromiseReaders } from "./checked-waits.ts";
-import type { TimedWaits } from "./waits.ts";
+import type { PromiseReaders } from "./schema-readers.ts";
+import type { TimedWaits } from "./timed-waits.ts";
 
 export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   readonly #session: Session;

@@ -7,7 +7,7 @@ import { MessageType } from "@holdfast/protocol";
 import type { RaceOptions } from "../context.ts";
 import { RACE_OPTIONS } from "../definition/option-names.ts";
 import { CancelledError, formatValue, UsageError } from "../errors.ts";
-import type { EntryFunction } from "../replay/commands.ts";
+import type { EntryFunction } from "../replay/command-tracker.ts";
 import { discountUses, suppressUnhandled, promiseLink } from "../replay/derived-promise.ts";
 import { DurablePromise, type Operation } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";

@@ -2,16 +2,16 @@
 import type { StepRole } from "@holdfast/protocol";
 
 import type { RunOptions } from "../context.ts";
+import { requireBoolean } from "../definition/execution-options.ts";
 import { RUN_OPTIONS } from "../definition/option-names.ts";
-import { requireBoolean } from "../definition/options.ts";
 import { requireSchema } from "../definition/require-schema.ts";
 import { UsageError } from "../errors.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import type { StepOptions } from "../replay/step-options.ts";
-import { parseStepOptions } from "./arguments.ts";
-import type { SchemaReaders } from "./checked-waits.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
+import type { SchemaReaders } from "./schema-readers.ts";
+import { parseStepOptions } from "./validate-arguments.ts";
 
 export function parseRunOptions(
   session: Session,

@@ -2,13 +2,13 @@
 import { MessageType } from "@holdfast/protocol";
 
 import type { OpenState } from "../context.ts";
-import { AttemptOver } from "../replay/failure.ts";
+import { AttemptOver } from "../replay/error-conversion.ts";
 import { neverSettles } from "../replay/operations.ts";
+import { readWithoutValue } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
-import { readWithoutValue } from "../replay/stored-values.ts";
 import type { List } from "../stream-types.ts";
-import { toStoredString } from "./arguments.ts";
-import { StateList } from "./list.ts";
+import { StateList } from "./state-list.ts";
+import { toStoredString } from "./validate-arguments.ts";
 
 interface Cache {
   /** Stored values by name. `undefined` marks a name that is known to have no value. */

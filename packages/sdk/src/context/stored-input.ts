@@ -8,8 +8,8 @@ import {
 } from "@holdfast/protocol";
 
 import type { DefinedHandler } from "../definition/definition.ts";
+import { inputLocation } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
-import { inputLocation } from "../replay/stored-values.ts";
 
 export function isVerifiedInput({ headers }: InputCommand): boolean {
   return headers.some(([name]) => name === VERIFIED_HEADER);

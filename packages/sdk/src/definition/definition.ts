@@ -18,17 +18,17 @@ import {
 
 import { formatValue } from "../errors.ts";
 import type { SchemaRecord, StandardSchema } from "../standard-schema.ts";
-import { toServerSchema } from "./certain-schema.ts";
 import { parseEvents, parseSubscription, type BatchOptions, type EventSubscription } from "./event.ts";
+import { manifestOptions, type ExecutionOptions } from "./execution-options.ts";
 import { failureManifest } from "./failure-options.ts";
 import { listFormerNames } from "./former-names.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
 import { toJsonSchema } from "./json-schema.ts";
 import { HANDLER_OPTIONS } from "./option-names.ts";
-import { manifestOptions, type ExecutionOptions } from "./options.ts";
-import { isRawSchema } from "./raw.ts";
+import { isRawSchema } from "./raw-input.ts";
 import { requireSchema } from "./require-schema.ts";
 import { fnv1aHash, schemaTraits } from "./schema-traits.ts";
+import { toServerSchema } from "./server-schema.ts";
 import { inferTagPaths, type TagsFunction } from "./tag-paths.ts";
 import { checkWebhookOptions, webhookManifest, type WebhookOptions } from "./webhook-options.ts";
 

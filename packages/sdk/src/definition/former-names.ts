@@ -12,7 +12,7 @@ import {
 } from "@holdfast/protocol";
 
 import { formatValue, UsageError } from "../errors.ts";
-import type { ExecutionOptions } from "./options.ts";
+import type { ExecutionOptions } from "./execution-options.ts";
 
 type Named = { readonly name: string; readonly kind: string; readonly options: ExecutionOptions };
 

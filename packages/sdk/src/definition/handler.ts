@@ -3,7 +3,7 @@ import type { EventRef, ScheduleOptions } from "@holdfast/protocol";
 
 import type { StandardSchema } from "../standard-schema.ts";
 import type { BatchOptions } from "./event.ts";
-import type { ExecutionOptions } from "./options.ts";
+import type { ExecutionOptions } from "./execution-options.ts";
 import type { WebhookOptions } from "./webhook-options.ts";
 
 /**

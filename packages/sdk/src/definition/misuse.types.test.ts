@@ -9,7 +9,7 @@ import { connect } from "@holdfast/client";
 import { z } from "zod";
 
 import type { Context, StepContext } from "../context.ts";
-import type { CheckDurable } from "../durable.ts";
+import type { CheckDurable } from "../durable-value.ts";
 import { object, service } from "../services/service.ts";
 import { workflow } from "../services/workflow.ts";
 import { handler, shared } from "./handler.ts";

@@ -11,8 +11,8 @@ import type {
 } from "../context.ts";
 import type { EmitOptions, ListRead, StreamOptions, WaitForOptions } from "../stream-types.ts";
 import type { BatchOptions } from "./event.ts";
+import type { AttemptRetryOptions, ExecutionOptions } from "./execution-options.ts";
 import type { HandlerSpec } from "./handler.ts";
-import type { AttemptRetryOptions, ExecutionOptions } from "./options.ts";
 
 const RETRY: OptionNames<RetryOptions> = { attempts: true, initial: true, factor: true, max: true };
 const ATTEMPT_RETRY: OptionNames<AttemptRetryOptions> = { ...RETRY, whenExhausted: true };

@@ -9,7 +9,7 @@ import {
   type Verification,
 } from "@holdfast/protocol";
 
-import type { ExecutionOptions } from "./options.ts";
+import type { ExecutionOptions } from "./execution-options.ts";
 
 /** A request that has not been verified yet. Trust only the parts that its signature covers. */
 export interface WebhookRequest {

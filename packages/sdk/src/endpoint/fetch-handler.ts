@@ -32,11 +32,11 @@ import {
   type Environment,
   type SessionOptions,
 } from "../replay/environment.ts";
-import { createDrainTracker, systemDefer } from "../replay/turns.ts";
+import { createDrainTracker, systemDefer } from "../replay/microtask-drain.ts";
+import { HandlerTable } from "./handler-table.ts";
 import { endpointManifest } from "./manifest.ts";
-import { HandlerTable } from "./program-table.ts";
-import { discoveryManifest, withReleaseName } from "./release.ts";
-import { matchesSignedBody, RequestVerifier } from "./request-identity.ts";
+import { discoveryManifest, withReleaseName } from "./release-name.ts";
+import { matchesSignedBody, RequestVerifier } from "./request-verifier.ts";
 import { rejectOlderServer } from "./required-options.ts";
 import { streamAttempt } from "./response-stream.ts";
 import { unauthorizedBody } from "./signature-rules.ts";

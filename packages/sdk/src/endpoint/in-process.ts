@@ -17,9 +17,9 @@ import {
   type SessionOptions,
 } from "../replay/environment.ts";
 import { Session } from "../replay/session.ts";
+import { HandlerTable } from "./handler-table.ts";
 import { endpointManifest } from "./manifest.ts";
-import { HandlerTable } from "./program-table.ts";
-import { withReleaseName } from "./release.ts";
+import { withReleaseName } from "./release-name.ts";
 
 /**
  * Creates an endpoint for a server in the same process. `Holdfast.open` does this automatically. Call this function only to

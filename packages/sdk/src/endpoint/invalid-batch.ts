@@ -2,9 +2,9 @@
 import { truncateText, type EventHeader, type InvalidEvent } from "@holdfast/protocol";
 
 import { payloadDecoders } from "../context/event-input.ts";
-import { toSchemaMismatch } from "../context/schema-value.ts";
+import { toSchemaMismatch } from "../context/validate-stored-value.ts";
 import { PauseError, UnencryptedValueError } from "../errors.ts";
-import { AttemptOver, InvalidBatchError, markIncompatible, errorText } from "../replay/failure.ts";
+import { AttemptOver, InvalidBatchError, markIncompatible, errorText } from "../replay/error-conversion.ts";
 import type { Session } from "../replay/session.ts";
 import { describeIssues, type StandardIssue } from "../standard-schema.ts";
 

@@ -13,7 +13,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Operation } from "../replay/operations.ts";
-import { formatCommand } from "./objections.ts";
+import { formatCommand } from "./incompatibilities.ts";
 import type { ObservedSession } from "./observed-session.ts";
 import type { SimulatedEngine } from "./simulated-engine.ts";
 

@@ -25,10 +25,10 @@ import {
 } from "@holdfast/protocol";
 
 import type { Environment } from "../replay/environment.ts";
-import { whenAllFinished } from "../replay/executions.ts";
-import { messageTooLarge } from "../replay/failure.ts";
-import { createTickQueue } from "../replay/turns.ts";
-import type { HandlerTable } from "./program-table.ts";
+import { messageTooLarge } from "../replay/error-conversion.ts";
+import { createTickQueue } from "../replay/microtask-drain.ts";
+import { whenAllFinished } from "../replay/step-executions.ts";
+import type { HandlerTable } from "./handler-table.ts";
 
 /** The transport of the connection. */
 export interface ByteTransport extends FrameSink {

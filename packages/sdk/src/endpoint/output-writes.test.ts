@@ -8,8 +8,8 @@ import { toDefinitions } from "../definition/definition.ts";
 import { systemEnvironment } from "../replay/environment.ts";
 import { service } from "../services/service.ts";
 import { INPUT, startMessage } from "../testing/messages.ts";
+import { HandlerTable } from "./handler-table.ts";
 import { NativeConnection } from "./native-connection.ts";
-import { HandlerTable } from "./program-table.ts";
 
 test("sends the output that steps write in different ticks in one write", async () => {
   const writers = [];

@@ -5,8 +5,8 @@ import { FrameDecoder, FrameType, FrameWriter } from "@holdfast/protocol";
 
 import { systemEnvironment } from "../replay/environment.ts";
 import { waitTicks } from "../testing/fake-engine.ts";
+import { HandlerTable } from "./handler-table.ts";
 import { NativeConnection } from "./native-connection.ts";
-import { HandlerTable } from "./program-table.ts";
 
 const PINGS = 5_000;
 const PING_BYTES = 4_000;

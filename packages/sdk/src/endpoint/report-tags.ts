@@ -5,7 +5,7 @@
 import { hasTags, isTagValue, TAG_LENGTH_MAX, TAG_NAME_PATTERN, TAGS_MAX } from "@holdfast/protocol";
 
 import { tagEntries, type TagsFunction } from "../definition/tag-paths.ts";
-import { errorText } from "../replay/failure.ts";
+import { errorText } from "../replay/error-conversion.ts";
 import type { Session } from "../replay/session.ts";
 
 /** Never throws. It is better for an invocation to run without tags than to fail because of them. */

@@ -10,7 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Environment } from "../replay/environment.ts";
-import { messageTooLarge } from "../replay/failure.ts";
+import { messageTooLarge } from "../replay/error-conversion.ts";
 
 /** The session number. It is constant, because each request carries exactly one session. */
 const SESSION = 1;

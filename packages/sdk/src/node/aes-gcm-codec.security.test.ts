@@ -6,7 +6,7 @@ import { MessageType } from "@holdfast/protocol";
 
 import { PauseError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { drive, errorIn, type DriveOptions } from "../testing/drive.ts";
+import { drive, errorIn, type DriveOptions } from "../testing/drive-handler.ts";
 import type { AttemptEnd } from "../testing/fake-engine.ts";
 import { echo } from "../testing/replay-programs.ts";
 import { aesGcmCodec } from "./aes-gcm-codec.ts";

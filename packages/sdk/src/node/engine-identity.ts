@@ -25,7 +25,7 @@ import {
   SignatureRules,
   type SignatureRejection,
 } from "../endpoint/signature-rules.ts";
-import { ChannelVerifier } from "./channel-opener.ts";
+import { ChannelVerifier } from "./channel-verifier.ts";
 
 const CHANNEL_KEY_BYTES = 32;
 

@@ -33,17 +33,17 @@ import {
 
 import { toDefinitions } from "../definition/definition.ts";
 import { toMilliseconds } from "../definition/durations.ts";
+import { HandlerTable } from "../endpoint/handler-table.ts";
 import { endpointManifest } from "../endpoint/manifest.ts";
 import { NativeConnection } from "../endpoint/native-connection.ts";
-import { HandlerTable } from "../endpoint/program-table.ts";
-import { discoveryManifest, withReleaseName } from "../endpoint/release.ts";
+import { discoveryManifest, withReleaseName } from "../endpoint/release-name.ts";
 import { rejectOlderServer } from "../endpoint/required-options.ts";
 import { unauthorizedBody } from "../endpoint/signature-rules.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
 import { systemEnvironment, SESSION_OPTIONS } from "../replay/environment.ts";
-import type { ChannelVerifier } from "./channel-opener.ts";
+import type { ChannelVerifier } from "./channel-verifier.ts";
 import { EngineVerifier, openChannel } from "./engine-identity.ts";
-import { LeaderTerms } from "./terms.ts";
+import { LeaderTerms } from "./leader-terms.ts";
 
 const INSTANCE_BYTES = 16;
 const PORT = 9080;

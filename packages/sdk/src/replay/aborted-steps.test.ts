@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MessageType } from "@holdfast/protocol";
 
 import { handler } from "../definition/handler.ts";
-import { drive, failureIn } from "../testing/drive.ts";
+import { drive, failureIn } from "../testing/drive-handler.ts";
 import { waitTicks } from "../testing/fake-engine.ts";
 import { CANCEL, INPUT } from "../testing/messages.ts";
 

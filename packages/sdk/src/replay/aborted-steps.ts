@@ -1,7 +1,7 @@
 /** Waits for the aborted step functions of an invocation, so that their effects cannot land after the work that follows. */
 import type { Environment, Timers } from "./environment.ts";
-import { isExecuting, whenAllFinished, type Execution } from "./executions.ts";
-import { logWarning, type LogContext } from "./failure.ts";
+import { logWarning, type LogContext } from "./error-conversion.ts";
+import { isExecuting, whenAllFinished, type Execution } from "./step-executions.ts";
 
 /** How long the wait lasts in real time if the clock is virtual, because a test may await the outcome without advancing it. */
 const REAL_WAIT_MS = 1_000;

@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 
 import { TerminalError } from "../errors.ts";
-import { drive, failureIn, valueOf } from "../testing/drive.ts";
+import { drive, failureIn, valueOf } from "../testing/drive-handler.ts";
 
 const tenants = new AsyncLocalStorage<string>();
 

@@ -4,7 +4,7 @@
  */
 import type { Header } from "@holdfast/protocol";
 
-import type { PositionShift } from "./mismatch.ts";
+import type { PositionShift } from "./journal-mismatch.ts";
 
 export class CallSequence {
   calls = 0;

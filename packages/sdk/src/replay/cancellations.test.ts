@@ -15,11 +15,11 @@ import {
 
 import type { Context } from "../context.ts";
 import { CancelledError, PauseError, RetryableError, TerminalError } from "../errors.ts";
-import { drive, errorIn, failureIn, valueOf, type Driven } from "../testing/drive.ts";
+import { drive, errorIn, failureIn, valueOf, type Driven } from "../testing/drive-handler.ts";
 import { waitTicks, type FakeEngine } from "../testing/fake-engine.ts";
 import { CANCEL, INPUT } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
-import { failureToError } from "./failure.ts";
+import { failureToError } from "./error-conversion.ts";
 
 type Handler = (ctx: Context) => unknown;
 

@@ -28,13 +28,13 @@ import {
 
 import { CancelledError, type TerminalError } from "../errors.ts";
 import { runAsAbortListener, guardedController, watchSignalUses } from "./abort-listeners.ts";
-import { OnceCancellation } from "./cancel-receipt.ts";
-import type { CommandTracker } from "./commands.ts";
-import { toFailure, handlerError, isThrownError, logCancelledFailure } from "./failure.ts";
+import type { CommandTracker } from "./command-tracker.ts";
+import { toFailure, handlerError, isThrownError, logCancelledFailure } from "./error-conversion.ts";
+import { OnceCancellation } from "./once-cancellation.ts";
 import type { OperationTable } from "./operation-table.ts";
 import type { Operation } from "./operations.ts";
-import type { PendingSteps } from "./steps.ts";
-import type { StrictCancellation } from "./strict-rule.ts";
+import type { PendingSteps } from "./pending-steps.ts";
+import type { StrictCancellation } from "./strict-cancellation.ts";
 import { undoStepNames, type UndoableStep } from "./undo.ts";
 
 interface Queued {

@@ -1,7 +1,7 @@
 /** Warns in `holdfast dev` and in the test engine about code that can lose a signal, an event or a cancellation. */
 import { isFirstWarning } from "@holdfast/protocol";
 
-import { logWarning, type LogContext } from "./failure.ts";
+import { logWarning, type LogContext } from "./error-conversion.ts";
 import { describeOperation, type Operation } from "./operations.ts";
 
 export function warnOfPendingWait(attempt: LogContext, step: string, wait: Operation | undefined): void {

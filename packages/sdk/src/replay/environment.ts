@@ -14,10 +14,10 @@ import {
 } from "@holdfast/protocol";
 
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
-import { OrphanedExecutions } from "./executions.ts";
+import type { JournalMismatch } from "./journal-mismatch.ts";
 import { ListCache } from "./list-cache.ts";
-import type { JournalMismatch } from "./mismatch.ts";
-import { createDrainTracker, systemDefer, type Turns } from "./turns.ts";
+import { createDrainTracker, systemDefer, type Turns } from "./microtask-drain.ts";
+import { OrphanedExecutions } from "./step-executions.ts";
 
 export interface Environment {
   readonly turns: Turns;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import type { Context } from "../context.ts";
 import { TerminalError } from "../errors.ts";
-import { drive, errorIn } from "../testing/drive.ts";
+import { drive, errorIn } from "../testing/drive-handler.ts";
 
 const fail = (): never => {
   throw new Error("no answer");

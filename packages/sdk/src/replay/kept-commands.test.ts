@@ -7,7 +7,7 @@ import { inProcessEndpoint } from "../endpoint/in-process.ts";
 import { TerminalError } from "../errors.ts";
 import { aesGcmCodec } from "../node/aes-gcm-codec.ts";
 import { object } from "../services/service.ts";
-import { drive, errorIn, failureIn, valueOf } from "../testing/drive.ts";
+import { drive, errorIn, failureIn, valueOf } from "../testing/drive-handler.ts";
 import { FakeEngine } from "../testing/fake-engine.ts";
 import { INPUT } from "../testing/messages.ts";
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MessageType, type Notification } from "@holdfast/protocol";
 
 import type { Context } from "../context.ts";
-import { drive, valueOf } from "../testing/drive.ts";
+import { drive, valueOf } from "../testing/drive-handler.ts";
 import { waitTicks } from "../testing/fake-engine.ts";
 import { signal } from "../testing/messages.ts";
 

@@ -3,8 +3,8 @@ import type { NotificationResult } from "@holdfast/protocol";
 
 import { markIgnorableError } from "./async-contexts.ts";
 import { derivePromise, suppressUnhandled } from "./derived-promise.ts";
-import { AttemptOver } from "./failure.ts";
-import { queueMicrotask } from "./turns.ts";
+import { AttemptOver } from "./error-conversion.ts";
+import { queueMicrotask } from "./microtask-drain.ts";
 
 /** Counts the operations whose outcome the handler has received. */
 export interface ReceiptCounter {

@@ -9,7 +9,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Environment } from "./environment.ts";
-import { logWarning } from "./failure.ts";
+import { logWarning } from "./error-conversion.ts";
 
 type Attempt = { readonly start: StartMessage; readonly environment: Environment };
 

@@ -7,7 +7,7 @@ const TIMEOUT_MS = 300_000;
 /** Returns a program that cancels a handler while a combination of its promises is not being awaited, and then runs `after`. */
 function program(after: string): string {
   return `
-    import { drive } from ${JSON.stringify(new URL("../testing/drive.ts", import.meta.url).href)};
+    import { drive } from ${JSON.stringify(new URL("../testing/drive-handler.ts", import.meta.url).href)};
     const { engine } = drive(async (ctx) => {
       const both = Promise.all([ctx.sleep("1s"), ctx.sleep("2s")]);
       await ctx.sleep("3s");
@@ -39,7 +39,7 @@ test("a cancelled handler does not crash the process with an unhandled rejection
 
 test("an unhandled error that the handler derived from the cancellation is logged and does not crash the process", () => {
   const { status, stdout, stderr } = runNode(`
-    import { drive } from ${JSON.stringify(new URL("../testing/drive.ts", import.meta.url).href)};
+    import { drive } from ${JSON.stringify(new URL("../testing/drive-handler.ts", import.meta.url).href)};
     const { engine, logged } = drive(async (ctx) => {
       const region = async (name) => {
         try {

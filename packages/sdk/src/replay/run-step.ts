@@ -15,7 +15,12 @@ import {
 
 import type { StepContext } from "../context.ts";
 import { intervalMs, waitMs } from "../definition/durations.ts";
-import { retryAfterMs, retryDelayMs, stepRetryPolicy, type StepRetryPolicy } from "../definition/retry.ts";
+import {
+  retryAfterMs,
+  retryDelayMs,
+  stepRetryPolicy,
+  type StepRetryPolicy,
+} from "../definition/retry-policy.ts";
 import {
   findInCauses,
   CancelledError,
@@ -32,16 +37,6 @@ import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import type { CapturedContext } from "./async-contexts.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import {
-  defaultStopTimeoutMs,
-  type EarlierExecutions,
-  Execution,
-  type FencingTokens,
-  type StartingAttempt,
-  isExecuting,
-  whenAllFinished,
-  type ExecutionResult,
-} from "./executions.ts";
-import {
   overlapWarning,
   describeError,
   toFailure,
@@ -52,12 +47,22 @@ import {
   USER_ERROR_CODE,
   withStepOutcome,
   withRetryForOlderServers,
-} from "./failure.ts";
-import type { InterruptedAttempts } from "./interruptions.ts";
+} from "./error-conversion.ts";
+import type { InterruptedAttempts } from "./interrupted-attempts.ts";
 import { keptResult } from "./kept-commands.ts";
 import type { Operation } from "./operations.ts";
+import type { SessionCodec } from "./session-codec.ts";
+import {
+  defaultStopTimeoutMs,
+  type EarlierExecutions,
+  Execution,
+  type FencingTokens,
+  type StartingAttempt,
+  isExecuting,
+  whenAllFinished,
+  type ExecutionResult,
+} from "./step-executions.ts";
 import { ENDS_ATTEMPT, type StepOptions } from "./step-options.ts";
-import type { SessionCodec } from "./stored-values.ts";
 
 // Looks up the values of individual steps in the lists of a Start message.
 

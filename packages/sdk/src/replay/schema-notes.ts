@@ -22,9 +22,9 @@ import {
 
 import { PauseError } from "../errors.ts";
 import { validate, type StandardSchema } from "../standard-schema.ts";
-import type { CommandTracker } from "./commands.ts";
+import type { CommandTracker } from "./command-tracker.ts";
 import type { Environment } from "./environment.ts";
-import { handlerError, markIncompatible } from "./failure.ts";
+import { handlerError, markIncompatible } from "./error-conversion.ts";
 
 export interface RecordedSchemaNote {
   readonly note: SchemaNote;

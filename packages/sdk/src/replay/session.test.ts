@@ -4,7 +4,7 @@ import { describe, test } from "node:test";
 import { encodeValue, ErrorBehavior, MessageType, type Command, type Notification } from "@holdfast/protocol";
 
 import { CancelledError, TerminalError } from "../errors.ts";
-import { drive, errorIn, failureIn, valueOf } from "../testing/drive.ts";
+import { drive, errorIn, failureIn, valueOf } from "../testing/drive-handler.ts";
 import { waitTicks } from "../testing/fake-engine.ts";
 import { CANCEL, INPUT } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";

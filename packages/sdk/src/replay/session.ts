@@ -13,7 +13,7 @@
  * 2. Notifications are delivered.
  * 3. The handler issues commands, which are compared with the journal or sent.
  * 4. A cancellation rejects the pending operations, and makes a failure outside a step final.
- * 5. The handler finishes (`ending.ts`).
+ * 5. The handler finishes (`invocation-finalizer.ts`).
  * 6. The attempt ends early, because the handler is only waiting.
  * 7. The attempt fails, and the session is closed.
  */
@@ -40,24 +40,23 @@ import {
 } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
-import { retryAfterMs } from "../definition/retry.ts";
+import { retryAfterMs } from "../definition/retry-policy.ts";
 import { CancelledError, NestedOperationError, toReadableError, TimeoutError } from "../errors.ts";
 import { guardedController } from "./abort-listeners.ts";
 import type { CapturedContext } from "./async-contexts.ts";
+import { AttemptEndTriggers } from "./attempt-end-triggers.ts";
+import { CallPositions } from "./call-positions.ts";
 import { Cancellations } from "./cancellations.ts";
-import { runInCleanup } from "./cleanup-view.ts";
+import { runInCleanup } from "./cleanup-session.ts";
 import {
   CommandTracker,
   stepCommand,
   type CallSites,
   type EntryFunction,
   type IssuedCommand,
-} from "./commands.ts";
+} from "./command-tracker.ts";
 import { warnOfPendingWait } from "./development-warnings.ts";
-import { AttemptEndTriggers } from "./end-triggers.ts";
-import { InvocationFinalizer, HANDLER_RETURNED, type FinalizerOptions } from "./ending.ts";
 import type { Environment } from "./environment.ts";
-import { executionGroup } from "./executions.ts";
 import {
   handlerError,
   isThrownError,
@@ -68,9 +67,11 @@ import {
   logWarning,
   protocolViolation,
   withNote,
-} from "./failure.ts";
-import { isCancel, isIncoming, mayTriggerSend, type IncomingMessage } from "./incoming.ts";
+} from "./error-conversion.ts";
+import { isCancel, isIncoming, mayTriggerSend, type IncomingMessage } from "./incoming-messages.ts";
 import type { StepInterceptors } from "./interceptors/step-interceptors.ts";
+import { InvocationFinalizer, HANDLER_RETURNED, type FinalizerOptions } from "./invocation-finalizer.ts";
+import { queueMicrotask } from "./microtask-drain.ts";
 import type { NamedSignals } from "./named-signals.ts";
 import { OperationTable } from "./operation-table.ts";
 import {
@@ -81,15 +82,14 @@ import {
   type OperationKind,
   type ResultReader,
 } from "./operations.ts";
-import { CallPositions } from "./positions.ts";
+import { PendingSteps } from "./pending-steps.ts";
 import { RunStep } from "./run-step.ts";
 import { isSchemaNote, SchemaNotes } from "./schema-notes.ts";
+import { SessionCodec } from "./session-codec.ts";
+import { executionGroup } from "./step-executions.ts";
 import type { StepOptions } from "./step-options.ts";
-import { PendingSteps } from "./steps.ts";
-import { SessionCodec } from "./stored-values.ts";
-import { StrictCancellation } from "./strict-rule.ts";
+import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideAttemptEnd, type AttemptEndDecision } from "./suspension.ts";
-import { queueMicrotask } from "./turns.ts";
 import type { RunUndoStep } from "./undo.ts";
 
 /** The handler that a session runs. */

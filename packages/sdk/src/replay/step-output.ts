@@ -9,10 +9,10 @@ import type { StartMessage, StreamWrite } from "@holdfast/protocol";
 import { STREAM_OPTIONS } from "../definition/option-names.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { Environment } from "./environment.ts";
-import type { ExecutionOutput } from "./executions.ts";
 import { checkOptionNames } from "./option-warnings.ts";
-import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-items.ts";
-import type { SessionCodec } from "./stored-values.ts";
+import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-items.ts";
+import type { SessionCodec } from "./session-codec.ts";
+import type { ExecutionOutput } from "./step-executions.ts";
 import { itemEncoder, streamAddress, type StreamAddress } from "./stream-address.ts";
 
 /** The minimum time between two batches, in milliseconds, unless a batch reaches `BATCH_BYTES`. */

@@ -12,7 +12,7 @@ import {
 import { toMilliseconds } from "../definition/durations.ts";
 import { MessageTooLargeError, formatValue, UsageError } from "../errors.ts";
 import type { StreamOptions } from "../stream-types.ts";
-import type { SessionCodec } from "./stored-values.ts";
+import type { SessionCodec } from "./session-codec.ts";
 
 export type StreamAddress = Omit<StreamWrite, "items">;
 

@@ -5,7 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import { MessageType } from "@holdfast/protocol";
 
 import type { Context } from "../context.ts";
-import { drive, errorIn, valueOf } from "../testing/drive.ts";
+import { drive, errorIn, valueOf } from "../testing/drive-handler.ts";
 import { waitTicks, type AttemptEnd } from "../testing/fake-engine.ts";
 import { INPUT, signal } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";

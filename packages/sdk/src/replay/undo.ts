@@ -11,7 +11,7 @@ import {
 import type { RunOptions, StepContext, Undo } from "../context.ts";
 import { asTerminalError } from "../errors.ts";
 import type { ValuePlace } from "./environment.ts";
-import type { SessionCodec } from "./stored-values.ts";
+import type { SessionCodec } from "./session-codec.ts";
 
 /** Runs one step of an undo. It starts after the executions of the step being undone have finished. */
 export type RunUndoStep = (

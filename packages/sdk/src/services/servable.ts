@@ -8,7 +8,7 @@ import {
 
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
 import { setBackgroundTimer, systemTimers, type Environment } from "../replay/environment.ts";
-import { OrphanedExecutions } from "../replay/executions.ts";
+import { OrphanedExecutions } from "../replay/step-executions.ts";
 
 /**
  * Adds the function that an embedded server uses to create an endpoint. The property is not enumerable, so a printed

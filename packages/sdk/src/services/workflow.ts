@@ -9,8 +9,8 @@ import {
   toHandlerRef,
   type Definition,
 } from "../definition/definition.ts";
+import type { InputArgs, References } from "../definition/handler-references.ts";
 import type { AnyHandler, HandlerFunction, HandlerSpec } from "../definition/handler.ts";
-import type { InputArgs, References } from "../definition/references.ts";
 import { requireSchema } from "../definition/require-schema.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
 import { toServable } from "./servable.ts";

@@ -11,9 +11,9 @@ import { decodeBase64, encodeBase64 } from "@holdfast/protocol";
 import { PauseError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { firstRow, type DatabaseAdapter } from "./database.ts";
-import type { TransactionPlan } from "./function-call.ts";
 import { cachedDefaults, quoteName } from "./session-settings.ts";
-import { deleteByIds, ignoreDeleteError } from "./tickets.ts";
+import { deleteByIds, ignoreDeleteError } from "./ticket-table.ts";
+import type { TransactionPlan } from "./transaction-body.ts";
 
 const TABLE = "holdfast_commits";
 /** The `result` of an undone transaction. It is not valid base64. */

@@ -7,7 +7,7 @@
  * statement.
  */
 import { UsageError } from "../errors.ts";
-import { errorText } from "../replay/failure.ts";
+import { errorText } from "../replay/error-conversion.ts";
 import { DurablePromise } from "../replay/operations.ts";
 import { nextTask } from "./event-loop.ts";
 

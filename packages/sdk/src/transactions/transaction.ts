@@ -1,6 +1,6 @@
 /**
  * Implements `transaction`, a step whose result is committed together with the user's own changes. It takes two journal
- * steps. The first inserts a ticket (`tickets.ts`), and the second uses it (`ticket-use.ts`). See
+ * steps. The first inserts a ticket (`ticket-table.ts`), and the second uses it (`ticket-execution.ts`). See
  * docs/internals/decisions/transactions.md for the rationale.
  */
 import {
@@ -12,13 +12,13 @@ import {
 } from "@holdfast/protocol";
 
 import type { Context, RunOptions, StepContext } from "../context.ts";
-import { parseStepOptions } from "../context/arguments.ts";
 import { enterSession } from "../context/handler-context.ts";
 import { withRecordedDurations } from "../context/recorded-durations.ts";
+import { parseStepOptions } from "../context/validate-arguments.ts";
 import { toMilliseconds } from "../definition/durations.ts";
 import { RUN_OPTIONS } from "../definition/option-names.ts";
-import { stepRetryPolicy } from "../definition/retry.ts";
-import type { CheckDurable } from "../durable.ts";
+import { stepRetryPolicy } from "../definition/retry-policy.ts";
+import type { CheckDurable } from "../durable-value.ts";
 import { formatValue, UsageError } from "../errors.ts";
 import { DurablePromise } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
@@ -26,11 +26,16 @@ import type { Session } from "../replay/session.ts";
 import { UNDO_OWN_STEPS, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
 import { CommitRecord, type CommitState, type Deduplication } from "./commit-records.ts";
 import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
-import { selectDriver } from "./drivers/driver-of.ts";
-import { runTransactionBody, type TransactionPlan } from "./function-call.ts";
+import { selectDriver } from "./drivers/select-driver.ts";
 import { cachedDefaults } from "./session-settings.ts";
-import { isTicketUsed, decodeTicketResult, executeWithTicket, type TicketExecution } from "./ticket-use.ts";
-import { ignoreDeleteError, requireTicket, TicketTable } from "./tickets.ts";
+import {
+  isTicketUsed,
+  decodeTicketResult,
+  executeWithTicket,
+  type TicketExecution,
+} from "./ticket-execution.ts";
+import { ignoreDeleteError, requireTicket, TicketTable } from "./ticket-table.ts";
+import { runTransactionBody, type TransactionPlan } from "./transaction-body.ts";
 
 type Limits = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 

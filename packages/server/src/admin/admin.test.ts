@@ -4,8 +4,8 @@ import { after, before, describe, it } from "node:test";
 import { ErrorBehavior, MessageType, type InvocationDetail } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { manifestOf, value } from "../engine/testing/fake-engine.ts";
 import { assertProblem, DEPLOYMENT } from "../ingress/testing/ingress-harness.ts";
+import { manifestOf, value } from "../runtime/engine/testing/fake-engine.ts";
 import { AdminHarness } from "./testing/admin-harness.ts";
 
 let harness: AdminHarness;

@@ -11,35 +11,62 @@ import {
   REASON_LENGTH_MAX,
 } from "@holdfast/protocol";
 
-import { decodeUtf8 } from "../base/strict-json.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
-import { checkAccess, rejectSimplePost, type AccessRules } from "../http/access.ts";
-import type { HttpHandler, HttpRequest } from "../http/exchange.ts";
-import { invalidRequest } from "../http/json-request.ts";
-import { readBody } from "../http/request-body.ts";
-import { pathNotFound, readPath } from "../http/request-path.ts";
-import { sendError, sendJsonText } from "../http/response.ts";
-import { noRouteError, Router, type RouteMatch } from "../http/router.ts";
-import { actOnInvocation, getBulk, listBulk, startBulk, stopBulk } from "./actions/action-routes.ts";
-import { BulkActions, type BulkDeps } from "./actions/bulk-actions.ts";
-import type { AdminSettings } from "./admin-settings.ts";
-import { AuditLog, type AuditLimits } from "./audit/audit-log.ts";
-import { listAudit } from "./audit/audit-route.ts";
-import { auditedEngine } from "./audit/audited-engine.ts";
-import { getBackup } from "./backup-route.ts";
-import { getChanges } from "./changes.ts";
-import { checkCode, sendJournals, checkTriggers } from "./check/check-route.ts";
-import { getCluster, handOver } from "./cluster-routes.ts";
-import { isConsoleRequest, sendConsole } from "./console-page.ts";
-import { DeploymentChanges } from "./deployments/deployment-changes.ts";
+import {
+  type AccessRules,
+  checkAccess,
+  decodeUtf8,
+  type HttpHandler,
+  type HttpRequest,
+  invalidRequest,
+  noRouteError,
+  pathNotFound,
+  readBody,
+  readPath,
+  rejectSimplePost,
+  type RouteMatch,
+  Router,
+  sendError,
+  sendJsonText,
+} from "../base/index.ts";
+import type { EngineAccess } from "../runtime/index.ts";
+import { changeAction, isWriteRequest, rejectedAction } from "./operations/access/operator-actions.ts";
+import { adminAuthenticator, type Operator } from "./operations/access/operator-auth.ts";
+import { AuditLog, type AuditLimits } from "./operations/audit/audit-log.ts";
+import { auditedEngine } from "./operations/audit/audited-engine.ts";
+import { BulkActions, type BulkDeps } from "./operations/bulk/bulk-actions.ts";
+import { DeploymentChanges } from "./operations/deployments/deployment-changes.ts";
+import { resumeRestarts } from "./operations/restart/sliced-restart.ts";
+import { RollbackExecutor } from "./operations/rollback/rollback-executor.ts";
+import { servePartition } from "./procedures.ts";
+import {
+  asAdminRoute,
+  API_VERSIONS,
+  versionedPath,
+  type ApiVersion,
+  type RestateRoute,
+} from "./restate/exchange.ts";
+import { patchInvocationRoute } from "./restate/invocations.ts";
+import { putRulesInEitherApi } from "./restate/limit-rules.ts";
+import { RestateRefusal, sendRestateError } from "./restate/restate-errors.ts";
+import { restateRoutes } from "./restate/routes.ts";
+import { getVersion, registerInEitherApi, updateInEitherApi } from "./restate/unversioned-routes.ts";
+import type { AdminSettings } from "./routes/admin-settings.ts";
+import {
+  deleteLimitRule,
+  listLimitRules,
+  pauseLimitRule,
+  resumeLimitRule,
+} from "./routes/configuration/limit-rules.ts";
+import { deleteTag, listTags, putTags } from "./routes/configuration/tags.ts";
+import { checkCode, sendJournals, checkTriggers } from "./routes/deployments/check-route.ts";
 import {
   activateDeployment,
   getDeployment,
   listDeployments,
   removeDeployment,
-} from "./deployments/deployments.ts";
-import { listReleases, getService, listServices } from "./deployments/services.ts";
-import { deleteEvents, listEvents, redeliverEvents } from "./events/event-routes.ts";
+} from "./routes/deployments/deployments.ts";
+import { listReleases, getService, listServices } from "./routes/deployments/services.ts";
+import { rollBackService, getUnserved, listSinceNames } from "./routes/deployments/version-routes.ts";
 import {
   withInspection,
   type AdminExchange,
@@ -50,15 +77,14 @@ import {
   type PartitionRouting,
   type RouteOptions,
   type RouteDeclaration,
-} from "./exchange.ts";
-import { getHistory } from "./history-route.ts";
+} from "./routes/exchange.ts";
 import {
-  testAlerts,
-  acknowledgeIncident,
-  getIncident,
-  getIncidents,
-  unacknowledgeIncident,
-} from "./incidents-route.ts";
+  actOnInvocation,
+  getBulk,
+  listBulk,
+  startBulk,
+  stopBulk,
+} from "./routes/invocations/action-routes.ts";
 import {
   getCallTree,
   listDecisions,
@@ -70,40 +96,41 @@ import {
   getPayload,
   listInvocations,
   getStepOutput,
-} from "./invocations/invocations.ts";
-import * as kafka from "./kafka-routes.ts";
-import { deleteLimitRule, listLimitRules, pauseLimitRule, resumeLimitRule } from "./limit-rules.ts";
-import { deleteList, getListItems, listLists } from "./lists.ts";
-import { getQueue, listObjects } from "./objects.ts";
-import { changeAction, isWriteRequest, rejectedAction } from "./operator-actions.ts";
-import { sendToHandler } from "./operator-sends.ts";
-import { adminAuthenticator, type Operator } from "./operators.ts";
-import { servePartition } from "./partitions/procedures.ts";
-import { forwardToOwner } from "./partitions/routing.ts";
-import { completePromise, getPromise, listPromises } from "./promises.ts";
-import { handleQuery } from "./query-route.ts";
-import { resumeRestarts } from "./restart/sliced-restart.ts";
-import { getVersion, registerInEitherApi, updateInEitherApi } from "./restate/either-form.ts";
+} from "./routes/invocations/invocations.ts";
+import { sendToHandler } from "./routes/invocations/operator-sends.ts";
+import { listAudit } from "./routes/monitoring/audit-route.ts";
+import { getChanges } from "./routes/monitoring/change-feed.ts";
+import { getHistory } from "./routes/monitoring/history-route.ts";
 import {
-  asAdminRoute,
-  API_VERSIONS,
-  versionedPath,
-  type ApiVersion,
-  type RestateRoute,
-} from "./restate/exchange.ts";
-import { patchInvocationRoute } from "./restate/invocations.ts";
-import { putRulesInEitherApi } from "./restate/limit-rules.ts";
-import { RestateRefusal, sendRestateError } from "./restate/refusal.ts";
-import { restateRoutes } from "./restate/routes.ts";
-import { scheduleRoutes } from "./schedules/schedule-routes.ts";
-import { search } from "./search/search-route.ts";
-import { getMetrics, getCounts, getConfig, getHealth, getIdentity, getLimits } from "./server-info.ts";
-import { clearState, getState, listState, patchState, putState } from "./state.ts";
-import { deleteStreams, listStreams } from "./streams.ts";
-import { deleteTag, listTags, putTags } from "./tags.ts";
-import { RollbackExecutor } from "./versions/roll-backs.ts";
-import { rollBackService, getUnserved, listSinceNames } from "./versions/routes.ts";
-import * as webhookQueue from "./webhook-queue-routes.ts";
+  testAlerts,
+  acknowledgeIncident,
+  getIncident,
+  getIncidents,
+  unacknowledgeIncident,
+} from "./routes/monitoring/incidents-route.ts";
+import { forwardToOwner } from "./routes/partition-routing.ts";
+import { handleQuery } from "./routes/queries/query-route.ts";
+import { search } from "./routes/queries/search-route.ts";
+import { getBackup } from "./routes/server/backup-route.ts";
+import { getCluster, handOver } from "./routes/server/cluster-routes.ts";
+import { isConsoleRequest, sendConsole } from "./routes/server/console-page.ts";
+import {
+  getMetrics,
+  getCounts,
+  getConfig,
+  getHealth,
+  getIdentity,
+  getLimits,
+} from "./routes/server/server-info.ts";
+import { deleteList, getListItems, listLists } from "./routes/state/lists.ts";
+import { getQueue, listObjects } from "./routes/state/objects.ts";
+import { completePromise, getPromise, listPromises } from "./routes/state/promises.ts";
+import { clearState, getState, listState, patchState, putState } from "./routes/state/state.ts";
+import { deleteStreams, listStreams } from "./routes/state/streams.ts";
+import { deleteEvents, listEvents, redeliverEvents } from "./routes/triggers/event-routes.ts";
+import * as kafka from "./routes/triggers/kafka-routes.ts";
+import { scheduleRoutes } from "./routes/triggers/schedule-routes.ts";
+import * as webhookQueue from "./routes/triggers/webhook-queue-routes.ts";
 
 /** Responses for paths with these prefixes may be streamed, which only Node's HTTP server supports. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];

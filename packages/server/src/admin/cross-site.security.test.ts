@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 
-import { parseResponses, exchangeRaw } from "../http/testing/raw-http.ts";
+import { parseResponses, exchangeRaw } from "../base/http/testing/raw-http.ts";
 import { adminRoutes } from "./admin.ts";
 import { AdminHarness } from "./testing/admin-harness.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { createTestEngine } from "../embedded/test-engine.ts";
-import { HttpServer } from "../http/http-server.ts";
+import { HttpServer } from "../base/http/http-server.ts";
+import { createTestEngine } from "../hosts/embedded/test-engine.ts";
 import { listenOptions } from "../ingress/testing/ingress-harness.ts";
 import { createAdmin } from "./admin.ts";
 import { adminSettings } from "./testing/admin-harness.ts";

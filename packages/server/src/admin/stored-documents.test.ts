@@ -10,11 +10,11 @@ import { test } from "node:test";
 import { encodeMessage, HOUR, MessageType } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { documentText } from "../engine/documents.ts";
-import { FakeEngine, manifestOf } from "../engine/testing/fake-engine.ts";
-import { TimeSeriesStore } from "../history/history.ts";
-import { BulkActions } from "./actions/bulk-actions.ts";
-import { AuditLog } from "./audit/audit-log.ts";
+import { documentText } from "../runtime/engine/documents.ts";
+import { FakeEngine, manifestOf } from "../runtime/engine/testing/fake-engine.ts";
+import { AuditLog } from "./operations/audit/audit-log.ts";
+import { BulkActions } from "./operations/bulk/bulk-actions.ts";
+import { TimeSeriesStore } from "./operations/history/time-series-store.ts";
 
 const { now, orders, documents } = JSON.parse(
   readFileSync(new URL("fixtures/documents-version-1.json", import.meta.url), "utf8"),

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { HoldfastError } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { parseBody, readFields, text } from "../http/json-request.ts";
+import { parseBody, readFields, text } from "./http/json-request.ts";
 import { exceededJsonLimit, JSON_KEYS_MAX, findUnsafeKey } from "./strict-json.ts";
 
 describe("suspicious keys", () => {

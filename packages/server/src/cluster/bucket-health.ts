@@ -6,8 +6,7 @@
 import { describeError } from "@holdfast/protocol";
 import type { SharedFiles } from "@holdfast/storage/shared";
 
-import type { ServerProblem } from "../admin/problems.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock, ServerProblem } from "../base/index.ts";
 
 /** The interval between listings, and the time after which a pending listing is reported, in ms. */
 const PROBE_MS = 10_000;

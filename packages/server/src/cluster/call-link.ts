@@ -8,16 +8,16 @@ import type { Socket } from "node:net";
 
 import { HighChurnMap } from "@holdfast/protocol";
 
-import type { Clock } from "../base/clock.ts";
-import type { LeaderTerm } from "./leader-watch.ts";
-import { dialLink } from "./link-handshake.ts";
-import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
+import type { Clock } from "../base/index.ts";
 import type {
   MessageFromLeader,
   LinkedResponseHead,
   LinkedRequest,
   MessageToLeader,
-} from "./linked-calls.ts";
+} from "./call-link-server.ts";
+import type { LeaderTerm } from "./leader-watch.ts";
+import { dialLink } from "./link-handshake.ts";
+import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
 import { MISDIRECTED_STATUS, RECONNECT_MS, type PeerClient } from "./peer-link.ts";
 
 /**

@@ -8,7 +8,7 @@ import { describeError } from "@holdfast/protocol";
 import { LogCorruptError } from "@holdfast/storage";
 import type { SharedLog } from "@holdfast/storage/shared";
 
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/index.ts";
 import {
   isCheckpointDamage,
   listCheckpoints,

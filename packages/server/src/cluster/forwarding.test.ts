@@ -10,13 +10,13 @@ import { HoldfastError } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
-import { ReceiveBudget } from "../http/receive-budget.ts";
-import { readBody } from "../http/request-body.ts";
-import { sendError } from "../http/response.ts";
-import { waitTicks } from "../partition/testing/partition-harness.ts";
+import { ReceiveBudget } from "../base/http/receive-budget.ts";
+import { readBody } from "../base/http/request-body.ts";
+import { sendError } from "../base/http/response.ts";
+import { waitTicks } from "../runtime/processor/testing/partition-harness.ts";
+import { receiveCalls } from "./call-link-server.ts";
 import { createForwarder, receiveForwarded } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
-import { receiveCalls } from "./linked-calls.ts";
 import { PeerClient, PeerServer, RECONNECT_MS } from "./peer-link.ts";
 
 const SECRET = Buffer.alloc(32, 7);

@@ -7,19 +7,20 @@ import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:
 
 import { HoldfastError, IngressHeader, type ErrorSource, type ProblemJson } from "@holdfast/protocol";
 
-import type { Clock } from "../base/clock.ts";
-import { checkAccess, type AccessRules } from "../http/access.ts";
-import { isEventStreamRequest } from "../http/event-stream-path.ts";
 import {
-  newRequestId,
+  type AccessRules,
+  checkAccess,
+  type Clock,
   type ForwardingInfo,
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
-} from "../http/exchange.ts";
-import type { ReceiveBudget } from "../http/receive-budget.ts";
-import { readBody } from "../http/request-body.ts";
-import { sendError } from "../http/response.ts";
+  isEventStreamRequest,
+  newRequestId,
+  readBody,
+  type ReceiveBudget,
+  sendError,
+} from "../base/index.ts";
 import { CallLink, type LinkResponse } from "./call-link.ts";
 import type { LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 import { unreachableLeaderText } from "./node.ts";

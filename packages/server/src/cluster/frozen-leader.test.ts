@@ -11,12 +11,12 @@ import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shar
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
-import { LocalClient } from "../embedded/local-client.ts";
-import { Engine } from "../engine/engine.ts";
-import { listen } from "../http/testing/loopback.ts";
-import { createEndpoints } from "../invoker/own-endpoints.ts";
-import { settle } from "../invoker/testing/session-harness.ts";
-import { registration } from "../partition/testing/partition-harness.ts";
+import { listen } from "../base/http/testing/loopback.ts";
+import { LocalClient } from "../hosts/embedded/local-client.ts";
+import { Engine } from "../runtime/engine/engine.ts";
+import { createEndpoints } from "../runtime/invoker/in-process-endpoints.ts";
+import { settle } from "../runtime/invoker/testing/session-harness.ts";
+import { registration } from "../runtime/processor/testing/partition-harness.ts";
 
 const restate = { minProtocolVersion: 5, maxProtocolVersion: 6, mode: "request-response" };
 const WIRES = {

@@ -2,7 +2,7 @@
 
 import { describeError } from "@holdfast/protocol";
 
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/index.ts";
 
 /** The timeout of the check for a voluntary handover, and for a leader that is stopping or unfit, in ms. */
 const [CHECK_MS, URGENT_CHECK_MS] = [10_000, 3_000];

@@ -3,7 +3,7 @@
  * performs only its own move. A wrong plan costs a handover, because the log still decides who leads.
  */
 
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/index.ts";
 
 export type LeaderDistribution = {
   /** The name of the server that leads each partition, or undefined if it is unknown. */

@@ -1,6 +1,6 @@
 /** Tracks the current leader for requests that are being forwarded. */
 
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/index.ts";
 import type { MemberState } from "./member.ts";
 import type { ClusterNode } from "./node.ts";
 

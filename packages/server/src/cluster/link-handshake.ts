@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/index.ts";
 import { PROOF_HEADER, type UpgradeRequest } from "./local-socket.ts";
 import type { ClusterNode } from "./node.ts";
 import { isForPartition, MISDIRECTED_STATUS, PARTITION_HEADER, type PeerClient } from "./peer-link.ts";

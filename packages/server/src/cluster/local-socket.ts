@@ -12,7 +12,7 @@ import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders, type IncomingMessage, type Server } from "node:http";
 import type { Socket } from "node:net";
 
-import { OpenSockets } from "../http/open-sockets.ts";
+import { OpenSockets } from "../base/index.ts";
 
 export const PROOF_HEADER = "x-holdfast-proof";
 

@@ -8,8 +8,7 @@ import { describeError } from "@holdfast/protocol";
 import { LogCorruptError } from "@holdfast/storage";
 import type { EntryStore, SharedLog } from "@holdfast/storage/shared";
 
-import type { ServerProblem } from "../admin/problems.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock, ServerProblem } from "../base/index.ts";
 
 /** The interval between checks, in ms. */
 const CHECK_MS = 10_000;

@@ -2,7 +2,7 @@
 
 import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
 
-import type { Engine } from "../engine/engine.ts";
+import type { Engine } from "../runtime/index.ts";
 import type { ClusterMember } from "./member.ts";
 import { unreachableLeaderText, type ClusterNode } from "./node.ts";
 

@@ -7,10 +7,10 @@
 import { LogFailedError, LogTrimmedError, type LogBatch } from "@holdfast/storage";
 import type { SharedLog } from "@holdfast/storage/shared";
 
-import type { Clock } from "../base/clock.ts";
+import type { Clock } from "../base/index.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
 import type { HandoverRisk } from "./handover-check.ts";
-import { LeaderTimeout } from "./leader-silence.ts";
+import { LeaderTimeout } from "./leader-timeout.ts";
 import { leaderAfterEntry, parseWriterId, type ClusterNode } from "./node.ts";
 
 /** The interval between polls of the log, in ms. */

@@ -1,7 +1,7 @@
 /** Carries the messages between two partitions over a peer connection, and reconnects while the sender is the leader. */
 
-import type { Clock } from "../base/clock.ts";
-import type { MessageBatch, PartitionLinks, LinkProgress } from "../partition/partition-links.ts";
+import type { Clock } from "../base/index.ts";
+import type { MessageBatch, PartitionLinks, LinkProgress } from "../runtime/index.ts";
 import type { LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 import { acceptLink, dialLink } from "./link-handshake.ts";
 import { LinkSocket } from "./link-socket.ts";

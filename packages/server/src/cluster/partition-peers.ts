@@ -4,10 +4,8 @@ import { setMaxListeners } from "node:events";
 
 import type { Placement } from "@holdfast/engine";
 
-import type { Clock } from "../base/clock.ts";
-import type { PartitionCalls } from "../engine/engine-access.ts";
-import type { HttpHandler } from "../http/exchange.ts";
-import type { PartitionLinks } from "../partition/partition-links.ts";
+import type { Clock, HttpHandler } from "../base/index.ts";
+import type { PartitionCalls, PartitionLinks } from "../runtime/index.ts";
 import { createForwarder, type ForwardingOptions } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import { runOutboxSender, MESSAGES_PROTOCOL, receiveMessages, type LeaderLinks } from "./message-link.ts";

@@ -18,7 +18,7 @@ import {
 import { Agent, createServer, request } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 
-import { OpenSockets } from "../http/open-sockets.ts";
+import { OpenSockets } from "../base/index.ts";
 import {
   hasProof,
   localSocketPath,

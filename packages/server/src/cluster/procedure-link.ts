@@ -7,8 +7,8 @@ import { deserialize, serialize } from "node:v8";
 import type { Placement } from "@holdfast/engine";
 import { HoldfastError, isExactNumber, isJsonObject, parseExactJson } from "@holdfast/protocol";
 
-import type { Clock } from "../base/clock.ts";
-import type { ProcedureOptions, PartitionCalls, Procedure } from "../engine/engine-access.ts";
+import type { Clock } from "../base/index.ts";
+import type { ProcedureOptions, PartitionCalls, Procedure } from "../runtime/index.ts";
 import type { LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 import {
   isForPartition,

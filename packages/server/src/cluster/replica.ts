@@ -13,7 +13,7 @@ import { readLayout } from "@holdfast/storage/data-directory";
 import { SqliteStore } from "@holdfast/storage/internals";
 import type { SharedLog } from "@holdfast/storage/shared";
 
-import { LOG_MARK_KEY } from "../partition/checkpointer.ts";
+import { LOG_MARK_KEY } from "../runtime/index.ts";
 import {
   CheckpointsUnavailableError,
   isCheckpointDamage,

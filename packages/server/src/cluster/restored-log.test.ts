@@ -6,11 +6,11 @@ import { MemoryStore } from "@holdfast/storage";
 import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 
-import { serverProblems } from "../admin/problems.ts";
+import { serverProblems } from "../admin/operations/health/server-problems.ts";
 import { systemClock } from "../base/clock.ts";
-import { LocalClient } from "../embedded/local-client.ts";
-import { Engine } from "../engine/engine.ts";
-import { registration } from "../partition/testing/partition-harness.ts";
+import { LocalClient } from "../hosts/embedded/local-client.ts";
+import { Engine } from "../runtime/engine/engine.ts";
+import { registration } from "../runtime/processor/testing/partition-harness.ts";
 
 it("health reports handlers that served a later epoch than the restored log's, and suggests a fix", async (t) => {
   const greeter = service("greeter", { greet: async () => "hello" });

@@ -1,6 +1,6 @@
 /** Adapts an engine to the `Standby` interface that a cluster member controls. */
 
-import type { Engine } from "../engine/engine.ts";
+import type { Engine } from "../runtime/index.ts";
 import type { Standby } from "./member.ts";
 
 export type StandbyOptions = {

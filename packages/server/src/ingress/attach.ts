@@ -3,13 +3,12 @@
 import type { Invocation, Tables } from "@holdfast/engine";
 import { HoldfastError, IngressHeader } from "@holdfast/protocol";
 
-import type { HttpResponse } from "../http/exchange.ts";
-import { sendError, sendJson } from "../http/response.ts";
+import { type HttpResponse, sendError, sendJson } from "../base/index.ts";
 import { isPublic } from "./addressing.ts";
 import { expiryHeader, type IngressContext } from "./call.ts";
-import { publicFailure, sendResult } from "./outcome.ts";
-import { outputTypeOf, type OutputType } from "./restate-rules.ts";
-import type { LookupTarget } from "./targets.ts";
+import type { LookupTarget } from "./lookup-targets.ts";
+import { publicFailure, sendResult } from "./outcome-response.ts";
+import { outputTypeOf, type OutputType } from "./restate-content-types.ts";
 
 // Determines who owns an invocation when authentication is enabled. The owner is the principal who called it, or who started
 // the chain of calls that led to it. The result of a workflow is readable by every caller who may call the workflow.

@@ -10,9 +10,9 @@ import { describe, it } from "node:test";
 import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, parseInvocationId } from "@holdfast/protocol";
 
 import { systemClock } from "../base/clock.ts";
-import { InvocationIds } from "../partition/invocation-ids.ts";
-import { createAuthentication } from "../server/authentication-settings.ts";
-import { loadConfig } from "../server/config.ts";
+import { createAuthentication } from "../hosts/standalone/authentication-settings.ts";
+import { loadConfig } from "../hosts/standalone/config.ts";
+import { InvocationIds } from "../runtime/processor/invocation-ids.ts";
 import { assertProblem, IngressHarness } from "./testing/ingress-harness.ts";
 
 const SAMPLES = 4_000;

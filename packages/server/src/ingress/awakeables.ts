@@ -14,11 +14,16 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import { andThen, type MaybePromise } from "../bodies/body-processor.ts";
-import type { CheckedInput } from "../bodies/input-check.ts";
-import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { sendError, sendJson } from "../http/response.ts";
-import { rejectionError } from "./outcome.ts";
+import {
+  andThen,
+  type CheckedInput,
+  type HttpRequest,
+  type HttpResponse,
+  type MaybePromise,
+  sendError,
+  sendJson,
+} from "../base/index.ts";
+import { rejectionError } from "./outcome-response.ts";
 import { readResult, type PromiseContext, type PromiseVerb } from "./promises.ts";
 
 /** The content type of a body that only the handler's codec can read. */

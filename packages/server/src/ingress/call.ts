@@ -12,18 +12,49 @@ import {
   type SendResponse,
 } from "@holdfast/protocol";
 
-import { TIME_MAX } from "../base/clock.ts";
-import { decodeUtf8 } from "../base/strict-json.ts";
-import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processor.ts";
-import { costOfCheck, digestRequest, type PreparedInput } from "../bodies/call-input.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
-import { rejectIfPaused } from "../engine/limit-rule-changes.ts";
-import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { readBody, releaseBody } from "../http/request-body.ts";
-import { splitTarget } from "../http/request-path.ts";
-import { sendError, sendJson } from "../http/response.ts";
-import type { HeaderFilter } from "../http/stored-headers.ts";
+import {
+  andThen,
+  catchErrors,
+  costOfCheck,
+  decodeUtf8,
+  digestRequest,
+  type HeaderFilter,
+  type HttpRequest,
+  type HttpResponse,
+  type MaybePromise,
+  type PreparedInput,
+  readBody,
+  releaseBody,
+  sendError,
+  sendJson,
+  splitTarget,
+  TIME_MAX,
+} from "../base/index.ts";
+import { type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
 import { requirePublic, type CallAddress } from "./addressing.ts";
+import type { IngressSettings } from "./ingress-settings.ts";
+import {
+  invokeRecord,
+  requireServerRules,
+  validateCall,
+  type InvokeRecord,
+  type ParsedCall,
+} from "./invoke-record.ts";
+import { rejectionError, sendResult } from "./outcome-response.ts";
+import { forwardCall } from "./partition-routing.ts";
+import {
+  callRetention,
+  findEarlierAttempt,
+  detectRepeat,
+  sendUnknownOutcome,
+  type RepeatedRequest,
+} from "./repeated-calls.ts";
+import { checkInputRule, outputTypeOf, type OutputType } from "./restate-content-types.ts";
+import { readFlowKeys } from "./scopes.ts";
+import { recordRetention } from "./short-retention.ts";
+import type { StreamReaders } from "./stream-readers.ts";
+import type { WaitingRequests } from "./waiting-requests.ts";
+import { admitDelivery, recordAcceptance, recordRejection } from "./webhook-admission.ts";
 import {
   joinRedelivery,
   missingKeyHeader,
@@ -33,30 +64,7 @@ import {
   withoutSecrets,
   withRestartHint,
   type DeliveryKeys,
-} from "./deliveries.ts";
-import type { IngressSettings } from "./ingress-settings.ts";
-import {
-  invokeRecord,
-  requireServerRules,
-  validateCall,
-  type InvokeRecord,
-  type ParsedCall,
-} from "./invoke-record.ts";
-import { rejectionError, sendResult } from "./outcome.ts";
-import { forwardCall } from "./partition-routing.ts";
-import {
-  callRetention,
-  findEarlierAttempt,
-  detectRepeat,
-  sendUnknownOutcome,
-  type RepeatedRequest,
-} from "./repeated-calls.ts";
-import { checkInputRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
-import { readFlowKeys } from "./scopes.ts";
-import { recordRetention } from "./short-retention.ts";
-import type { StreamReaders } from "./stream-readers.ts";
-import type { WaitingRequests } from "./waiting.ts";
-import { admitDelivery, recordAcceptance, recordRejection } from "./webhook-admission.ts";
+} from "./webhook-deliveries.ts";
 
 export type IngressContext = {
   readonly engine: EngineAccess;

@@ -6,9 +6,9 @@ import { it } from "node:test";
 import { HoldfastError } from "@holdfast/protocol";
 import { event, handler, service } from "@holdfast/sdk";
 
-import { createTestEngine } from "../embedded/test-engine.ts";
-import { sendEvents } from "../engine/send-events.ts";
-import { HttpServer } from "../http/http-server.ts";
+import { HttpServer } from "../base/http/http-server.ts";
+import { createTestEngine } from "../hosts/embedded/test-engine.ts";
+import { sendEvents } from "../runtime/engine/send-events.ts";
 import { createIngress } from "./ingress.ts";
 import { listenOptions, send, settings } from "./testing/ingress-harness.ts";
 

@@ -3,19 +3,21 @@
 import { COORDINATOR, type NewEvent } from "@holdfast/engine";
 import { EVENT_BYTES_MAX, HoldfastError, IngressHeader, requireValidEvent } from "@holdfast/protocol";
 
-import { decodeUtf8 } from "../base/strict-json.ts";
-import { confirmEvents } from "../engine/confirm-events.ts";
-import { confirmSubscribers } from "../engine/remote-subscribers.ts";
-import { sendEvent, sendEvents } from "../engine/send-events.ts";
-import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { readBody } from "../http/request-body.ts";
-import { sendError, sendJson } from "../http/response.ts";
-import { requireBackend } from "./backends.ts";
+import {
+  decodeUtf8,
+  type HttpRequest,
+  type HttpResponse,
+  readBody,
+  sendError,
+  sendJson,
+} from "../base/index.ts";
+import { confirmEvents, confirmSubscribers, sendEvent, sendEvents } from "../runtime/index.ts";
 import type { IngressContext } from "./call.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { parseQueryString } from "./query-parameters.ts";
 import { eventRetention, mayHaveExpiredEvents, detectRepeat, sendUnknownOutcome } from "./repeated-calls.ts";
 import { recordRetention } from "./short-retention.ts";
+import { requireBackend } from "./trusted-backends.ts";
 
 /** The content type of a payload that only the handlers' codec can read. */
 const BYTES = "application/octet-stream";

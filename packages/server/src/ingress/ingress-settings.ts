@@ -1,6 +1,5 @@
-import type { HttpHandler } from "../http/exchange.ts";
-import type { ReceiveBudget } from "../http/receive-budget.ts";
-import type { AdmissionControl } from "./admission.ts";
+import type { HttpHandler, ReceiveBudget } from "../base/index.ts";
+import type { AdmissionControl } from "./admission-control.ts";
 import type { Authenticate } from "./auth/authenticator.ts";
 import type { StreamReaders } from "./stream-readers.ts";
 import type { WebhookQueue } from "./webhook-queue.ts";

@@ -4,8 +4,8 @@ import { after, describe, it } from "node:test";
 import { formatAwakeableId, HoldfastError, MessageType } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { value } from "../engine/testing/fake-engine.ts";
-import { HttpServer } from "../http/http-server.ts";
+import { HttpServer } from "../base/http/http-server.ts";
+import { value } from "../runtime/engine/testing/fake-engine.ts";
 import { createIngress } from "./ingress.ts";
 import { assertProblem, IngressHarness, listenOptions, settings } from "./testing/ingress-harness.ts";
 

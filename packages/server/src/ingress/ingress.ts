@@ -2,22 +2,30 @@
 
 import { IngressHeader } from "@holdfast/protocol";
 
-import { systemClock } from "../base/clock.ts";
-import { andThen, catchErrors } from "../bodies/body-processor.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
-import { checkAccess, isOriginAllowed, type AccessRules } from "../http/access.ts";
-import type { HttpHandler, HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { readPath } from "../http/request-path.ts";
-import { sendEmpty, sendError } from "../http/response.ts";
-import { headerFilter } from "../http/stored-headers.ts";
+import {
+  type AccessRules,
+  andThen,
+  catchErrors,
+  checkAccess,
+  headerFilter,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  isOriginAllowed,
+  readPath,
+  sendEmpty,
+  sendError,
+  systemClock,
+} from "../base/index.ts";
+import type { EngineAccess } from "../runtime/index.ts";
 import { resolveCallPath } from "./addressing.ts";
 import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
-import { tokenExemptAddress } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { handleRestatePath, requireMethod } from "./restate-routes.ts";
 import { STREAM_READERS_MAX, StreamReaders } from "./stream-readers.ts";
 import { streamTokenOf } from "./stream-routes.ts";
-import { WaitingRequests } from "./waiting.ts";
+import { WaitingRequests } from "./waiting-requests.ts";
+import { tokenExemptAddress } from "./webhook-deliveries.ts";
 
 const EXPOSED_HEADERS = [
   IngressHeader.invocationId,

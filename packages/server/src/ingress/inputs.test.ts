@@ -9,7 +9,7 @@ import { after, describe, it } from "node:test";
 import { handler, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { QueryHarness } from "../query/testing/query-harness.ts";
+import { QueryHarness } from "../sql/testing/query-harness.ts";
 import { assertProblem, send, type HarnessResponse, type HarnessRequest } from "./testing/ingress-harness.ts";
 
 /** Builds a schema like those of libraries other than zod, whose JSON Schema is stricter than what they actually accept. */

@@ -9,9 +9,8 @@ import {
   type Queueing,
 } from "@holdfast/protocol";
 
-import { TIME_MAX } from "../base/clock.ts";
-import type { PreparedInput } from "../bodies/call-input.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
+import { type PreparedInput, TIME_MAX } from "../base/index.ts";
+import type { EngineAccess } from "../runtime/index.ts";
 import { requireKey } from "./addressing.ts";
 import { requireFlowKeys } from "./scopes.ts";
 

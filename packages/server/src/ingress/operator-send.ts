@@ -7,13 +7,12 @@
 import type { DocumentChange, InvocationSource, ApplyOutcome } from "@holdfast/engine";
 import { parseQueueing, type FlowControl, type SendResponse } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../engine/engine-access.ts";
-import { assignPartition } from "../engine/remote-invocations.ts";
+import { assignPartition, type EngineAccess } from "../runtime/index.ts";
 import { findHandler, findService } from "./addressing.ts";
 import { prepareCall, invokeError, toSendResponse } from "./call.ts";
-import { rejectUnsigned } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { invokeRecord, requireServerRules, validateCall, type InvokeRecord } from "./invoke-record.ts";
+import { rejectUnsigned } from "./webhook-deliveries.ts";
 
 export type OperatorSend = FlowControl & {
   readonly service: string;

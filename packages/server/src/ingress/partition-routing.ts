@@ -3,9 +3,14 @@
 import { callRoutingKey, groupedRoutingKey, type ObjectName } from "@holdfast/engine";
 import { IngressHeader, parseQueueing } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../engine/engine-access.ts";
-import { newRequestId, type ForwardingInfo, type HttpRequest, type HttpResponse } from "../http/exchange.ts";
-import { sendError } from "../http/response.ts";
+import {
+  type ForwardingInfo,
+  type HttpRequest,
+  type HttpResponse,
+  newRequestId,
+  sendError,
+} from "../base/index.ts";
+import type { EngineAccess } from "../runtime/index.ts";
 import type { CallAddress } from "./addressing.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { earliestAttemptAt, mayHaveMoved } from "./repeated-calls.ts";

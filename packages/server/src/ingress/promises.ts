@@ -17,14 +17,23 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processor.ts";
-import { costOfCheck, type ValueCheck } from "../bodies/call-input.ts";
-import { packResults, type PromiseReport } from "../bodies/promise-response.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
-import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { sendError, sendJsonText, sendProblem } from "../http/response.ts";
+import {
+  andThen,
+  catchErrors,
+  costOfCheck,
+  type HttpRequest,
+  type HttpResponse,
+  type MaybePromise,
+  packResults,
+  type PromiseReport,
+  sendError,
+  sendJsonText,
+  sendProblem,
+  type ValueCheck,
+} from "../base/index.ts";
+import type { EngineAccess } from "../runtime/index.ts";
 import { findHandler, findService, requireKey, requirePublic } from "./addressing.ts";
-import { rejectionError } from "./outcome.ts";
+import { rejectionError } from "./outcome-response.ts";
 
 export type PromiseVerb = "resolve" | "reject";
 

@@ -15,10 +15,8 @@ import {
 } from "@holdfast/engine";
 import { HoldfastError, IngressHeader, MINUTE, type StreamName } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../engine/engine-access.ts";
-import type { ForwardingInfo, HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { sendError } from "../http/response.ts";
-import { removedUpTo } from "../partition/early-removals.ts";
+import { type ForwardingInfo, type HttpRequest, type HttpResponse, sendError } from "../base/index.ts";
+import { type EngineAccess, removedUpTo } from "../runtime/index.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
 import { requireRunHandler, type PromiseAddress } from "./promises.ts";
 import { mayHaveExpired, type RetentionSetting } from "./short-retention.ts";

@@ -3,8 +3,8 @@ import { it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { createTestEngine } from "../embedded/test-engine.ts";
-import { HttpServer } from "../http/http-server.ts";
+import { HttpServer } from "../base/http/http-server.ts";
+import { createTestEngine } from "../hosts/embedded/test-engine.ts";
 import { createIngress } from "./ingress.ts";
 import { listenOptions, send, settings } from "./testing/ingress-harness.ts";
 

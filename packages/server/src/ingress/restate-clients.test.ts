@@ -8,7 +8,7 @@ import { until } from "@holdfast/testkit";
 import * as clients from "@restatedev/restate-sdk-clients";
 import { z } from "zod";
 
-import { QueryHarness } from "../query/testing/query-harness.ts";
+import { QueryHarness } from "../sql/testing/query-harness.ts";
 import { send as request } from "./testing/ingress-harness.ts";
 
 type Order = { readonly item: string; readonly count: number };

@@ -2,17 +2,31 @@
 
 import { HoldfastError, IngressHeader, type IngressHealth, type LookupResponse } from "@holdfast/protocol";
 
-import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processor.ts";
-import { parseInspected, REQUEST_VALUES_MAX } from "../bodies/json-inspection.ts";
-import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { readBody } from "../http/request-body.ts";
-import { pathNotFound } from "../http/request-path.ts";
-import { sendError, sendJson } from "../http/response.ts";
+import {
+  andThen,
+  catchErrors,
+  type HttpRequest,
+  type HttpResponse,
+  type MaybePromise,
+  parseInspected,
+  pathNotFound,
+  readBody,
+  REQUEST_VALUES_MAX,
+  sendError,
+  sendJson,
+} from "../base/index.ts";
 import { resolveRestatePath, hasPublicHandler } from "./addressing.ts";
 import { handleAttach, handleOutput, handleStatus } from "./attach.ts";
 import { completeAwakeable, requireAwakeable } from "./awakeables.ts";
 import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import { handleEvents } from "./event-routes.ts";
+import {
+  targetById,
+  targetByIdempotencyKey,
+  parseLookupTarget,
+  targetByWorkflow,
+  type LookupTarget,
+} from "./lookup-targets.ts";
 import { forwardById, forwardByKey } from "./partition-routing.ts";
 import {
   peekPromise,
@@ -30,13 +44,6 @@ import {
 import { requireFlowKeys } from "./scopes.ts";
 import { recordRetention } from "./short-retention.ts";
 import { handleStream } from "./stream-routes.ts";
-import {
-  targetById,
-  targetByIdempotencyKey,
-  parseLookupTarget,
-  targetByWorkflow,
-  type LookupTarget,
-} from "./targets.ts";
 
 type Exchange = {
   readonly context: IngressContext;

@@ -9,7 +9,7 @@ import {
   type FlowControl,
 } from "@holdfast/protocol";
 
-import type { HttpRequest } from "../http/exchange.ts";
+import type { HttpRequest } from "../base/index.ts";
 
 /** Throws `scope-invalid` if the scope or the limit key is invalid. */
 export function requireFlowKeys(flow: FlowControl): FlowControl {

@@ -6,8 +6,8 @@
 import { documentKey, type Tables } from "@holdfast/engine";
 import { MINUTE } from "@holdfast/protocol";
 
-import { shape, StoredDocument } from "../base/stored-document.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
+import { shape, StoredDocument } from "../base/index.ts";
+import type { EngineAccess } from "../runtime/index.ts";
 
 /** `subject` identifies the setting, and `ms` is its current value. */
 export type RetentionSetting = { readonly subject: string; readonly ms: number };

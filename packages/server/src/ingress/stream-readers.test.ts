@@ -8,7 +8,7 @@ import { it } from "node:test";
 import { STREAM_HEARTBEAT_MS } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 
-import { createTestEngine } from "../embedded/test-engine.ts";
+import { createTestEngine } from "../hosts/embedded/test-engine.ts";
 import { StreamReaders, TICK_BYTES_MAX } from "./stream-readers.ts";
 
 const ITEM_BYTES = 8 * 1024;

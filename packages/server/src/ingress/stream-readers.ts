@@ -7,12 +7,13 @@ import type { ServerResponse } from "node:http";
 
 import { HoldfastError, STREAM_HEARTBEAT_MS } from "@holdfast/protocol";
 
-import type { Clock } from "../base/clock.ts";
-import { isCertainlyJson } from "../base/json-scan.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
-import { StreamFeed, type StoredStreamEvent, type StreamRequest } from "../engine/stream-feed.ts";
-import { sendEmpty } from "../http/response.ts";
-import { sample, type MetricSample } from "../metrics/sample.ts";
+import { type Clock, isCertainlyJson, type MetricSample, sample, sendEmpty } from "../base/index.ts";
+import {
+  type EngineAccess,
+  type StoredStreamEvent,
+  StreamFeed,
+  type StreamRequest,
+} from "../runtime/index.ts";
 
 export const STREAM_READERS_MAX = 5_000;
 /** The work that each of the two queues may do in one tick, in bytes. */

@@ -3,23 +3,22 @@
 import { remoteOwnerOfStream, streamKey } from "@holdfast/engine";
 import { HoldfastError, type CancelStreamResponse, type StreamName } from "@holdfast/protocol";
 
-import { cancelWriters } from "../engine/cancel-writers.ts";
+import { type HttpRequest, type HttpResponse, sendJson } from "../base/index.ts";
 import {
+  cancelWriters,
   createStreamToken,
   FULL_GRANT,
   grantedInvocation,
   requireStreamName,
   STREAM_TOKEN_PREFIX,
-  verifyStreamToken,
   type StreamGrant,
-} from "../engine/stream-tokens.ts";
-import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { sendJson } from "../http/response.ts";
-import { requireBackend } from "./backends.ts";
+  verifyStreamToken,
+} from "../runtime/index.ts";
 import type { IngressContext } from "./call.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { parseQueryString } from "./query-parameters.ts";
 import { mayHaveNewWriters, detectRepeat, sendUnknownOutcome } from "./repeated-calls.ts";
+import { requireBackend } from "./trusted-backends.ts";
 
 const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\/[^?]*(?:\?(.*))?$/;
 const BEARER = /^bearer +(\S+)$/i;

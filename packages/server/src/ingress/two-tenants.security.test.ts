@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
-import { createAuthentication } from "../server/authentication-settings.ts";
-import { loadConfig } from "../server/config.ts";
+import { createAuthentication } from "../hosts/standalone/authentication-settings.ts";
+import { loadConfig } from "../hosts/standalone/config.ts";
 import { assertProblem, IngressHarness, type HarnessResponse } from "./testing/ingress-harness.ts";
 
 let harness: IngressHarness;

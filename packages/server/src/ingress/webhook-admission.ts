@@ -2,14 +2,18 @@
 
 import { HoldfastError, SECOND, truncateText, type QueuedResponse } from "@holdfast/protocol";
 
-import type { MaybePromise } from "../bodies/body-processor.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
-import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { splitTarget } from "../http/request-path.ts";
-import { sendJson } from "../http/response.ts";
-import { isCredentialHeader, type HeaderFilter } from "../http/stored-headers.ts";
-import { VERIFICATION_WAIT_MS } from "../invoker/verifications.ts";
+import {
+  type HeaderFilter,
+  type HttpRequest,
+  type HttpResponse,
+  isCredentialHeader,
+  type MaybePromise,
+  sendJson,
+  splitTarget,
+} from "../base/index.ts";
+import { type EngineAccess, VERIFICATION_WAIT_MS } from "../runtime/index.ts";
 import type { CallAddress } from "./addressing.ts";
+import type { IngressSettings } from "./ingress-settings.ts";
 import {
   verificationLimits,
   verifierHeaders,
@@ -17,8 +21,7 @@ import {
   withoutSecrets,
   type DeliveryKeys,
   type DeliveryRequest,
-} from "./deliveries.ts";
-import type { IngressSettings } from "./ingress-settings.ts";
+} from "./webhook-deliveries.ts";
 import { ERROR_LENGTH_MAX, type QueuedRequest, type WebhookQueue } from "./webhook-queue.ts";
 
 type Context = {

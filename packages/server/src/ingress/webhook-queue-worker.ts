@@ -7,16 +7,18 @@
 import type { ApplyOutcome } from "@holdfast/engine";
 import { DAY, HoldfastError, MINUTE, SECOND, truncateText } from "@holdfast/protocol";
 
-import { documentText } from "../engine/documents.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
-import { rejectIfPaused } from "../engine/limit-rule-changes.ts";
-import { assignPartition } from "../engine/remote-invocations.ts";
+import { assignPartition, documentText, type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
 import { findHandler, findService, requirePublic, type CallAddress } from "./addressing.ts";
 import { prepareCall } from "./call.ts";
-import { joinRedelivery, verificationLimits, verifyDelivery, withDeliveryKeys } from "./deliveries.ts";
 import { invokeRecord, validateCall } from "./invoke-record.ts";
-import { rejectionError } from "./outcome.ts";
+import { rejectionError } from "./outcome-response.ts";
 import { recordAcceptance } from "./webhook-admission.ts";
+import {
+  joinRedelivery,
+  verificationLimits,
+  verifyDelivery,
+  withDeliveryKeys,
+} from "./webhook-deliveries.ts";
 import { ERROR_LENGTH_MAX, type WebhookQueueEntry, type WebhookQueue } from "./webhook-queue.ts";
 
 /** GitHub offers a manual redelivery for as long. */

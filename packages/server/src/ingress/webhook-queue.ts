@@ -11,12 +11,11 @@ import { randomBytes } from "node:crypto";
 import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError, type Header, type WebhookQueueFilter } from "@holdfast/protocol";
 
-import { shape, StoredDocument } from "../base/stored-document.ts";
-import { listDocuments, documentText } from "../engine/documents.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
-import { withoutSecrets, type DeliveryRequest } from "./deliveries.ts";
+import { shape, StoredDocument } from "../base/index.ts";
+import { documentText, type EngineAccess, listDocuments } from "../runtime/index.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
-import { rejectionError } from "./outcome.ts";
+import { rejectionError } from "./outcome-response.ts";
+import { withoutSecrets, type DeliveryRequest } from "./webhook-deliveries.ts";
 
 export const WEBHOOK_QUEUE_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Bounds the index, and the time that a scan of it takes. */

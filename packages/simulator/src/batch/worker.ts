@@ -1,7 +1,7 @@
 /** The process that runs one share of a batch. It runs every `step`th seed from `first` until it reaches `end` or times out. */
 
+import { setTraps } from "../determinism-traps.ts";
 import { planOf, runSeed, type SeedResult } from "../run-seed.ts";
-import { setTraps } from "../traps.ts";
 import {
   addSeed,
   emptyReport,

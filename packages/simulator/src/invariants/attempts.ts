@@ -10,7 +10,7 @@
 import type { RecordBody } from "@holdfast/engine";
 import { decodeMessage, isCommandType, MessageType, type RunAttemptFailedMessage } from "@holdfast/protocol";
 
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { findEndMessage, notificationName, notificationNames, notificationOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";

@@ -2,7 +2,7 @@
 
 import { recordBudget, type RecordBody } from "@holdfast/engine";
 
-import type { DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { DurableState, AppliedRecord } from "./durable-state.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 
 const ID = "WORK-1";

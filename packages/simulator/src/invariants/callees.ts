@@ -6,7 +6,7 @@
 import { isWaitingForCallees, toObjectKey } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
 import type { Checker, Monitor, FinalState } from "./monitor.ts";
 

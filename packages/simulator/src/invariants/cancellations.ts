@@ -7,7 +7,7 @@
 import { isCancelSignal } from "@holdfast/engine";
 import { isCommandType, isUndoStep, MessageType, UNDO_PREFIX, type Failure } from "@holdfast/protocol";
 
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { findEndMessage, messageOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 

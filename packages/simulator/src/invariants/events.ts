@@ -10,7 +10,7 @@
 import { decodeValue, isInheritedEffect, MessageType } from "@holdfast/protocol";
 
 import { SUBSCRIBERS } from "../programs/subscribers.ts";
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";

@@ -14,7 +14,7 @@
 import { MessageType } from "@holdfast/protocol";
 
 import { objectName } from "../object-name.ts";
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { findEndMessage } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import { TokenOrder } from "./token-order.ts";

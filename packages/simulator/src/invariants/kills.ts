@@ -2,7 +2,7 @@
 
 import { isCommandType } from "@holdfast/protocol";
 
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 
 const ID = "CAN-5";

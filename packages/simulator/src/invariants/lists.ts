@@ -3,7 +3,7 @@
 import { decodeValue, MessageType } from "@holdfast/protocol";
 
 import { objectName } from "../object-name.ts";
-import type { AppliedRecord } from "./durable-fold.ts";
+import type { AppliedRecord } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";

@@ -2,7 +2,7 @@
 
 import type { Tables } from "@holdfast/engine";
 
-import type { AppliedRecord } from "./durable-fold.ts";
+import type { AppliedRecord } from "./durable-state.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 /**

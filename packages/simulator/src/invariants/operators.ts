@@ -10,7 +10,7 @@
 import type { JournalEntry } from "@holdfast/engine";
 import { isCommandType, MessageType, type BulkProgress, type Failure } from "@holdfast/protocol";
 
-import type { DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { DurableState, AppliedRecord } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";

@@ -10,8 +10,8 @@
 
 import { decodeMessage, MessageType, type CompletionResponse } from "@holdfast/protocol";
 
-import { describeResult } from "../../../engine/src/testing/describe.ts";
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import { describeResult } from "../../../engine/src/testing/format-values.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { isSameBytes } from "./entries.ts";
 import type { Checker, Monitor, FinalState } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";

@@ -9,7 +9,7 @@ import {
   withoutSkippedUndos,
 } from "../programs/expected-outcome.ts";
 import type { Program } from "../programs/program.ts";
-import type { DurableState } from "./durable-fold.ts";
+import type { DurableState } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 

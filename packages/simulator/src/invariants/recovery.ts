@@ -12,8 +12,8 @@ import {
   bucketRows,
   releaseRows,
   taskRows,
-} from "../../../engine/src/testing/dump.ts";
-import type { DurableState } from "./durable-fold.ts";
+} from "../../../engine/src/testing/dump-tables.ts";
+import type { DurableState } from "./durable-state.ts";
 import type { Checker, Monitor, FinalState } from "./monitor.ts";
 import { isSameValue } from "./same-value.ts";
 import type { WorldEvent } from "./world-event.ts";

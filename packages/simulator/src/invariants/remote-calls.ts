@@ -9,9 +9,9 @@
 import { isCancelSignal, type PartitionMessage } from "@holdfast/engine";
 import { readCancelReason, MessageType, type NotificationResult, type Result } from "@holdfast/protocol";
 
-import { describeResult } from "../../../engine/src/testing/describe.ts";
+import { describeResult } from "../../../engine/src/testing/format-values.ts";
 import { objectName } from "../object-name.ts";
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { messageOf, notificationOf } from "./entries.ts";
 import type { Checker } from "./monitor.ts";
 

@@ -16,7 +16,7 @@ import {
 import { MINUTE, parseDuration, type ScheduleSettings } from "@holdfast/protocol";
 
 import { periodOf } from "../world/plan-schedules.ts";
-import type { DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { DurableState, AppliedRecord } from "./durable-state.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 
 /** The state of a schedule before a record is applied. */

@@ -6,7 +6,7 @@
  * configuration is the same as at its first attempt.
  */
 
-import type { InvocationHistory, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, AppliedRecord } from "./durable-state.ts";
 import type { MonitoredPartition } from "./remote-calls.ts";
 
 export class SharedLimits {

@@ -6,9 +6,9 @@
 import { toObjectKey, type JournalEntry } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import { describeValue } from "../../../engine/src/testing/describe.ts";
+import { describeValue } from "../../../engine/src/testing/format-values.ts";
 import { objectName } from "../object-name.ts";
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import { isSameValue } from "./same-value.ts";

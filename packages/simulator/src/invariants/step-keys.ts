@@ -10,7 +10,7 @@
 import type { RestartRecord } from "@holdfast/engine";
 import { MessageType, type NotificationResult } from "@holdfast/protocol";
 
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";

@@ -9,7 +9,7 @@
 import type { JournalEntry } from "@holdfast/engine";
 import { MessageType, stepRole } from "@holdfast/protocol";
 
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { isSameEntry, messageOf, notificationNames, notificationOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";

@@ -11,7 +11,7 @@ import { defaultApplySettings, isCancelSignal, streamKey, type SequenceEntry } f
 import { decodeValue, MessageType, type StreamEvent } from "@holdfast/protocol";
 
 import { BRIEF_STREAM, type StreamedResult } from "../programs/interpret-streams.ts";
-import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-fold.ts";
+import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";

@@ -5,7 +5,7 @@
 
 import { timerDue } from "@holdfast/engine";
 
-import type { AppliedRecord } from "./durable-fold.ts";
+import type { AppliedRecord } from "./durable-state.ts";
 import type { Checker, Monitor, FinalState } from "./monitor.ts";
 
 export class TimerMonitor implements Monitor {

@@ -4,9 +4,9 @@
  */
 
 import { setDeadline } from "./deadlines.ts";
+import { engineFailure } from "./formatting.ts";
 import { cancel, complete, start } from "./lifecycle.ts";
 import { clampDueTime, findGroupMember, type ModelInvocation, type ModelState } from "./model-state.ts";
-import { engineFailure } from "./texts.ts";
 
 /**
  * Returns the time at which a new call is due. If the call is debounced, it supersedes the debounced call that is waiting in

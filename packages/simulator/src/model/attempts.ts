@@ -7,7 +7,7 @@
  * - If an attempt suspends on something that has already arrived, the next attempt starts immediately. If nothing was
  *   recorded since the attempt started, the suspension is rejected instead, because the attempts would loop forever.
  *
- * The engine's test is `rules/suspension.test.ts`.
+ * The engine's test is `lifecycle/suspension.test.ts`.
  */
 
 import { type RecordBody, type SessionMessage } from "@holdfast/engine";
@@ -31,6 +31,7 @@ import {
 import { failAfterCallees } from "./callees.ts";
 import { applyCommand, type RecordContext } from "./commands.ts";
 import { killEarly } from "./deferred-stops.ts";
+import { ANY_TEXT } from "./formatting.ts";
 import { hasOpenStep, isOverfull } from "./journal-limits.ts";
 import { entryOf, hasSignal, isCompleted, pendingCommands, signalsNamed } from "./journal.ts";
 import { abort, cancel, complete, startAttempt, stopRunning, deliverHeldCancel } from "./lifecycle.ts";
@@ -39,7 +40,6 @@ import { failAttempt, madeProgress } from "./retry.ts";
 import { recordSchemaResult } from "./schemas.ts";
 import { closeExecutions, write } from "./streams.ts";
 import { pendingStop } from "./tasks.ts";
-import { ANY_TEXT } from "./texts.ts";
 
 type AttemptMessages = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
 type AttemptLost = Extract<RecordBody, { readonly kind: "attempt-lost" }>;

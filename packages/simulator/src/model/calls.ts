@@ -30,6 +30,7 @@ import { breakChain, cancelCall } from "./callees.ts";
 import { cancelKeyOfCallee } from "./cancel-keys.ts";
 import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
+import { engineFailure, failure } from "./formatting.ts";
 import { inheritedCall, consumeInherited } from "./inheritance.ts";
 import { entryOf, pendingCommands } from "./journal.ts";
 import { completeCommand, cancel, complete } from "./lifecycle.ts";
@@ -39,7 +40,6 @@ import { sendRequest } from "./requests.ts";
 import { isStrict, schemaStamp, usesRestateSdk } from "./services.ts";
 import { existing, requireCapacity, resolve, schedule, submit } from "./submit.ts";
 import { pendingStop } from "./tasks.ts";
-import { engineFailure, failure } from "./texts.ts";
 
 type Calling = CallCommand | OneWayCallCommand;
 

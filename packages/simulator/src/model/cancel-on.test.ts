@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { emitKeyed, KEYED_SERVICES, sendKeyed } from "../../../engine/src/testing/business-keys.ts";
 import { Partitions } from "../../../engine/src/testing/partitions.ts";
-import { World, type WorldWatcher } from "../../../engine/src/testing/world.ts";
+import { World, type WorldWatcher } from "../../../engine/src/testing/test-world.ts";
 import { createRandom, type Random } from "../random.ts";
 import { modelWatcher } from "./histories.ts";
 

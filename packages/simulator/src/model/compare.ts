@@ -3,13 +3,13 @@
 import { toObjectKey, type Effect, type ObjectName, type ApplyOutcome, type Tables } from "@holdfast/engine";
 
 import { objectName } from "../object-name.ts";
+import { ANY_TEXT, resultText, textOf } from "./formatting.ts";
 import type { ModelEffect } from "./model-state.ts";
 import type { Model, ModelOutcome } from "./model.ts";
 import type { ModelMessage } from "./partition-state.ts";
 import { readMessage } from "./receive.ts";
 import { startedText } from "./start-text.ts";
 import { inputOf } from "./submit.ts";
-import { ANY_TEXT, resultText, textOf } from "./texts.ts";
 import {
   entryText,
   viewInvocation,

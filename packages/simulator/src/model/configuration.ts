@@ -6,7 +6,7 @@
 import type { OutcomeDetail, RecordBody } from "@holdfast/engine";
 
 import { startAttempt, startReady } from "./lifecycle.ts";
-import { changeLimitRules } from "./limit-turns.ts";
+import { changeLimitRules } from "./limit-scheduling.ts";
 import { otherPartitions, send } from "./links.ts";
 import { Refused, type ModelState } from "./model-state.ts";
 import { configure, register, remove, update } from "./services.ts";

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { readCancelReason, MessageType } from "@holdfast/protocol";
 
 import { sessionMessage } from "../../../engine/src/testing/attempt.ts";
-import { object, parseAddress, RESTATE, service } from "../../../engine/src/testing/handlers.ts";
+import { object, parseAddress, RESTATE, service } from "../../../engine/src/testing/manifest-builders.ts";
 import { Partitions } from "../../../engine/src/testing/partitions.ts";
-import { World } from "../../../engine/src/testing/world.ts";
+import { World } from "../../../engine/src/testing/test-world.ts";
 import { createRandom } from "../random.ts";
 import { modelWatcher } from "./histories.ts";
 

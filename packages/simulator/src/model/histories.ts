@@ -1,7 +1,7 @@
 /** Compares the state machine with the model over random histories of records, without a simulated world. */
 
-import { playHistory } from "../../../engine/src/testing/any-history.ts";
-import type { WorldWatcher } from "../../../engine/src/testing/world.ts";
+import { playHistory } from "../../../engine/src/testing/random-history.ts";
+import type { WorldWatcher } from "../../../engine/src/testing/test-world.ts";
 import { createRandom } from "../random.ts";
 import { THEMES } from "../themes.ts";
 import { describeDifference } from "./compare.ts";

@@ -6,9 +6,9 @@
 import { timerDue, type ScheduleChange, type ScheduleTick } from "@holdfast/engine";
 import { OVERLAP_POLICIES, type ScheduleFields } from "@holdfast/protocol";
 
-import { object, service } from "../../../engine/src/testing/handlers.ts";
 import type { Draws, HistoryTheme } from "../../../engine/src/testing/history-theme.ts";
-import type { World } from "../../../engine/src/testing/world.ts";
+import { object, service } from "../../../engine/src/testing/manifest-builders.ts";
+import type { World } from "../../../engine/src/testing/test-world.ts";
 
 const NAMES = ["a", "a", "b", "mail/send", "mail/send", "mail/send/x"];
 const TARGETS = [

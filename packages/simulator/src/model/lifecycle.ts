@@ -37,10 +37,11 @@ import {
 import { isDeadlineOf, setDeadline, withTimeoutReason } from "./deadlines.ts";
 import { createFailureHandler, takePosition } from "./failure-handlers.ts";
 import { isNeededForRestart } from "./failure-retention.ts";
+import { failure, messageText, resultText } from "./formatting.ts";
 import { completionType, entryOf, pendingCommands, signalsNamed } from "./journal.ts";
 import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
 import { handlerBucketFor } from "./limit-rules.ts";
-import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-turns.ts";
+import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-scheduling.ts";
 import { remoteOwnerOf, send } from "./links.ts";
 import { clampDueTime, findGroupMember, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { endRun } from "./schedule-state.ts";
@@ -69,8 +70,7 @@ import {
   type Stack,
   type Task,
 } from "./tasks.ts";
-import { failure, messageText, resultText } from "./texts.ts";
-import { limitUnclaimed } from "./unclaimed.ts";
+import { limitUnclaimed } from "./unclaimed-promises.ts";
 
 /** The delay of an attempt whose invocation is about to be cancelled or killed. */
 const POSTPONED_MS = 1_000;

@@ -6,8 +6,8 @@
 import type { LimitRule, LimitRuleChange, RecordBody, HandlerTarget } from "@holdfast/engine";
 import type { Queueing } from "@holdfast/protocol";
 
+import { textOf } from "./formatting.ts";
 import { Refused, type ModelState } from "./model-state.ts";
-import { textOf } from "./texts.ts";
 
 type Flow = { readonly scope?: string; readonly limitKey?: string };
 type ChangeLimitRules = Extract<RecordBody, { readonly kind: "change-limit-rules" }>;

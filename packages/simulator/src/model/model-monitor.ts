@@ -3,7 +3,7 @@
  * tables.
  */
 
-import type { DurableState, AppliedRecord } from "../invariants/durable-fold.ts";
+import type { DurableState, AppliedRecord } from "../invariants/durable-state.ts";
 import type { Checker, Monitor, FinalState } from "../invariants/monitor.ts";
 import type { WorldEvent } from "../invariants/world-event.ts";
 import { describeDifference, type Difference } from "./compare.ts";

@@ -5,9 +5,9 @@ import { ACTION_KINDS, defaultApplySettings, toObjectKey, type RecordBody } from
 import { MessageType, messageTypeName } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { playHistory } from "../../../engine/src/testing/any-history.ts";
-import { object, RESTATE, service, workflow } from "../../../engine/src/testing/handlers.ts";
-import { World, type WorldWatcher } from "../../../engine/src/testing/world.ts";
+import { object, RESTATE, service, workflow } from "../../../engine/src/testing/manifest-builders.ts";
+import { playHistory } from "../../../engine/src/testing/random-history.ts";
+import { World, type WorldWatcher } from "../../../engine/src/testing/test-world.ts";
 import { histories, testRandomHistories } from "../testing/random-histories.ts";
 import { modelWatcher } from "./histories.ts";
 
@@ -28,7 +28,7 @@ test("the histories cover every kind of record and handler message, both accepte
       playHistory(numbers, { monitored: false, watcher: { applied: note } });
     missing = missing.filter((name) => !seen.has(name));
   }
-  assert.deepEqual(missing, [], "engine/src/testing/any-history.ts never comes to these");
+  assert.deepEqual(missing, [], "engine/src/testing/random-history.ts never comes to these");
 });
 
 /** The record kinds that are never rejected, followed by those that may be. */

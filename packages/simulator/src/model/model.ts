@@ -16,6 +16,7 @@ import { fireEnding, cancelCall } from "./callees.ts";
 import { changeConfiguration, type Detail } from "./configuration.ts";
 import { runStack } from "./deferred-stops.ts";
 import { emit, expireEvent, startBatch } from "./events.ts";
+import { engineFailure } from "./formatting.ts";
 import { completeCommand, cancel, complete, startAttempt, startReady } from "./lifecycle.ts";
 import { payDebt, setTimers } from "./limit-buckets.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
@@ -28,8 +29,7 @@ import { signal } from "./signals.ts";
 import { checkOutdated } from "./state-validation.ts";
 import { trim, trimStreams } from "./streams.ts";
 import { inputOf, invoke } from "./submit.ts";
-import { engineFailure } from "./texts.ts";
-import { forgetUnclaimed } from "./unclaimed.ts";
+import { forgetUnclaimed } from "./unclaimed-promises.ts";
 
 export type ModelOutcome =
   | { readonly ok: true; readonly detail: Detail | undefined }

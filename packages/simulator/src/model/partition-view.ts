@@ -2,10 +2,10 @@
 
 import type { Placement, Tables } from "@holdfast/engine";
 
+import { textOf } from "./formatting.ts";
 import { linkTo, otherPartitions } from "./links.ts";
 import type { ModelState } from "./model-state.ts";
 import type { ModelTask } from "./partition-state.ts";
-import { textOf } from "./texts.ts";
 
 type Parts = Record<string, string | number | undefined>;
 

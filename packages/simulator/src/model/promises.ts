@@ -1,7 +1,7 @@
 /**
  * Models the durable promises of a workflow. The first outcome is final, and every waiting handler receives it. When the
  * workflow completes, its promises are closed, but settled promises can still be read. The corresponding engine test is
- * `rules/promises.test.ts`.
+ * `journal/durable-promises.test.ts`.
  */
 
 import type { RecordBody } from "@holdfast/engine";
@@ -15,11 +15,11 @@ import {
 
 import type { ObjectAddress } from "../object-name.ts";
 import { hasReleasedKey } from "./failure-retention.ts";
+import { engineFailure } from "./formatting.ts";
 import { completeCommand, forgetInvocation, hasStarted, promisesClosed } from "./lifecycle.ts";
 import { Refused, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { usesRestateSdk, serviceOf } from "./services.ts";
-import { engineFailure } from "./texts.ts";
-import { limitUnclaimed, settledOf } from "./unclaimed.ts";
+import { limitUnclaimed, settledOf } from "./unclaimed-promises.ts";
 
 type PromiseCommand = GetPromiseCommand | PeekPromiseCommand | CompletePromiseCommand;
 type CompletePromise = Extract<RecordBody, { readonly kind: "complete-promise" }>;

@@ -2,7 +2,7 @@
  * Models what happens after an attempt ends without a result. After a counted failure, the next attempt waits for the
  * policy's interval. The interval grows by the policy's factor up to its maximum, and jitter adds up to a third. An attempt
  * that was lost through no fault of the handler is not counted, and is retried within ten seconds plus jitter. The
- * corresponding engine test is `rules/retry.test.ts`.
+ * corresponding engine test is `lifecycle/retry.test.ts`.
  */
 
 import { CANCEL_SIGNAL, type AwaitingSet, type Failure, type RetryPolicy } from "@holdfast/protocol";

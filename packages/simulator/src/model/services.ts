@@ -8,8 +8,8 @@
 import type { RecordBody } from "@holdfast/engine";
 import type { HandlerManifest, HandlerOptions, RetryPolicy, ServiceManifest } from "@holdfast/protocol";
 
+import { sameText } from "./formatting.ts";
 import { Refused, type ModelDeployment, type ModelInvocation, type ModelState } from "./model-state.ts";
-import { sameText } from "./texts.ts";
 
 type Register = Extract<RecordBody, { readonly kind: "register-deployment" }>;
 type Configure = Extract<RecordBody, { readonly kind: "configure-service" }>;

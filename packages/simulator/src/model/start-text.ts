@@ -1,10 +1,10 @@
 /** Describes the start of an attempt, for comparison with the product. */
 
+import { textOf } from "./formatting.ts";
 import { pendingCommands, recordedOn } from "./journal.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import { hasLazyState } from "./services.ts";
 import { stateFor } from "./state-validation.ts";
-import { textOf } from "./texts.ts";
 
 /** Describes the data that an attempt starts with. */
 export function startText(state: ModelState, invocation: ModelInvocation): string {

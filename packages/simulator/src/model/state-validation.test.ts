@@ -11,9 +11,15 @@ import {
 } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import { bytesOf, object, parseAddress, service, workflow } from "../../../engine/src/testing/handlers.ts";
+import {
+  bytesOf,
+  object,
+  parseAddress,
+  service,
+  workflow,
+} from "../../../engine/src/testing/manifest-builders.ts";
 import { Partitions } from "../../../engine/src/testing/partitions.ts";
-import { World } from "../../../engine/src/testing/world.ts";
+import { World } from "../../../engine/src/testing/test-world.ts";
 import { createRandom } from "../random.ts";
 import { modelWatcher } from "./histories.ts";
 

@@ -2,11 +2,11 @@
 
 import { firstOffset, pageEntries, type SequenceEntry, type StreamRow, type Tables } from "@holdfast/engine";
 
-import { rowsUnder } from "../../../engine/src/testing/dump.ts";
+import { rowsUnder } from "../../../engine/src/testing/dump-tables.ts";
+import { textOf } from "./formatting.ts";
 import { listsIn } from "./lists.ts";
 import type { ModelState } from "./model-state.ts";
 import type { ModelEvent } from "./stream-state.ts";
-import { textOf } from "./texts.ts";
 
 type Viewed = readonly [name: string, parts: Readonly<Record<string, string | number>>];
 

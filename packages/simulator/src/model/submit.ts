@@ -1,7 +1,7 @@
 /**
  * Models the creation of invocations (docs/errors.md "Calling handlers"). A deployment must serve the target, and the key
  * must be valid for the kind of service. A workflow runs once per key. An idempotency key is bound to one input. Queues have
- * a size limit. The corresponding engine tests are `workflow.test.ts` and `locks.test.ts` in `rules/`.
+ * a size limit. The corresponding engine tests are `workflow.test.ts` and `object-locks.test.ts` in `rules/`.
  */
 
 import { matchesJsonHash, type RecordBody } from "@holdfast/engine";

@@ -17,8 +17,9 @@ import {
 } from "@holdfast/engine";
 import { decodeMessage, MessageType, type JournalMessage } from "@holdfast/protocol";
 
-import { documentRows } from "../../../engine/src/testing/dump.ts";
+import { documentRows } from "../../../engine/src/testing/dump-tables.ts";
 import { objectName } from "../object-name.ts";
+import { messageText, resultText, textOf } from "./formatting.ts";
 import { pendingCommands, recordedOn } from "./journal.ts";
 import { bucketsOf, slotsTakenIn } from "./limit-buckets.ts";
 import { ticketsIn } from "./limit-queues.ts";
@@ -36,7 +37,6 @@ import { modelScheduleParts, scheduleRowParts } from "./schedule-view.ts";
 import { countInFlight } from "./services.ts";
 import { topicName } from "./stream-state.ts";
 import { modelStreamParts, streamRowParts } from "./stream-view.ts";
-import { messageText, resultText, textOf } from "./texts.ts";
 
 /** A scan limit that exceeds the number of buckets in any run. */
 const BUCKETS_MAX = 100_000;

@@ -2,9 +2,9 @@
 
 import type { Mutant } from "./mutant.ts";
 
-const BUCKETS = "packages/engine/src/rules/limit-buckets.ts";
-const QUEUES = "packages/engine/src/rules/limit-queues.ts";
-const TURNS = "packages/engine/src/rules/limit-turns.ts";
+const BUCKETS = "packages/engine/src/rules/limits/limit-buckets.ts";
+const QUEUES = "packages/engine/src/rules/limits/limit-queues.ts";
+const TURNS = "packages/engine/src/rules/dispatch/fair-scheduling.ts";
 
 export const bucketMutants: readonly Mutant[] = [
   {
@@ -68,7 +68,7 @@ export const bucketMutants: readonly Mutant[] = [
     name: "sweep-ends-after-one-slice",
     breaks: "A rule change reaches only the queues that fit into its first slice.",
     theme: "slices",
-    file: "packages/engine/src/rules/limit-sweeps.ts",
+    file: "packages/engine/src/rules/dispatch/bucket-sweeps.ts",
     find: 'scheduleSlice(context, "limit-sweep", top);',
     replace: "row.sweep = undefined;",
   },

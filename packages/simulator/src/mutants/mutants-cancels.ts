@@ -3,7 +3,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const CANCELLATIONS = "packages/sdk/src/replay/cancellations.ts";
-const RECEIPT = "packages/sdk/src/replay/cancel-receipt.ts";
+const RECEIPT = "packages/sdk/src/replay/once-cancellation.ts";
 
 export const cancelMutants: readonly Mutant[] = [
   {
@@ -75,7 +75,7 @@ export const cancelMutants: readonly Mutant[] = [
     name: "failure-crosses-cancellation",
     theme: "cancels",
     breaks: "An invocation backs off or pauses although its cancellation arrived during the failed attempt.",
-    file: "packages/engine/src/rules/attempt-end.ts",
+    file: "packages/engine/src/rules/lifecycle/attempt-end.ts",
     find: "if (missedCancel(context, row, failure)) {",
     replace: "if (false) {",
   },

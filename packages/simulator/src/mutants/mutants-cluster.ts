@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant.ts";
 
 const LOG = "packages/storage/src/shared/shared-log.ts";
 const MEMBER = "packages/server/src/cluster/member.ts";
-const FITNESS = "packages/server/src/cluster/fitness.ts";
+const FITNESS = "packages/server/src/cluster/leader-eligibility.ts";
 const CHECKPOINTS = "packages/server/src/cluster/checkpoint-catalog.ts";
 
 export const clusterMutants: readonly Mutant[] = [
@@ -46,7 +46,7 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: "ended-session-believed",
     breaks: "An entry counts as stored although its session was terminated while it waited for the standby.",
-    file: "packages/storage/src/shared/memory-entries.ts",
+    file: "packages/storage/src/shared/memory-entry-store.ts",
     find: "      if (memory.isStandbyAway) memory.doubtful = copy;",
     replace: `      if (memory.isStandbyAway) return ((memory.doubtful = copy), "stored");`,
   },
@@ -106,14 +106,14 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: "attempt-after-a-freeze",
     breaks: "A leader that was frozen and replaced starts attempts that were waiting for a free slot.",
-    file: "packages/server/src/invoker/invoker.ts",
+    file: "packages/server/src/runtime/invoker/invoker.ts",
     find: "    if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());",
     replace: "    this.#startWaiting();",
   },
   {
     name: "connected-after-a-freeze",
     breaks: "A leader that was frozen and replaced sends attempts that were waiting for a connection.",
-    file: "packages/server/src/invoker/native-wire.ts",
+    file: "packages/server/src/runtime/invoker/native-transport.ts",
     find: "    if (whenLeading === undefined || this.#pending.size === 0) this.#assignPending();",
     replace: "    if (this.#pending.size >= 0) this.#assignPending();",
   },
@@ -135,14 +135,14 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: "leads-with-another-secret",
     breaks: "A server joins the cluster although its id secret does not match the log's.",
-    file: "packages/server/src/partition/id-secret.ts",
+    file: "packages/server/src/runtime/processor/id-secret.ts",
     find: "    if (stored === undefined || stored === this.#mark || stored === this.#formerMark) return;",
     replace: '    if (stored !== "") return;',
   },
   {
     name: "time-of-the-last-start",
     breaks: "A server that takes over uses its own clock, although the previous leader's clock was ahead.",
-    file: "packages/server/src/partition/processor.ts",
+    file: "packages/server/src/runtime/processor/processor.ts",
     find: `    this.#batcher.skipTo(this.#options.log.tail());
     this.clock.startAt(this.tables.meta.now);`,
     replace: "    this.#batcher.skipTo(this.#options.log.tail());",

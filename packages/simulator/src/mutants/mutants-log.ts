@@ -6,7 +6,7 @@ const LOG = "packages/storage/src/log/";
 const WRITER = `${LOG}log-writer.ts`;
 const OPEN = `${LOG}open-log-directory.ts`;
 const RECOVER = `${LOG}recover.ts`;
-const CHECKPOINTER = "packages/server/src/partition/checkpointer.ts";
+const CHECKPOINTER = "packages/server/src/runtime/processor/checkpointer.ts";
 const TABLE = "packages/engine/src/tables/table.ts";
 const INVOCATION_TABLE = "packages/engine/src/tables/invocation-table.ts";
 

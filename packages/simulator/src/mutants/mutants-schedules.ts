@@ -3,10 +3,10 @@
 import type { Mutant } from "./mutant.ts";
 
 const DUE = "packages/engine/src/records/schedules-due.ts";
-const RULES = "packages/engine/src/rules/schedules.ts";
-const DECLARED = "packages/engine/src/rules/declared-schedules.ts";
-const TICKS = "packages/server/src/schedules/ticks.ts";
-const PLAN = "packages/server/src/schedules/schedule-plan.ts";
+const RULES = "packages/engine/src/rules/schedules/schedules.ts";
+const DECLARED = "packages/engine/src/rules/schedules/declared-schedules.ts";
+const TICKS = "packages/server/src/runtime/schedules/ticks.ts";
+const PLAN = "packages/server/src/runtime/schedules/schedule-plan.ts";
 const CHANGE = "packages/engine/src/records/change-schedule.ts";
 
 const all: readonly Mutant[] = [
@@ -48,7 +48,7 @@ const all: readonly Mutant[] = [
   {
     name: "schedule-runs-past-end",
     breaks: "A schedule has one more occurrence after its end time.",
-    file: "packages/server/src/schedules/calendar.ts",
+    file: "packages/server/src/runtime/schedules/calendar.ts",
     find: "return next <= this.#end ? next : undefined;",
     replace: "return next;",
   },

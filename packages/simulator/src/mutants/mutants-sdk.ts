@@ -23,7 +23,7 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "schema-runs-in-every-attempt",
     breaks: "A schema runs again in every attempt, so its defaults change during the invocation.",
-    file: "packages/sdk/src/context/schema-value.ts",
+    file: "packages/sdk/src/context/validate-stored-value.ts",
     find: "const noted = session.notes.get(stored.subject);",
     replace: "const noted = undefined;",
   },
@@ -38,7 +38,7 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "changed-schema-draws-again",
     breaks: "A changed schema replaces the recorded value with its own output.",
-    file: "packages/sdk/src/context/schema-value.ts",
+    file: "packages/sdk/src/context/validate-stored-value.ts",
     find: "addNewFields(recorded, checked.value, ",
     replace: "addNewFields(checked.value, recorded, ",
   },
@@ -59,7 +59,7 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "step-key-of-the-attempt",
     breaks: "A retried step has a different idempotency key.",
-    file: `${REPLAY}executions.ts`,
+    file: `${REPLAY}step-executions.ts`,
     find: "return this.#keptKey ?? stepKey(this.invocationId, this.completionId);",
     replace: "return `${this.invocationId}:${this.completionId * 1_000 + this.attempt}`;",
   },
@@ -102,7 +102,7 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "fencing-token-of-the-attempt",
     breaks: "Fencing tokens are reset for each invocation of a key.",
-    file: "packages/server/src/invoker/invoker.ts",
+    file: "packages/server/src/runtime/invoker/invoker.ts",
     find: "effect.start.fence = this.#options.position();",
     replace: "",
   },
@@ -124,7 +124,7 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "name-cut-inside-an-emoji",
     breaks: "During replay, a name with a lone surrogate is compared with the replacement that was stored.",
-    file: "packages/sdk/src/context/arguments.ts",
+    file: "packages/sdk/src/context/validate-arguments.ts",
     find: "return value.toWellFormed();",
     replace: "return value;",
   },
@@ -152,21 +152,21 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "randomness-of-the-attempt",
     breaks: "A handler gets different random numbers in each attempt.",
-    file: "packages/engine/src/rules/attempt-start.ts",
+    file: "packages/engine/src/rules/dispatch/attempt-start.ts",
     find: "randomSeed: deriveRandomSeed(row.seedId),",
     replace: "randomSeed: deriveRandomSeed(`${row.seedId}${row.attempt}`),",
   },
   {
     name: "lazy-state-taken-for-empty",
     breaks: "With lazy state, a handler treats its state as empty.",
-    file: "packages/engine/src/rules/attempt-start.ts",
+    file: "packages/engine/src/rules/dispatch/attempt-start.ts",
     find: "partialState: !isEager,",
     replace: "partialState: !keyed,",
   },
   {
     name: "cancel-not-thrown",
     breaks: "A cancellation does not interrupt the handler's wait.",
-    file: `${REPLAY}cancel-receipt.ts`,
+    file: `${REPLAY}once-cancellation.ts`,
     find: "operation.isCancelled = true;\n    operation.reject(this.#error);",
     replace: "operation.isCancelled = true;",
   },

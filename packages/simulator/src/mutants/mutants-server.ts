@@ -2,10 +2,10 @@
 
 import type { Mutant } from "./mutant.ts";
 
-const RESTART = "packages/server/src/admin/restart/";
-const PARTITION = "packages/server/src/partition/";
+const RESTART = "packages/server/src/admin/operations/restart/";
+const PARTITION = "packages/server/src/runtime/processor/";
 const PROCESSOR = `${PARTITION}processor.ts`;
-const INVOKER = "packages/server/src/invoker/invoker.ts";
+const INVOKER = "packages/server/src/runtime/invoker/invoker.ts";
 const ADD = "this.#batcher.add(applied, done === ignore ? undefined : done, waits);";
 
 export const serverMutants: readonly Mutant[] = [
@@ -100,7 +100,7 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "callee-restarted-with-its-caller",
     breaks: "A bulk restart restarts a callee together with the caller that calls it again.",
-    file: "packages/server/src/admin/actions/bulk-plan.ts",
+    file: "packages/server/src/admin/operations/bulk/bulk-plan.ts",
     find: "ids.has(each) || graph.node(each)?.restart !== undefined",
     replace: "each === id",
   },
@@ -114,21 +114,21 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "undone-step-kept",
     breaks: "A restart from the failed step keeps the results of steps that were undone.",
-    file: `${RESTART}step-outcomes.ts`,
+    file: `packages/server/src/admin/operations/journal/step-outcomes.ts`,
     find: 'if (undo === "done") step.outcome = "undone";',
     replace: "",
   },
   {
     name: "unknown-outcome-gets-a-new-key",
     breaks: "A restart gives a new idempotency key to a step that has exhausted its attempts.",
-    file: `${RESTART}fates.ts`,
+    file: `${RESTART}step-decisions.ts`,
     find: 'if (role !== "at-most-once") return "retry";',
     replace: 'if (role !== "at-most-once") return failure === undefined ? "retry" : "repeat";',
   },
   {
     name: "cancelled-restarted-with-many",
     breaks: "A bulk restart of failed invocations reruns work that was cancelled.",
-    file: `${RESTART}left-out.ts`,
+    file: `${RESTART}bulk-exclusions.ts`,
     find: "if (wasStopped(each)) {",
     replace: "if (wasStopped(each) && next !== id) {",
   },
@@ -195,21 +195,21 @@ export const serverMutants: readonly Mutant[] = [
     name: "next-attempt-goes-anywhere",
     breaks:
       "An attempt is not routed to the replica that may still be executing steps of the previous attempt.",
-    file: "packages/server/src/invoker/native-wire.ts",
+    file: "packages/server/src/runtime/invoker/native-transport.ts",
     find: "if (home !== undefined) return this.#connections.get(home);",
     replace: "",
   },
   {
     name: "replica-not-found-waited-for",
     breaks: "Attempts whose replica no longer exists wait for it forever.",
-    file: "packages/server/src/invoker/native-wire.ts",
+    file: "packages/server/src/runtime/invoker/native-transport.ts",
     find: "if (this.#stopHomeWait === undefined) return;",
     replace: "if (this.#stopHomeWait === undefined || this.#pending.size > 0) return;",
   },
   {
     name: "waiting-frame-overtaken",
     breaks: "A small notification overtakes larger ones that are waiting for credit.",
-    file: "packages/server/src/invoker/native-connection.ts",
+    file: "packages/server/src/runtime/invoker/native-connection.ts",
     find: "if (session.credit <= 0 || session.queue.length > 0) session.queue.push({ type, body });",
     replace: "if (session.credit - body.length <= 0) session.queue.push({ type, body });",
   },

@@ -3,13 +3,13 @@
 import type { Mutant } from "./mutant.ts";
 
 const ENGINE = "packages/engine/src/";
-const FEED = "packages/server/src/engine/stream-feed.ts";
+const FEED = "packages/server/src/runtime/engine/stream-feed.ts";
 
 const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
   {
     name: "streams-keep-a-failed-attempt",
     breaks: "The output of a step is not withdrawn when its attempt fails, so readers keep it twice.",
-    file: `${ENGINE}rules/attempt-end.ts`,
+    file: `${ENGINE}rules/lifecycle/attempt-end.ts`,
     find: 'closeStepOutput(context, row, "withdrawn");\n  const event',
     replace: "const event",
   },
@@ -44,21 +44,21 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
   {
     name: "lists-trust-the-cache",
     breaks: "A read returns cached items of a list that was cleared in the meantime.",
-    file: `${ENGINE}rules/lists.ts`,
+    file: `${ENGINE}rules/streams/state-lists.ts`,
     find: " && readListItems(tables, list, cachedTo - 1, cachedTo).hash === cachedHash",
     replace: "",
   },
   {
     name: "events-are-not-deduplicated",
     breaks: "An event that is sent again with the same ID starts its subscribers again.",
-    file: `${ENGINE}rules/event-topics.ts`,
+    file: `${ENGINE}rules/events/event-topics.ts`,
     find: "if (event.id !== undefined) tables.events.ids.insert(eventIdKey(event, event.id), position);",
     replace: "",
   },
   {
     name: "events-before-the-wait-are-lost",
     breaks: "A wait does not see an event that arrived between the creation of its invocation and the wait.",
-    file: `${ENGINE}rules/event-waits.ts`,
+    file: `${ENGINE}rules/journal/event-waits.ts`,
     find: "const since = eventStartPosition(row) -",
     replace: "const since = tables.events.log.position -",
   },
@@ -72,14 +72,14 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
   {
     name: "events-lose-a-slice-of-starts",
     breaks: "The subscribers that do not fit in one record are not started until another event arrives.",
-    file: `${ENGINE}rules/event-starts.ts`,
+    file: `${ENGINE}rules/lifecycle/start-subscribers.ts`,
     find: "context.tables.events.editLog().isStarting = false;",
     replace: "",
   },
   {
     name: "events-skip-to-the-newest",
     breaks: "A waiter that a later slice reaches receives a newer event, and misses its own.",
-    file: `${ENGINE}rules/event-waits.ts`,
+    file: `${ENGINE}rules/journal/event-waits.ts`,
     find: "eventAtOffset(tables, tables.events.topics.edit(topic), offset);",
     replace:
       "eventAtOffset(tables, tables.events.topics.edit(topic), tables.events.topics.edit(topic).next - 1);",
@@ -87,7 +87,7 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
   {
     name: "events-ignore-the-budget",
     breaks: "The record that accepts an event wakes all of its waiters.",
-    file: `${ENGINE}rules/event-waits.ts`,
+    file: `${ENGINE}rules/journal/event-waits.ts`,
     find: " && context.budget > 0",
     replace: "",
   },

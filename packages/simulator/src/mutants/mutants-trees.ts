@@ -8,7 +8,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
   {
     name: "kill-skips-large-trees",
     breaks: "A kill that does not fit in one record leaves the callees running.",
-    file: `${ENGINE}rules/kill-tree.ts`,
+    file: `${ENGINE}rules/lifecycle/kill-tree.ts`,
     find: "pushTasks(context, stack, killTasks(context.tables, row), { stopped: row.id });",
     replace: "",
     theme: "slices",
@@ -16,7 +16,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
   {
     name: "tasks-ignore-the-budget",
     breaks: "The second slice of a cancellation or kill visits all remaining callees.",
-    file: `${ENGINE}rules/run-tasks.ts`,
+    file: `${ENGINE}rules/lifecycle/run-deferred-tasks.ts`,
     find: " && spendBudget(context)",
     replace: "",
     theme: "slices",
@@ -24,7 +24,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
   {
     name: "failed-caller-does-not-wait",
     breaks: "A failed handler runs its undo steps after the first of its callees has ended.",
-    file: `${ENGINE}rules/ending-state.ts`,
+    file: `${ENGINE}rules/calls/callee-wait-state.ts`,
     find: "return calls === 1;",
     replace: "return calls > 0;",
     theme: "callees",
@@ -32,7 +32,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
   {
     name: "shared-callee-cancelled",
     breaks: "The failure of one caller cancels a callee for which another caller is waiting.",
-    file: `${ENGINE}rules/call-ownership.ts`,
+    file: `${ENGINE}rules/calls/call-ownership.ts`,
     find: "isOther(waiter) && ",
     replace: "false && ",
     theme: "callees",
@@ -40,7 +40,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
   {
     name: "cleanup-call-cancelled",
     breaks: "A cancellation interrupts the callee of a cleanup call.",
-    file: `${ENGINE}rules/call-ownership.ts`,
+    file: `${ENGINE}rules/calls/call-ownership.ts`,
     find: "command.isCleanup === true ?",
     replace: "false ?",
     theme: "callees",
@@ -48,7 +48,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
   {
     name: "probe-releases-nothing",
     breaks: "A failed caller waits forever for a remote callee that needs its key.",
-    file: `${ENGINE}rules/wait-probe.ts`,
+    file: `${ENGINE}rules/lifecycle/deadlock-probe.ts`,
     find: "releaseCancelledCall(context, call);",
     replace: "return;",
     theme: "remote-callees",

@@ -5,13 +5,13 @@ import { backlogMutants } from "./mutants-backlog.ts";
 import { bucketMutants } from "./mutants-buckets.ts";
 import { cancelMutants } from "./mutants-cancels.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
-import { stateMachineMutants } from "./mutants-fold.ts";
 import { logMutants } from "./mutants-log.ts";
 import { PARTITION_MUTANTS } from "./mutants-partitions.ts";
 import { rateMutants } from "./mutants-rates.ts";
 import { scheduleMutants } from "./mutants-schedules.ts";
 import { sdkMutants } from "./mutants-sdk.ts";
 import { serverMutants } from "./mutants-server.ts";
+import { stateMachineMutants } from "./mutants-state-machine.ts";
 import { STREAM_MUTANTS } from "./mutants-streams.ts";
 import { TREE_MUTANTS } from "./mutants-trees.ts";
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { createRandom } from "../random.ts";
-import type { ProgramOptions } from "./draft.ts";
 import { generateProgram } from "./generate.ts";
+import type { ProgramOptions } from "./program-builder.ts";
 import { THING_KEYS, type Node, type Program } from "./program.ts";
 import { SHARED_BY_ID } from "./shared-programs.ts";
 import { VERBS, verbsOf, type Verb } from "./verbs.ts";

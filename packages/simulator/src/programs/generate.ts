@@ -4,7 +4,7 @@
  */
 
 import type { Random } from "../random.ts";
-import { ProgramBuilder, handlerContext, type ProgramOptions } from "./draft.ts";
+import { ProgramBuilder, handlerContext, type ProgramOptions } from "./program-builder.ts";
 import { FRESH_KEY, THING_KEYS, type Program, type Target } from "./program.ts";
 import { blockRecipes } from "./recipes-blocks.ts";
 import { callRecipes } from "./recipes-calls.ts";

@@ -5,9 +5,9 @@ import { describe, it } from "node:test";
 
 import { createRandom } from "../random.ts";
 import { World } from "../testing/programs-world.ts";
-import type { ProgramOptions } from "./draft.ts";
 import { expectedOutcome, isExpected, withoutSkippedUndos } from "./expected-outcome.ts";
 import { generateProgram } from "./generate.ts";
+import type { ProgramOptions } from "./program-builder.ts";
 import type { Program } from "./program.ts";
 
 const BATCHES = 4;

@@ -1,6 +1,6 @@
 /** Recipes for nodes that contain other nodes: branches, loops and blocks. */
 
-import type { ProgramBuilder, Recipe, NodeContext } from "./draft.ts";
+import type { ProgramBuilder, Recipe, NodeContext } from "./program-builder.ts";
 import type { BranchesNode, Node } from "./program.ts";
 import { caughtIf } from "./recipes-leaves.ts";
 

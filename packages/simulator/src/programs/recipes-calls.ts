@@ -1,6 +1,6 @@
 /** Recipes for nodes that involve other invocations: calls, sends and queries. */
 
-import type { ProgramBuilder, Recipe, NodeContext } from "./draft.ts";
+import type { ProgramBuilder, Recipe, NodeContext } from "./program-builder.ts";
 import { FRESH_KEY, OWN_KEY, THING_KEYS, type AfterSend, type Program, type Target } from "./program.ts";
 import { caught, caughtIf } from "./recipes-leaves.ts";
 import { POOL_KEYS, poolProgram, SHARED_BY_ID } from "./shared-programs.ts";

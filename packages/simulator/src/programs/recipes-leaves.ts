@@ -1,6 +1,6 @@
 /** Recipes for nodes that contain no other program: steps, sleeps, waits, state operations and failures. */
 
-import type { ProgramBuilder, Family, Recipe, NodeContext } from "./draft.ts";
+import type { ProgramBuilder, Family, Recipe, NodeContext } from "./program-builder.ts";
 import {
   isAlwaysRejected,
   PROMISE_NAMES,

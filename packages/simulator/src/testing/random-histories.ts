@@ -2,7 +2,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { playHistory } from "../../../engine/src/testing/any-history.ts";
+import { playHistory } from "../../../engine/src/testing/random-history.ts";
 import { modelWatcher } from "../model/histories.ts";
 import { THEMES } from "../themes.ts";
 

@@ -8,8 +8,8 @@ import { EmbeddedLog, Engine, MemoryStore } from "@holdfast/server/internals";
 import type { CheckpointStore, EngineOptions, HttpHandler } from "@holdfast/server/internals";
 
 import type { WorldEvent } from "../invariants/world-event.ts";
+import { EngineEnvironment } from "./engine-environment.ts";
 import type { EngineMachine } from "./engine-machine.ts";
-import { EngineEnvironment } from "./engine-surroundings.ts";
 import { DelayQueue, Lifetime } from "./lifetime.ts";
 import { batchesOf, ObservedLog } from "./observed-log.ts";
 import { processClock } from "./process-clock.ts";

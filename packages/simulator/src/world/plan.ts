@@ -11,7 +11,7 @@ import type { Random } from "../random.ts";
 import type { ClusterFault } from "./cluster/cluster-fault.ts";
 import type { LinkFault } from "./partitions/link-connection.ts";
 import { drawActions, DRAWN_ACTIONS } from "./plan-actions.ts";
-import { drawRepeats } from "./plan-again.ts";
+import { drawRepeats } from "./plan-repeats.ts";
 import type { EmitOperation, ReadOperation } from "./stream-clients.ts";
 import { drawTuning, SMALL_JOURNAL_ENTRIES, type Tuning } from "./tuning.ts";
 

@@ -29,8 +29,8 @@ import {
   type BackupFile,
   type PackedBackup,
 } from "./archive.ts";
+import { backUpOffline } from "./offline-backup.ts";
 import { DirectoryNotEmptyError, restoreBackup } from "./restore.ts";
-import { backUpOffline } from "./stopped-directory.ts";
 import { readTarHeader, tarHeader } from "./tar.ts";
 
 type Bytes = Uint8Array<ArrayBufferLike>;

@@ -30,7 +30,7 @@ import { NodeDisk } from "../log/node-disk.ts";
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "../log/segment.ts";
 import { generationName, LAYOUT_FILE, partitionDirectories, writeLayout } from "../partition-layout.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
-import { isSystemEntry } from "../system-entries.ts";
+import { isSystemEntry } from "../system-files.ts";
 import { BACKUP_GENERATION, BackupDamagedError, unpackBackup, type BackupManifest } from "./archive.ts";
 
 const FILE_MODE = 0o600;

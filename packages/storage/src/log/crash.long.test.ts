@@ -10,7 +10,7 @@ import { sequence } from "./log.contract.ts";
 import type { LogBatch } from "./log.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
 import { FaultDisk, STOPPED } from "./testing/fault-disk.ts";
-import { newLogFixture, readLog } from "./testing/log-lab.ts";
+import { newLogFixture, readLog } from "./testing/log-fixture.ts";
 
 /**
  * Tracks what the log is allowed to contain. Every submitted payload is unique, so a payload that reappears from an

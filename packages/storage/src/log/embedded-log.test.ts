@@ -17,7 +17,7 @@ import { LogCorruptError, LogFailedError, LogTrimmedError, type AppendOutcome } 
 import { NodeDisk } from "./node-disk.ts";
 import { scanLog } from "./recover.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
-import { newLogFixture } from "./testing/log-lab.ts";
+import { newLogFixture } from "./testing/log-fixture.ts";
 import { WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
 
 logContract(

@@ -11,10 +11,10 @@ import { crc32 } from "node:zlib";
 
 import { NONCE_BYTES } from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
-import { MailboxReceiver } from "./mailbox.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { describeFailure, WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
 import type { WorkerMessage, WorkerOptions } from "./writer-link.ts";
+import { MailboxReceiver } from "./writer-mailbox.ts";
 
 /**
  * The idle time before a seal is written, in milliseconds. It is long enough to avoid sealing between the steps of one

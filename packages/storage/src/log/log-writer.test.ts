@@ -10,7 +10,7 @@ import { LogFailedError, LogTrimmedError } from "./log.ts";
 import { scanLog } from "./recover.ts";
 import { decodeSegmentHeader, type SegmentHeader } from "./segment.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
-import { append, DIRECTORY, newLogFixture, readLog, type LogFixture } from "./testing/log-lab.ts";
+import { append, DIRECTORY, newLogFixture, readLog, type LogFixture } from "./testing/log-fixture.ts";
 
 function openLog(segmentBytes = 8192, seed = 1): LogFixture & { readonly writer: LogWriter } {
   const fixture = newLogFixture(seed, segmentBytes);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { LogWriter } from "./log-writer.ts";
-import { append, newLogFixture, readLog, type LogFixture } from "./testing/log-lab.ts";
+import { append, newLogFixture, readLog, type LogFixture } from "./testing/log-fixture.ts";
 
 /** Opens the log, and stops after the new segment has its name but before that name is durable. */
 function interruptOpen({ disk, options }: LogFixture): void {

@@ -13,7 +13,7 @@ import { LogCorruptError, LogVersionError, type LogBatch, type LogCorruptionRepo
 import { recoverLog, scanLog, type LogRecovery } from "./recover.ts";
 import { SEGMENT_VERSION } from "./segment.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
-import { append, DIRECTORY, newLogFixture, readLog } from "./testing/log-lab.ts";
+import { append, DIRECTORY, newLogFixture, readLog } from "./testing/log-fixture.ts";
 
 const SEGMENT_BYTES = 2560;
 

@@ -1,15 +1,15 @@
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 
-import { startWorker } from "../worker-source.ts";
+import { startWorker } from "../start-worker.ts";
 import { packGroup } from "./frame-group.ts";
 import { LogWriter } from "./log-writer.ts";
 import { LogFailedError, type NewBatch } from "./log.ts";
-import { MAILBOX_SLOTS, MailboxSender } from "./mailbox.ts";
 import { queueMicrotask } from "./microtask.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
 import type { DurableTailRecord } from "./recover.ts";
 import { describeFailure, WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
+import { MAILBOX_SLOTS, MailboxSender } from "./writer-mailbox.ts";
 
 /** The connection to the writer, which replies to requests in order. */
 export interface WriterLink {

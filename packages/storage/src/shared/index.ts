@@ -8,14 +8,14 @@ export type {
   StoredEntry,
 } from "./entry-store.ts";
 export { FileIncompleteError } from "./entry-store.ts";
-export { decodeEntry, NO_HASH_BYTES } from "./entry.ts";
-export { EntryMemory, MemoryEntryStore, type RequestTransport } from "./memory-entries.ts";
+export { decodeEntry, NO_HASH_BYTES } from "./entry-codec.ts";
+export { EntryMemory, MemoryEntryStore, type RequestTransport } from "./memory-entry-store.ts";
 export {
   newMarkerId,
   putPartitionMarker,
   readPartitionMarker,
   type PartitionMarker,
 } from "./partition-marker.ts";
-export { rechunk } from "./parts-of.ts";
+export { rechunk } from "./rechunk.ts";
 export { scanForGaps } from "./scan-for-gaps.ts";
 export { LogMovedError, SharedLog, LOG_USED_KEY } from "./shared-log.ts";

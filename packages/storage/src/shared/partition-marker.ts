@@ -7,8 +7,8 @@ import { randomBytes } from "node:crypto";
 
 import type { PartitionLayout } from "@holdfast/engine";
 
+import { decodeEntry, encodeEntry, NO_HASH } from "./entry-codec.ts";
 import type { EntryStore } from "./entry-store.ts";
-import { decodeEntry, encodeEntry, NO_HASH } from "./entry.ts";
 
 /** No program supports this edition, so servers from before partitions reject the log. */
 const EDITION = 0xffff;

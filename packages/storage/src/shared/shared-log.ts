@@ -30,7 +30,6 @@ import {
   type NewBatch,
   type PartitionLog,
 } from "../log/log.ts";
-import type { EntryStore, StoredEntry } from "./entry-store.ts";
 import {
   sharedLogCorruption,
   encodeEntry,
@@ -38,7 +37,8 @@ import {
   type SharedLogEntry,
   type EntryKind,
   type EntryHash,
-} from "./entry.ts";
+} from "./entry-codec.ts";
+import type { EntryStore, StoredEntry } from "./entry-store.ts";
 import { readVerifiedEntries } from "./verified-read.ts";
 
 /** The range of delays before an unknown outcome is looked up again, in milliseconds. */

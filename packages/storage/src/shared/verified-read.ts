@@ -1,7 +1,7 @@
 /** Reads entries of a shared log, and verifies their checksums and their chain. */
 
+import { sharedLogCorruption, decodeEntry, type SharedLogEntry, type EntryHash } from "./entry-codec.ts";
 import type { EntryStore, StoredEntry } from "./entry-store.ts";
-import { sharedLogCorruption, decodeEntry, type SharedLogEntry, type EntryHash } from "./entry.ts";
 
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
 const ELSEWHERE_MAX = 10;

@@ -9,15 +9,15 @@ import { afterEach, before, beforeEach, describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { SqliteStore } from "./sqlite-store.ts";
-import { put, row } from "./store.contract.ts";
+import { put, row } from "./checkpoint-store.contract.ts";
 import {
   StoreCorruptError,
   StoreFormatError,
   type CheckpointStore,
   type InvocationQuery,
   type RowWrite,
-} from "./store.ts";
+} from "./checkpoint-store.ts";
+import { SqliteStore } from "./sqlite-store.ts";
 
 /**
  * The distance between flipped bytes. It is odd, so that every kind of byte in a page is hit. `HOLDFAST_FLIP_STEP=1` flips

@@ -5,11 +5,11 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { service } from "../../../engine/src/testing/handlers.ts";
-import { World } from "../../../engine/src/testing/world.ts";
+import { service } from "../../../engine/src/testing/manifest-builders.ts";
+import { World } from "../../../engine/src/testing/test-world.ts";
+import type { CheckpointStore, FailureQuery, RowWrite } from "./checkpoint-store.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { SqliteStore } from "./sqlite-store.ts";
-import type { CheckpointStore, FailureQuery, RowWrite } from "./store.ts";
 
 const FAILED = 30;
 

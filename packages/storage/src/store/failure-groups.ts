@@ -9,7 +9,7 @@ import {
 } from "@holdfast/engine";
 import { hasTags, type Tags } from "@holdfast/engine";
 
-import type { FailureGroup, FailureQuery } from "./store.ts";
+import type { FailureGroup, FailureQuery } from "./checkpoint-store.ts";
 import { TagValueCounter } from "./tag-counts.ts";
 
 /**

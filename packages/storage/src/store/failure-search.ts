@@ -7,6 +7,7 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { journalChunkKey, mayHaveFailed } from "@holdfast/engine";
 
+import type { FailureQuery, FoundFailures } from "./checkpoint-store.ts";
 import {
   FailureGrouper,
   readStoredFailure,
@@ -16,7 +17,6 @@ import {
 import { FAILURE_GROUP_FUNCTION } from "./invocation-search.ts";
 import type { StoreRows } from "./store-rows.ts";
 import type { StoredGroup } from "./store-state.ts";
-import type { FailureQuery, FoundFailures } from "./store.ts";
 
 /** The maximum number of cached rows, which take about 30 MB. */
 const REMEMBERED_MAX = 300_000;

@@ -2,10 +2,10 @@
 
 import type { StatementSync } from "node:sqlite";
 
+import type { CountedConditions, MatchingCount, TagCounts, TagQuery } from "./checkpoint-store.ts";
 import { containsCondition, indexRanges } from "./invocation-search.ts";
 import type { StoreRows } from "./store-rows.ts";
 import type { StoredGroup } from "./store-state.ts";
-import type { CountedConditions, MatchingCount, TagCounts, TagQuery } from "./store.ts";
 import { TagValueCounter, tagSearchStrings } from "./tag-counts.ts";
 
 /** Counts the matches using an index, without reading rows. A million entries take about 100 ms. */

@@ -14,7 +14,7 @@ import {
   type InvocationOrder,
   type InvocationCursor,
   type InvocationQuery,
-} from "./store.ts";
+} from "./checkpoint-store.ts";
 
 type Found = { readonly id: string; readonly columns: InvocationColumns };
 

@@ -1,9 +1,9 @@
 /** Reads invocation rows, joined with the text columns of their groups. */
 
+import type { InvocationColumns } from "./checkpoint-store.ts";
 import { UnreadableValueError } from "./store-damage.ts";
-import type { InvocationColumns } from "./store.ts";
 import { readStoredKey, selectKeySql } from "./stored-key.ts";
-import { decompressValue } from "./stored-value.ts";
+import { decompressValue } from "./value-compression.ts";
 
 /**
  * Selects the columns that `readColumns` reads, plus id, number, value and checksum. Callers append a condition on `i`. A row

@@ -11,6 +11,13 @@ import type { StatementSync } from "node:sqlite";
 
 import { mayHaveFailed } from "@holdfast/engine";
 
+import type {
+  GroupOrder,
+  InvocationHit,
+  InvocationOrder,
+  InvocationCursor,
+  SearchQuery,
+} from "./checkpoint-store.ts";
 import {
   comparePositions,
   compareSortValues,
@@ -25,8 +32,7 @@ import { readBlob, readColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts"
 import { invocationChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import type { StoredGroup } from "./store-state.ts";
-import type { GroupOrder, InvocationHit, InvocationOrder, InvocationCursor, SearchQuery } from "./store.ts";
-import { IS_COMPRESSED_SQL } from "./stored-value.ts";
+import { IS_COMPRESSED_SQL } from "./value-compression.ts";
 
 const SELECT_BY_ID = `${SELECT_INVOCATIONS} WHERE i.id = ?`;
 

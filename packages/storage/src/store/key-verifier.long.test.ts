@@ -5,9 +5,9 @@ import { test } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
+import { put } from "./checkpoint-store.contract.ts";
+import { StoreCorruptError } from "./checkpoint-store.ts";
 import { SqliteStore } from "./sqlite-store.ts";
-import { put } from "./store.contract.ts";
-import { StoreCorruptError } from "./store.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, index) => `key-${10 + index}-${"x".repeat(500)}`);
 const NAMES = {

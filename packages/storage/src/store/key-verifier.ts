@@ -6,10 +6,10 @@
 
 import type { StatementSync } from "node:sqlite";
 
+import type { StoreTable } from "./checkpoint-store.ts";
 import { readBlob } from "./invocation-rows.ts";
 import { rowChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
-import type { StoreTable } from "./store.ts";
 import { readStoredKey, selectKeySql } from "./stored-key.ts";
 
 type KeyedTable = Exclude<StoreTable, "journal">;

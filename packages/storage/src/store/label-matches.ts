@@ -2,7 +2,7 @@
 
 import { splitTag, type Invocation } from "@holdfast/engine";
 
-import type { FoundLabels } from "./store.ts";
+import type { FoundLabels } from "./checkpoint-store.ts";
 
 /** The maximum number of tags, and of invocations. Exact matches may double it, so that prefixes never crowd them out. */
 const MATCHES_MAX = 20;

@@ -1,5 +1,5 @@
+import { storeContract } from "./checkpoint-store.contract.ts";
 import { MemoryStore, StoreMemory } from "./memory-store.ts";
-import { storeContract } from "./store.contract.ts";
 
 storeContract("the memory store", () => {
   const memory = new StoreMemory();

@@ -1,15 +1,6 @@
 import { journalChunkKey, decodeInvocation, mayHaveFailed } from "@holdfast/engine";
 
 import { queueMicrotask } from "../log/microtask.ts";
-import { FailureGrouper, readStoredFailure, type StoredFailure } from "./failure-groups.ts";
-import {
-  compareInvocations,
-  compareSortValues,
-  matchesQuery,
-  meetsConditions,
-  withCurrentReason,
-} from "./invocation-order.ts";
-import { LabelMatches } from "./label-matches.ts";
 import type {
   CheckpointStore,
   CountedConditions,
@@ -28,7 +19,16 @@ import type {
   StoreTable,
   TagCounts,
   TagQuery,
-} from "./store.ts";
+} from "./checkpoint-store.ts";
+import { FailureGrouper, readStoredFailure, type StoredFailure } from "./failure-groups.ts";
+import {
+  compareInvocations,
+  compareSortValues,
+  matchesQuery,
+  meetsConditions,
+  withCurrentReason,
+} from "./invocation-order.ts";
+import { LabelMatches } from "./label-matches.ts";
 import { TagValueCounter } from "./tag-counts.ts";
 
 type Row = { readonly value: Uint8Array; readonly columns: InvocationColumns | undefined };

@@ -1,6 +1,6 @@
 import { readBlockWrites, type WriteBlock } from "@holdfast/engine/packed-writes";
 
-import type { RowWrite, StoreTable } from "./store.ts";
+import type { RowWrite, StoreTable } from "./checkpoint-store.ts";
 
 export const STORE_TABLES: readonly StoreTable[] = [
   "invocations",

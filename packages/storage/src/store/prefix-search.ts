@@ -7,13 +7,13 @@ import type { StatementSync } from "node:sqlite";
 
 import { decodeInvocation } from "@holdfast/engine";
 
+import type { FoundLabels, KeyQuery } from "./checkpoint-store.ts";
 import { prefixUpperBound } from "./invocation-search.ts";
 import { LabelMatches } from "./label-matches.ts";
 import type { StoreRows } from "./store-rows.ts";
 import type { StoredGroup } from "./store-state.ts";
-import type { FoundLabels, KeyQuery } from "./store.ts";
 import { readStoredKey, selectKeySql } from "./stored-key.ts";
-import { IS_COMPRESSED_SQL } from "./stored-value.ts";
+import { IS_COMPRESSED_SQL } from "./value-compression.ts";
 
 type Prepare = (sql: string) => StatementSync;
 

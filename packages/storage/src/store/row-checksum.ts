@@ -8,7 +8,7 @@
 
 import { crc32 } from "node:zlib";
 
-import type { InvocationColumns, StoreTable } from "./store.ts";
+import type { InvocationColumns, StoreTable } from "./checkpoint-store.ts";
 
 const SEPARATOR = "\0";
 

@@ -2,7 +2,7 @@
 
 import type { RowSource } from "@holdfast/engine";
 
-import type { CheckpointStore, ScannedTable, StoreTable } from "./store.ts";
+import type { CheckpointStore, ScannedTable, StoreTable } from "./checkpoint-store.ts";
 
 export function rowSource(store: CheckpointStore): RowSource {
   return {

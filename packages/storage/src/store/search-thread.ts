@@ -1,8 +1,7 @@
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 
-import { startWorker } from "../worker-source.ts";
-import type { SearchReply, SearchRequest, SearchWorkerOptions } from "./search-worker.ts";
+import { startWorker } from "../start-worker.ts";
 import {
   StoreCorruptError,
   type CountedConditions,
@@ -15,7 +14,8 @@ import {
   type SearchQuery,
   type TagCounts,
   type TagQuery,
-} from "./store.ts";
+} from "./checkpoint-store.ts";
+import type { SearchReply, SearchRequest, SearchWorkerOptions } from "./search-worker.ts";
 
 type Waiting = { readonly resolve: (reply: SearchReply) => void; readonly reject: (reason: Error) => void };
 /** A running thread. `waiting` has one element per pending request, in order. */

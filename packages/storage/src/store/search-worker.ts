@@ -4,16 +4,6 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { parentPort, workerData } from "node:worker_threads";
 
 import { errorMessage } from "../error-message.ts";
-import { FailureSearch } from "./failure-search.ts";
-import { countByTag, countMatching } from "./invocation-count.ts";
-import { InvocationSearch } from "./invocation-search.ts";
-import { findKeys, findLabels } from "./prefix-search.ts";
-import { toCorruptError, UnreadableValueError } from "./store-damage.ts";
-import { statementCache } from "./store-file.ts";
-import { StoreRows } from "./store-rows.ts";
-import { openForReading } from "./store-schema.ts";
-import { scrubStore } from "./store-scrub.ts";
-import { SELECT_STATE, parseStoreState, type StoreState } from "./store-state.ts";
 import {
   StoreCorruptError,
   type CountedConditions,
@@ -27,7 +17,17 @@ import {
   type StoreDamageReport,
   type TagCounts,
   type TagQuery,
-} from "./store.ts";
+} from "./checkpoint-store.ts";
+import { FailureSearch } from "./failure-search.ts";
+import { countByTag, countMatching } from "./invocation-count.ts";
+import { InvocationSearch } from "./invocation-search.ts";
+import { findKeys, findLabels } from "./prefix-search.ts";
+import { openForReading } from "./store-connection.ts";
+import { toCorruptError, UnreadableValueError } from "./store-damage.ts";
+import { statementCache } from "./store-file.ts";
+import { StoreRows } from "./store-rows.ts";
+import { scrubStore } from "./store-scrub.ts";
+import { SELECT_STATE, parseStoreState, type StoreState } from "./store-state.ts";
 
 export type SearchRequest =
   | { readonly kind: "find"; readonly query: SearchQuery }

@@ -9,7 +9,7 @@ import { SqliteStore } from "./sqlite-store.ts";
 const KILLS = 4;
 const ROWS = 700;
 
-const IMPORTS = ["./sqlite-store.ts", "./store.contract.ts"].map(
+const IMPORTS = ["./sqlite-store.ts", "./checkpoint-store.contract.ts"].map(
   (path) => new URL(path, import.meta.url).href,
 );
 

@@ -7,11 +7,11 @@ import { beforeEach, describe, it } from "node:test";
 import { PackedWrites } from "@holdfast/engine/packed-writes";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { bulk, bytes, put, removal, remove, row, storeContract } from "./checkpoint-store.contract.ts";
+import { StoreFormatError, type CheckpointStore, type RowWrite } from "./checkpoint-store.ts";
 import { SqliteStore } from "./sqlite-store.ts";
-import { openForWriting } from "./store-schema.ts";
-import { bulk, bytes, put, removal, remove, row, storeContract } from "./store.contract.ts";
-import { StoreFormatError, type CheckpointStore, type RowWrite } from "./store.ts";
-import { COMPRESSED_BYTES_MIN } from "./stored-value.ts";
+import { openForWriting } from "./store-connection.ts";
+import { COMPRESSED_BYTES_MIN } from "./value-compression.ts";
 
 storeContract("the SQLite store", () => {
   const place = new TemporaryDirectory().path;

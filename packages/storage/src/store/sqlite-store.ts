@@ -6,18 +6,6 @@ import { setImmediate } from "node:timers";
 import { readBlockKeys, PackedWrites } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
-import { InvocationSearch } from "./invocation-search.ts";
-import { KeyVerifier } from "./key-verifier.ts";
-import { FILTERED_TABLES, TableKeyFilters } from "./known-keys.ts";
-import { ScrubSchedule } from "./scrub-schedule.ts";
-import { SearchThread } from "./search-thread.ts";
-import { toCorruptError, storeCorruptError, type DamageLocation } from "./store-damage.ts";
-import { statementCache } from "./store-file.ts";
-import { markDamaged, prepareStoreFile } from "./store-preparation.ts";
-import { StoreRows } from "./store-rows.ts";
-import { openForReading } from "./store-schema.ts";
-import { SELECT_STATE, parseStoreState, type StoreState } from "./store-state.ts";
-import { StoreThread } from "./store-thread.ts";
 import {
   StoreCorruptError,
   type CheckpointStore,
@@ -37,8 +25,20 @@ import {
   type StoreTable,
   type TagCounts,
   type TagQuery,
-} from "./store.ts";
+} from "./checkpoint-store.ts";
+import { InvocationSearch } from "./invocation-search.ts";
+import { KeyVerifier } from "./key-verifier.ts";
+import { ScrubSchedule } from "./scrub-schedule.ts";
+import { SearchThread } from "./search-thread.ts";
+import { openForReading } from "./store-connection.ts";
+import { toCorruptError, storeCorruptError, type DamageLocation } from "./store-damage.ts";
+import { statementCache } from "./store-file.ts";
+import { markDamaged, prepareStoreFile } from "./store-preparation.ts";
+import { StoreRows } from "./store-rows.ts";
+import { SELECT_STATE, parseStoreState, type StoreState } from "./store-state.ts";
+import { StoreThread } from "./store-thread.ts";
 import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { FILTERED_TABLES, TableKeyFilters } from "./table-key-filters.ts";
 
 const FILE_NAME = "checkpoint.db";
 const DIRECTORY_MODE = 0o700;

@@ -7,8 +7,8 @@ import { test, type TestContext } from "node:test";
 
 import { seededRandom, temporaryDirectory } from "@holdfast/testkit";
 
+import type { RowWrite, StoreFileCopy } from "./checkpoint-store.ts";
 import { SqliteStore } from "./sqlite-store.ts";
-import type { RowWrite, StoreFileCopy } from "./store.ts";
 
 const KEYS = 3_000;
 

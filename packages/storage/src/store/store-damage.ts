@@ -1,7 +1,7 @@
 /** Converts signs of damage in a store, whether found by a checksum or by SQLite, into a single error type. */
 
 import { errorMessage } from "../error-message.ts";
-import { StoreCorruptError } from "./store.ts";
+import { StoreCorruptError } from "./checkpoint-store.ts";
 
 /** SQLite's primary result codes for a damaged or foreign file. */
 const SQLITE_ERROR = 1;

@@ -4,10 +4,10 @@ import { crc32 } from "node:zlib";
 
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
+import type { InvocationGroup } from "./checkpoint-store.ts";
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { SELECT_STATE, parseStoreState } from "./store-state.ts";
 import { SCHEMA_SQL } from "./store-tables.ts";
-import type { InvocationGroup } from "./store.ts";
 import { selectKeySql } from "./stored-key.ts";
 
 type StateRow = Readonly<Record<string, unknown>>;

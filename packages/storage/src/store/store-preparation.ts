@@ -1,5 +1,5 @@
 /**
- * Prepares the store's file when it is opened. This is separate from `store-schema.ts` so that the store's writer thread
+ * Prepares the store's file when it is opened. This is separate from `store-connection.ts` so that the store's writer thread
  * does not load the engine, which only upgrades need.
  */
 
@@ -9,10 +9,10 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
+import { openForWriting, pragma, requireFormat } from "./store-connection.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
 import { syncFile } from "./store-file.ts";
 import { OLD_FORMATS, CURRENT_FORMAT, RENUMBERED_FORMATS } from "./store-format.ts";
-import { openForWriting, pragma, requireFormat } from "./store-schema.ts";
 import { SCHEMA_SQL } from "./store-tables.ts";
 import { upgradedNotice, upgradeStore } from "./store-upgrade.ts";
 import { findDamage, schemaDamage } from "./store-verification.ts";

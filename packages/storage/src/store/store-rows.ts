@@ -5,7 +5,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import type { RowSource } from "@holdfast/engine";
 
 import { readBlob, readColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
-import { parseChunkKey, chunkKeySql } from "./journal-place.ts";
+import { parseChunkKey, chunkKeySql } from "./journal-chunk-key.ts";
 import { scanByCodeUnit } from "./key-range.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";

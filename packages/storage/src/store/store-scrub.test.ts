@@ -6,11 +6,11 @@ import { after, before, describe, it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { checkPageGroup } from "./page-accounting.ts";
+import { put, row } from "./checkpoint-store.contract.ts";
+import { StoreCorruptError } from "./checkpoint-store.ts";
+import { checkPageGroup } from "./sqlite-page-check.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 import { scrubStore } from "./store-scrub.ts";
-import { put, row } from "./store.contract.ts";
-import { StoreCorruptError } from "./store.ts";
 
 const PAGE_BYTES = 4096;
 

@@ -9,9 +9,9 @@
 import type { DatabaseSync } from "node:sqlite";
 
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
-import { checkPageGroup } from "./page-accounting.ts";
+import { checkPageGroup } from "./sqlite-page-check.ts";
+import { pragma } from "./store-connection.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
-import { pragma } from "./store-schema.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";
 import {
   CHECKSUM_MISMATCH,

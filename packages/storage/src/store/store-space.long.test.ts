@@ -13,9 +13,9 @@ import { setTimeout } from "node:timers/promises";
 import { PackedWrites } from "@holdfast/engine/packed-writes";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
+import { bulk, put, removal } from "./checkpoint-store.contract.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 import { StoreWriter } from "./store-writer.ts";
-import { bulk, put, removal } from "./store.contract.ts";
 
 describe("the SQLite store", () => {
   let dir = "";

@@ -6,7 +6,7 @@
 
 import { crc32 } from "node:zlib";
 
-import type { InvocationCount } from "./store.ts";
+import type { InvocationCount } from "./checkpoint-store.ts";
 
 /** A stored group. Invocation rows refer to it by `id`. */
 export type StoredGroup = InvocationCount & { readonly id: number };

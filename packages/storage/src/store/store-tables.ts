@@ -2,8 +2,8 @@
 
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
+import type { StoreTable } from "./checkpoint-store.ts";
 import { stateChecksum } from "./store-state.ts";
-import type { StoreTable } from "./store.ts";
 
 /** The SQLite application ID that identifies a Holdfast store: "HFST". */
 export const APPLICATION_ID = 0x48465354;

@@ -4,9 +4,9 @@ import type { Worker } from "node:worker_threads";
 import { copiedBlock, partsOfBlock, type WriteBlock } from "@holdfast/engine/packed-writes";
 
 import { copyInSlices } from "../sliced-copy.ts";
-import { startWorker } from "../worker-source.ts";
+import { startWorker } from "../start-worker.ts";
+import { StoreCorruptError } from "./checkpoint-store.ts";
 import type { StoreReply, StoreRequest, StoreWorkerOptions } from "./store-worker.ts";
-import { StoreCorruptError } from "./store.ts";
 
 type Waiting = {
   readonly resolve: (reply: StoreReply) => void;

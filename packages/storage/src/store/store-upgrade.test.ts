@@ -7,8 +7,8 @@ import { beforeEach, describe, it } from "node:test";
 
 import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
+import { StoreCorruptError, StoreUpgradeError } from "./checkpoint-store.ts";
 import { SqliteStore } from "./sqlite-store.ts";
-import { StoreCorruptError, StoreUpgradeError } from "./store.ts";
 import { makeFormat3Store } from "./testing/format-3-store.ts";
 
 const QUIET = { throwIfNoEntry: false } as const;

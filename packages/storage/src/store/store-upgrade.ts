@@ -19,6 +19,7 @@ import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { errorMessage } from "../error-message.ts";
 import { NodeDisk } from "../log/node-disk.ts";
+import { StoreCorruptError, StoreUpgradeError } from "./checkpoint-store.ts";
 import { readBlob, readColumns } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
@@ -37,7 +38,6 @@ import {
   SELECT_CHUNKS,
   type FoundDamage,
 } from "./store-verification.ts";
-import { StoreCorruptError, StoreUpgradeError } from "./store.ts";
 import { readStoredKey, selectKeySql } from "./stored-key.ts";
 
 const FILE_MODE = 0o600;

@@ -7,7 +7,7 @@ import { DatabaseSync } from "node:sqlite";
 
 import { errorMessage } from "../error-message.ts";
 import { readBlob, readColumns } from "./invocation-rows.ts";
-import { ENTRY_INDEX_BITS } from "./journal-place.ts";
+import { ENTRY_INDEX_BITS } from "./journal-chunk-key.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import type { StoreFormat } from "./store-format.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";

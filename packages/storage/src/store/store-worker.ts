@@ -5,9 +5,9 @@ import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import type { WriteBlock } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
+import { StoreCorruptError, type StoreDamageReport } from "./checkpoint-store.ts";
 import { toCorruptError } from "./store-damage.ts";
 import { StoreWriter } from "./store-writer.ts";
-import { StoreCorruptError, type StoreDamageReport } from "./store.ts";
 
 export type StoreRequest =
   | { readonly kind: "write"; readonly block: WriteBlock }

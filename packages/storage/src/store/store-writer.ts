@@ -2,16 +2,16 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 
 import type { WriteBlock } from "@holdfast/engine/packed-writes";
 
-import { parseChunkKey, chunkKeySql } from "./journal-place.ts";
+import type { InvocationGroup, RowWrite, StoreTable } from "./checkpoint-store.ts";
+import { parseChunkKey, chunkKeySql } from "./journal-chunk-key.ts";
 import { unpackWrites } from "./packed-writes.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
+import { BUSY_TIMEOUT_MS, openForWriting } from "./store-connection.ts";
 import { StoreCopy } from "./store-copy.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import { limitFileSize, statementCache } from "./store-file.ts";
-import { BUSY_TIMEOUT_MS, openForWriting } from "./store-schema.ts";
 import { SELECT_STATE, stateChecksum, parseStoreState, type StoredGroup } from "./store-state.ts";
-import type { InvocationGroup, RowWrite, StoreTable } from "./store.ts";
-import { compressValue } from "./stored-value.ts";
+import { compressValue } from "./value-compression.ts";
 
 /** The size in pages (16 MiB) at which the write-ahead log is moved into the database. */
 const CHECKPOINT_PAGES = 4096;

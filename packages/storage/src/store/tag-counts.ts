@@ -3,7 +3,7 @@
 import { decodeInvocation } from "@holdfast/engine";
 import { hasTags, getTag, type Tags, type TagValues } from "@holdfast/engine";
 
-import type { TagCounts, TagQuery } from "./store.ts";
+import type { TagCounts, TagQuery } from "./checkpoint-store.ts";
 
 /**
  * The maximum number of values in a response, most frequent first. A tag such as an order id has a different value for each

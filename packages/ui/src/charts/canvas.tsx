@@ -5,7 +5,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 
 import { useTheme } from "../layout/theme.tsx";
-import { formatClock, formatDay } from "../text/shown-time.ts";
+import { formatClock, formatDay } from "../text/format-time.ts";
 import { axisTicks } from "./axis-ticks.ts";
 import { formatChartValue, type ChartLine, type ChartSpec } from "./chart-spec.ts";
 import { intervalCount, unfinishedShare, type Intervals, type IntervalValues } from "./intervals.ts";

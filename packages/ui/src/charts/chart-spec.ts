@@ -1,9 +1,9 @@
 /** The description of a chart, which the pages build from their data. */
 import { formatBytes } from "@holdfast/protocol";
 
-import type { StatusTone } from "../components/state-mark.tsx";
-import { compactNumber, compactPercent } from "../text/compact.ts";
-import { formatElapsed } from "../text/shown-time.ts";
+import type { StatusTone } from "../components/status-badge.tsx";
+import { compactNumber, compactPercent } from "../text/compact-number.ts";
+import { formatElapsed } from "../text/format-time.ts";
 import type { AxisQuantity } from "./axis-ticks.ts";
 import type { IntervalValues } from "./intervals.ts";
 

@@ -4,8 +4,8 @@ import type { JSX, RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { Icon } from "../components/icon.tsx";
-import { UserText } from "../components/name.tsx";
-import { formatTimeRange } from "../text/shown-time.ts";
+import { UserText } from "../components/user-text.tsx";
+import { formatTimeRange } from "../text/format-time.ts";
 import { ChartCanvas, PLOT_INSET } from "./canvas.tsx";
 import { formatChartValue, type ChartMarker, type ChartSpec } from "./chart-spec.ts";
 import { intervalCount, unfinishedShare, type Intervals } from "./intervals.ts";

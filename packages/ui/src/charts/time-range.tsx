@@ -3,8 +3,8 @@ import { MINUTE, parseDuration, SECOND } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
 
 import { Icon } from "../components/icon.tsx";
-import { linkTo, parseRoute, type Route } from "../layout/place.ts";
-import { formatTimeRange } from "../text/shown-time.ts";
+import { linkTo, parseRoute, type Route } from "../layout/route.ts";
+import { formatTimeRange } from "../text/format-time.ts";
 
 export const RANGE_PRESETS = ["15m", "1h", "6h", "24h", "7d", "30d"] as const;
 export type RangePreset = (typeof RANGE_PRESETS)[number];

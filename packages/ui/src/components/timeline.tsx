@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from "preact";
 
 import { roundDuration } from "../charts/axis-ticks.ts";
-import { formatElapsed } from "../text/shown-time.ts";
+import { formatElapsed } from "../text/format-time.ts";
 
 /** The time range of a timeline, in epoch milliseconds. `to` must be greater than `from`. */
 export type TimeScale = { readonly from: number; readonly to: number };

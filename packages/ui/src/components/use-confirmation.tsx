@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ConfirmDialog } from "./question.tsx";
+import { ConfirmDialog } from "./confirm-dialog.tsx";
 
 type Request = {
   readonly title: string;

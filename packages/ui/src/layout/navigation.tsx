@@ -3,9 +3,9 @@ import { Fragment, type JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Icon, type IconName } from "../components/icon.tsx";
-import type { StatusTone } from "../components/state-mark.tsx";
-import { compactNumber } from "../text/compact.ts";
-import { linkTo } from "./place.ts";
+import type { StatusTone } from "../components/status-badge.tsx";
+import { compactNumber } from "../text/compact-number.ts";
+import { linkTo } from "./route.ts";
 
 export type NavigationCount = {
   readonly value: number;

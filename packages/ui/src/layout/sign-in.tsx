@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { fieldValue } from "../components/form-field.ts";
 import { Form } from "../components/form.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
-import { StatusIcon } from "../components/state-mark.tsx";
+import { StatusIcon } from "../components/status-badge.tsx";
 import { errorText } from "../text/error-text.ts";
 
 type SignInProps = {

@@ -4,10 +4,10 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { Icon, type IconName } from "../components/icon.tsx";
 import { isComposing } from "../components/input-events.ts";
-import { UserText } from "../components/name.tsx";
-import { Badge, type BadgeState } from "../components/state-mark.tsx";
+import { Badge, type BadgeState } from "../components/status-badge.tsx";
+import { UserText } from "../components/user-text.tsx";
 import type { NavigationEntry } from "../layout/navigation.tsx";
-import { linkTo } from "../layout/place.ts";
+import { linkTo } from "../layout/route.ts";
 import { errorText } from "../text/error-text.ts";
 
 export type SearchItem = {

@@ -1,8 +1,8 @@
 /** Takes the screenshots for the docs. */
 import { join } from "node:path";
 
+import { openTab, WIDE } from "./browser-tabs.ts";
 import { launch } from "./browser.ts";
-import { openTab, WIDE } from "./tabs.ts";
 
 type Shot = {
   readonly name: string;

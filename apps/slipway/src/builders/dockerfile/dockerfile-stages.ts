@@ -2,7 +2,7 @@
 
 import { posix } from "node:path";
 
-import { detectionError } from "../../app-files/manifest.ts";
+import { detectionError } from "../../app-files/package-json.ts";
 import {
   evaluateWord,
   expandVariables,

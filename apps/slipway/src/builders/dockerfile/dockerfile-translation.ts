@@ -5,9 +5,9 @@
 
 import { posix } from "node:path";
 
-import { detectionError } from "../../app-files/manifest.ts";
+import { detectionError } from "../../app-files/package-json.ts";
 import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
-import { parseBaseConfig, type BaseImageConfig } from "./base-config.ts";
+import { parseBaseConfig, type BaseImageConfig } from "./base-image-config.ts";
 import {
   BUILD_CONTEXTS_SINCE,
   BUILDAH_FEATURES,

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { detectionError } from "../../app-files/manifest.ts";
+import { detectionError } from "../../app-files/package-json.ts";
 import { readProcfile } from "../../app-files/procfile.ts";
 import { readText } from "../../app-files/text-files.ts";
 import type { ImageWriter } from "../../images/image-store.ts";
@@ -24,18 +24,18 @@ import { childEnvironment } from "../../processes/child-environment.ts";
 import { readChunks } from "../../storage/folder-blobs.ts";
 import { BUILD_DIR_VARIABLE, cacheScope } from "../build-environment.ts";
 import type { BuildLog } from "../build-log.ts";
-import type { BuildState } from "../build.ts";
+import type { BuildState } from "../build-state.ts";
 import { quotePosix } from "../host-shell.ts";
+import { readImageSettings } from "../image-settings.ts";
 import { runBuildStep } from "../run-step.ts";
-import { readImageSettings } from "../settings-of-image.ts";
 import { unsetVariablesWarning } from "../unset-variables.ts";
 import { baseImageLogins } from "./base-logins.ts";
-import { inspectTriggers } from "./base-triggers.ts";
 import { BuildahStorages } from "./buildah-storages.ts";
 import { BUILD_CONTEXTS_SINCE, buildahVersion } from "./buildah-version.ts";
 import { DockerIgnore } from "./docker-ignore.ts";
 import { translateDockerfile, type Translation, type TranslationInput } from "./dockerfile-translation.ts";
-import { hasUnkeyedTrigger, printWithCacheKeys } from "./layer-keys.ts";
+import { hasUnkeyedTrigger, printWithCacheKeys } from "./layer-cache-keys.ts";
+import { inspectTriggers } from "./onbuild-triggers.ts";
 import { EMPTY_CONTEXT, findUnknownUser } from "./stage-state.ts";
 
 /**

@@ -10,7 +10,7 @@
  *   and determines the owner.
  */
 
-import type { BaseImageConfig } from "./base-config.ts";
+import type { BaseImageConfig } from "./base-image-config.ts";
 import { parseArgDefaults } from "./dockerfile-stages.ts";
 import { evaluateWord, splitPair, splitWords, type Instruction } from "./dockerfile-syntax.ts";
 

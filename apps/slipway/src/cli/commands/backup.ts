@@ -6,8 +6,8 @@ import type { PackedBackup } from "@holdfast/server";
 import type { Command } from "commander";
 
 import { DatabaseError } from "../../database/database-error.ts";
+import { asRecord } from "../../model/as-record.ts";
 import { errorReason } from "../../model/error-reason.ts";
-import { asRecord } from "../../model/properties.ts";
 import { BackupError } from "../../platform/backup/backup-error.ts";
 import { MANIFEST_FILE, readBackup, type BackupManifest } from "../../platform/backup/backup-file.ts";
 import type { BackupInput } from "../../platform/backup/restore.ts";
@@ -147,7 +147,7 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
         "No backup was created: the connection to Slipway was lost. Retry the command.",
       );
     if (!isNotRunning(error) || explicitAddress(options, caller.environment) !== undefined) throw error;
-    const { backUpDirectory } = await import("../../platform/backup/stopped-backup.ts");
+    const { backUpDirectory } = await import("../../platform/backup/offline-backup.ts");
     return backUpDirectory(readConfig(options as SettingFlags, caller.environment, caller.folder));
   }
 }

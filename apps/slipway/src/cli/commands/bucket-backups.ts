@@ -9,7 +9,7 @@ import {
   UsageError,
   type SettingFlags,
 } from "../../platform/config.ts";
-import { formatRelative } from "../../text/elapsed.ts";
+import { formatRelative } from "../../text/format-time.ts";
 import { formatTable } from "../../text/table.ts";
 import type { CommandContext } from "../command-context.ts";
 

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { CanaryHarness } from "../../testing/canary-world.ts";
+import { CanaryHarness } from "../../testing/canary-harness.ts";
 import { runCommandLine } from "../program.ts";
 import { CommandHarness } from "../testing/command-harness.ts";
 

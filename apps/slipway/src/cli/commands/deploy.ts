@@ -65,7 +65,7 @@ async function begin(
     return send(context, { image, settings, ...target });
   }
   if (isHere) return send(context, { directory, ...target });
-  const { uploadSource } = await import("../send-folder.ts");
+  const { uploadSource } = await import("../upload-source.ts");
   return uploadSource(
     directory,
     client,

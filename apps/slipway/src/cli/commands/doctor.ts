@@ -11,10 +11,10 @@ import { errorReason } from "../../model/error-reason.ts";
 import { missingRegionText, unavailableWorkersText } from "../../model/missing-regions.ts";
 import { unexpectedStopText } from "../../model/unexpected-stop.ts";
 import { listen } from "../../network/listen.ts";
+import type { DoctorFinding } from "../../platform/check-connectors.ts";
 import { readConfig, type Config, type SettingFlags } from "../../platform/config.ts";
 import { isProcessAlive, readServerInfo, type ServerInfo } from "../../platform/data-lock.ts";
-import type { DoctorFinding } from "../../platform/examine-connectors.ts";
-import { locateDatabase } from "../../platform/rows/whereabouts.ts";
+import { locateDatabase } from "../../platform/database/database-location.ts";
 import { reportBackups } from "../../text/backup-report.ts";
 import type { CommandContext } from "../command-context.ts";
 import { findSlipway, NotRunningError } from "../connection.ts";
@@ -80,8 +80,8 @@ async function runChecks(context: CommandContext): Promise<readonly DoctorFindin
   const { dataDirectory, edgePort, controlPort } = config;
   const run = readServerInfo(dataDirectory);
   const isRunning = run !== undefined && isProcessAlive(run.pid);
-  const { isEdgeRunning } = await import("../../platform/left-running.ts");
-  const { checkConnectors } = await import("../../platform/examine-connectors.ts");
+  const { isEdgeRunning } = await import("../../platform/detached-processes.ts");
+  const { checkConnectors } = await import("../../platform/check-connectors.ts");
   const edge = {
     subject: "visitors",
     isFine: true,
@@ -132,7 +132,7 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
         text: `${rows.address} was not checked, because --database is not set`,
       },
     ];
-  const { checkDatabase } = await import("../../platform/rows/examine-rows.ts");
+  const { checkDatabase } = await import("../../platform/database/check-database.ts");
   return [{ subject, ...(await checkDatabase(config, isRunning)) }];
 }
 

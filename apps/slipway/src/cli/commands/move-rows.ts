@@ -26,7 +26,7 @@ async function move(context: CommandContext, to: "mysql" | "sqlite"): Promise<vo
       "move-rows works only on the local machine. Specify the data directory: --data FOLDER",
     );
   const config = readDatabaseConfig(options as SettingFlags, caller.environment, caller.folder);
-  const { moveRows } = await import("../../platform/rows/move-rows.ts");
+  const { moveRows } = await import("../../platform/database/move-rows.ts");
   const rows = await moveRows(config, to).catch((error: unknown) => {
     if (!(error instanceof DataLockedError)) throw error;
     throw rejectionError(

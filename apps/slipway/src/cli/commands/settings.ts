@@ -3,18 +3,18 @@ import { resolve } from "node:path";
 
 import type { Command } from "commander";
 
+import { ALL_PREVIEWS, PRODUCTION } from "../../model/environment-names.ts";
 import { errorReason } from "../../model/error-reason.ts";
 import type { CertificateState } from "../../model/interfaces/certificates.ts";
-import { ALL_PREVIEWS, PRODUCTION } from "../../model/production.ts";
 import type { DomainView } from "../../operations/domains.ts";
 import type { VariableChange } from "../../operations/variables.ts";
 import { UsageError } from "../../platform/config.ts";
-import { certificateProblems } from "../../text/certificate-words.ts";
-import { formatRelative } from "../../text/elapsed.ts";
+import { certificateProblems } from "../../text/certificate-report.ts";
+import { formatRelative } from "../../text/format-time.ts";
 import { formatTable } from "../../text/table.ts";
 import type { EnvironmentName } from "../../web/api/client.ts";
-import { readSecret, decodeInput } from "../ask.ts";
 import type { CommandContext } from "../command-context.ts";
+import { readSecret, decodeInput } from "../prompts.ts";
 import type { CommandRunner } from "../runner.ts";
 import { resolveEnvironment, requireOneProject } from "../target.ts";
 

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import type { Command } from "commander";
 
 import { closestName } from "../../model/closest-name.ts";
-import { rejectPartialRestore } from "../../platform/backup/marks.ts";
+import { rejectPartialRestore } from "../../platform/backup/restore-markers.ts";
 import {
   commandFlags,
   resolveDataDir,
@@ -70,7 +70,7 @@ async function stopApps(context: CommandContext): Promise<ExitCode> {
   const directory = resolveDataDir(options, caller.environment, caller.folder);
   if (readServerInfo(directory) === undefined && !existsSync(join(directory, "edge")))
     throw new UsageError(`Slipway has never run on ${directory}.`);
-  const { stopDetached } = await import("../../platform/left-running.ts");
+  const { stopDetached } = await import("../../platform/detached-processes.ts");
   try {
     const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
     const ended = await stopDetached(directory).finally(() => lock.release());

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 
 import { ROLES } from "../../model/roles.ts";
 import { UsageError } from "../../platform/config.ts";
-import { formatRelative } from "../../text/elapsed.ts";
+import { formatRelative } from "../../text/format-time.ts";
 import { formatTable } from "../../text/table.ts";
 import type { CommandRunner } from "../runner.ts";
 

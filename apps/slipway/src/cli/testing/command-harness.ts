@@ -5,7 +5,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { createStyle } from "../../text/style.ts";
 import { ApiHarness } from "../../web/api/testing/api-harness.ts";
-import type { CliProcess } from "../caller.ts";
+import type { CliProcess } from "../cli-process.ts";
 import { runCommandLine } from "../program.ts";
 
 export interface CliResult {

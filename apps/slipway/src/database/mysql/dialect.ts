@@ -16,7 +16,7 @@ import {
   type QueryResult,
 } from "kysely";
 
-import { MysqlConnection, type MysqlOptions, type SqlStatement } from "./link.ts";
+import { MysqlConnection, type MysqlOptions, type SqlStatement } from "./connection.ts";
 
 /** The health check interval. The checks detect an outage early and keep the session alive. */
 const CHECK_MS = 2_000;

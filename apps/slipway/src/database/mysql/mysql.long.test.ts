@@ -6,13 +6,13 @@ import { makeCertificate, TemporaryDirectory, until } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 import { sql } from "kysely";
 
-import { TestSlipway } from "../../testing/world.ts";
+import { TestSlipway } from "../../testing/test-slipway.ts";
 import { testDatabase } from "../database.contract.ts";
 import { Database, sqliteDialect } from "../database.ts";
 import { appendEvent } from "../event-log.ts";
 import { readMysqlAddress } from "./address.ts";
 import { mysqlDialect } from "./dialect.ts";
-import { FaultProxy } from "./testing/faulty-line.ts";
+import { FaultProxy } from "./testing/fault-proxy.ts";
 
 const owner = { id: "one", place: "here", mayClaim: true };
 const add = (database, name) =>

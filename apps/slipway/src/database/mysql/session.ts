@@ -4,7 +4,7 @@ import { createConnection, type Connection, type ResultSetHeader } from "mysql2"
 
 import { rejectionError } from "../database-error.ts";
 import { isLoopback, type MysqlAddress } from "./address.ts";
-import { unavailableError, CONNECTION_LOST, READ_ONLY_REASON } from "./troubles.ts";
+import { unavailableError, CONNECTION_LOST, READ_ONLY_REASON } from "./server-errors.ts";
 
 /** A server that does not respond within this time is considered hung. */
 export const MYSQL_TIMEOUT_MS = 10_000;

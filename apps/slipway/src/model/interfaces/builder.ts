@@ -1,7 +1,7 @@
 import type { AppSettings } from "../app-settings.ts";
 import type { ProgramLookup } from "../entrypoint.ts";
 import type { ImageAccount } from "../image-user.ts";
-import type { TokenScope } from "../scope.ts";
+import type { TokenScope } from "../token-scope.ts";
 import type { Worker } from "../workers.ts";
 import type { FileTree } from "./tree-store.ts";
 

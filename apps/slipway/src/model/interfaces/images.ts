@@ -1,5 +1,5 @@
 import type { ImageName } from "../image-name.ts";
-import type { TokenScope } from "../scope.ts";
+import type { TokenScope } from "../token-scope.ts";
 import type { BuildResult } from "./builder.ts";
 
 /**

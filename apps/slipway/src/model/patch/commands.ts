@@ -2,7 +2,7 @@
 
 import { APP_CONTAINER, appContainers, selectPatches, type PatchDocument } from "../cluster-patch.ts";
 import type { BuildResult } from "../interfaces/builder.ts";
-import type { PatchedPod } from "./fields.ts";
+import type { PatchedPod } from "./allowed-fields.ts";
 import type { ParsedDocument } from "./read-patch.ts";
 import { isCompleteDeployment } from "./translate.ts";
 

@@ -9,7 +9,7 @@ import {
   type JsonObject,
   type PatchDocument,
 } from "../cluster-patch.ts";
-import { fieldProblems, PATCH_KINDS } from "./fields.ts";
+import { fieldProblems, PATCH_KINDS } from "./allowed-fields.ts";
 import { patchReferences } from "./references.ts";
 import {
   findAppContainer,

@@ -5,14 +5,14 @@
 
 import { rollbackChain, type SwitchRecord } from "../activation.ts";
 import { IN_FLIGHT_STATUSES } from "../deployment-status.ts";
+import { competingSource, environmentPlan, type EnvironmentPlan } from "../environment-plan.ts";
 import {
   applyEvent,
   reasonToSkipCanary,
   type EventName,
   type EventInput,
   type EventOutcome,
-} from "../environment-machine.ts";
-import { competingSource, environmentPlan, type EnvironmentPlan } from "../environment-plan.ts";
+} from "../environment-state-machine.ts";
 import {
   copyState,
   getDeployment,

@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-import { findOwnedProcesses } from "../../processes/leftovers.ts";
+import { findOwnedProcesses } from "../../processes/orphans.ts";
 import { listEntries } from "../../runtimes/local/created-files.ts";
 import { createdPaths, EnvironmentFiles, lastModifiedMs } from "../../runtimes/local/environment-files.ts";
 import { VersionFolder } from "../../runtimes/local/version-folder.ts";

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import type { BackupStatus } from "../../model/backup-status.ts";
 import { errorReason } from "../../model/error-reason.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
-import { bucketPrefixes } from "../../storage/bucket-names.ts";
+import { bucketPrefixes } from "../../storage/bucket-prefixes.ts";
 import type { BackupConfig, EnvVars } from "../config.ts";
 import { BackupBucket, type StoredBackup } from "./backup-bucket.ts";
 import type { Backup } from "./make-backup.ts";

@@ -15,14 +15,14 @@ import { imagesInUse } from "../../database/pushed-images.ts";
 import { ImageStore } from "../../images/image-store.ts";
 import { isFinalStatus } from "../../model/deployment-status.ts";
 import type { BlobStore } from "../../model/interfaces/blobs.ts";
-import { parsePlan } from "../../model/plan.ts";
+import { parsePlan } from "../../model/run-plan.ts";
 import type { AppFolders } from "../../runtimes/local/app-folders.ts";
 import { listEntries } from "../../runtimes/local/created-files.ts";
-import { SQLITE_FILE } from "../rows/whereabouts.ts";
+import { SQLITE_FILE } from "../database/database-location.ts";
 import { snapshotFiles } from "./application-files.ts";
 import { BACKUP_FORMAT, packBackup, type BackupEntry, type BackupManifest } from "./backup-file.ts";
+import { findRemoteBlobs, type RemoteBlobs } from "./remote-blobs.ts";
 import { toByteString, FileSnapshot } from "./snapshot.ts";
-import { findRemoteBlobs, type RemoteBlobs } from "./stored-blobs.ts";
 
 /** The file name of the Holdfast engine's backup. */
 export const ENGINE_BACKUP_FILE = "engine.tar";

@@ -13,10 +13,10 @@ import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../../model/deployment-sta
 import { errorReason } from "../../model/error-reason.ts";
 import { checkKeyFile } from "../../secrets/key-file.ts";
 import type { Config } from "../config.ts";
-import { requireDatabaseKind } from "../rows/open-rows.ts";
-import { SQLITE_FILE } from "../rows/whereabouts.ts";
+import { SQLITE_FILE } from "../database/database-location.ts";
+import { requireDatabaseKind } from "../database/open-database.ts";
 import { BackupError } from "./backup-error.ts";
-import { rejectPartialRestore } from "./marks.ts";
+import { rejectPartialRestore } from "./restore-markers.ts";
 import { openReadSnapshot } from "./sqlite-copy.ts";
 
 export interface PlatformRehearsal extends Pick<Rehearsal, "lastRecordAt" | "invocations" | "problems"> {
@@ -98,7 +98,7 @@ async function openReader(config: Config, opened: AsyncDisposableStack): Promise
     const file = opened.use(openReadSnapshot(join(config.dataDirectory, SQLITE_FILE)));
     return (text) => Promise.resolve(file.prepare(text).all());
   }
-  const { checkDatabase } = await import("../rows/examine-rows.ts");
+  const { checkDatabase } = await import("../database/check-database.ts");
   const check = await checkDatabase(config, false);
   if (!check.isFine) throw failed(check.text);
   const { MysqlSession } = await import("../../database/mysql/session.ts");

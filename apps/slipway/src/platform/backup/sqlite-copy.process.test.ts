@@ -76,7 +76,7 @@ describe("the copy of a database that is being written", { skip: needsLinux("/pr
 
   it("resumes its writers if Slipway is killed during the pause", async () => {
     await using writer = startWriter(new TemporaryDirectory().file("bank"), "");
-    const program = `import { whilePaused } from ${JSON.stringify(import.meta.resolve("./paused.ts"))};
+    const program = `import { whilePaused } from ${JSON.stringify(import.meta.resolve("./pause-processes.ts"))};
       await whilePaused([${writer.pid}], () => new Promise(() => console.log("paused")));`;
     await using slipway = new Child({
       command: process.execPath,

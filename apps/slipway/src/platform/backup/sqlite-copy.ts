@@ -5,9 +5,9 @@ import { copyFile, rm } from "node:fs/promises";
 import { backup, DatabaseSync } from "node:sqlite";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { asRecord } from "../../model/properties.ts";
+import { asRecord } from "../../model/as-record.ts";
 import { BackupError } from "./backup-error.ts";
-import { whilePaused } from "./paused.ts";
+import { whilePaused } from "./pause-processes.ts";
 
 /** The suffixes of a database's journal files. */
 const JOURNALS = ["-wal", "-journal"];

@@ -7,9 +7,9 @@ import { test } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { Database, sqliteDialect } from "../../database/database.ts";
-import { parsePlan } from "../../model/plan.ts";
+import { parsePlan } from "../../model/run-plan.ts";
 import { pruneDeployments } from "../../operations/retention.ts";
-import { BlobTreeStore } from "../../storage/directory-store.ts";
+import { BlobTreeStore } from "../../storage/blob-tree-store.ts";
 import { unpackGolden } from "./testing/golden.ts";
 import { upgradeData } from "./upgrade.ts";
 

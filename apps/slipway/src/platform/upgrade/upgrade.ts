@@ -19,8 +19,8 @@ import { hostLabel } from "../../model/host-label.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type { FileTree, TreeStore } from "../../model/interfaces/tree-store.ts";
-import { takeLegacyState, type LegacyState, type OldDeployment } from "./first-slice.ts";
-import { readOldSteps } from "./old-ledger.ts";
+import { takeLegacyState, type LegacyState, type OldDeployment } from "./legacy-state.ts";
+import { readOldSteps } from "./legacy-step-log.ts";
 import { writeUpgradedRows, type RecoveredDeployment } from "./write-rows.ts";
 
 /** The old version truncated longer names. */

@@ -4,14 +4,14 @@ import type { DbTransaction } from "../../database/database.ts";
 import { appendEvent } from "../../database/event-log.ts";
 import type { DeploymentTable } from "../../database/tables.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
+import { PRODUCTION } from "../../model/environment-names.ts";
 import type { FailureCode } from "../../model/failure-codes.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
 import type { FileTree } from "../../model/interfaces/tree-store.ts";
-import { createRunPlan } from "../../model/plan.ts";
-import { PRODUCTION } from "../../model/production.ts";
-import { newId } from "../../operations/places.ts";
-import type { LegacyState, OldDeployment, OldDomain, OldSwitch } from "./first-slice.ts";
-import type { OldStep } from "./old-ledger.ts";
+import { createRunPlan } from "../../model/run-plan.ts";
+import { newId } from "../../operations/destinations.ts";
+import type { LegacyState, OldDeployment, OldDomain, OldSwitch } from "./legacy-state.ts";
+import type { OldStep } from "./legacy-step-log.ts";
 
 /** How long the old version kept a replaced or failed deployment. */
 const REMOVAL_DELAY_MS = 3 * 24 * 3_600_000;

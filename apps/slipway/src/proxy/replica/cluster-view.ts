@@ -2,16 +2,15 @@ import { hash } from "node:crypto";
 
 import type { Instance } from "../../model/interfaces/region.ts";
 import type { ClusterApi } from "../../runtimes/kubernetes/cluster-api.ts";
+import type { Workload } from "../../runtimes/kubernetes/desired-objects.ts";
 import {
   decodeRoutes,
   routesInformer,
   routesConfigMapName,
   type RoutesDocument,
 } from "../../runtimes/kubernetes/edge/routes-document.ts";
-import { appContainerStatus, LABELS, type ClusterObject } from "../../runtimes/kubernetes/kinds.ts";
-import type { Informer } from "../../runtimes/kubernetes/mirror.ts";
-import { NamespaceCache } from "../../runtimes/kubernetes/namespace.ts";
-import type { Workload } from "../../runtimes/kubernetes/objects.ts";
+import type { Informer } from "../../runtimes/kubernetes/informer.ts";
+import { NamespaceCache } from "../../runtimes/kubernetes/namespace-cache.ts";
 import {
   podAddress,
   podHealth,
@@ -20,7 +19,8 @@ import {
   type PodHealth,
   type PodInstance,
 } from "../../runtimes/kubernetes/pod-instances.ts";
-import type { RegionView } from "../snapshot.ts";
+import { appContainerStatus, LABELS, type ClusterObject } from "../../runtimes/kubernetes/resource-kinds.ts";
+import type { RegionView } from "../routing-snapshot.ts";
 
 export interface ClusterViewOptions {
   readonly api: ClusterApi;

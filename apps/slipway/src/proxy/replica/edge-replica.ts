@@ -3,7 +3,7 @@ import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/
 import type { EdgeResponse } from "../../model/interfaces/edge.ts";
 import { listen } from "../../network/listen.ts";
 import type { ProxyEnv } from "../../network/proxy-choice.ts";
-import { ClusterAccessSource } from "../../runtimes/kubernetes/access.ts";
+import { ClusterAccessSource } from "../../runtimes/kubernetes/cluster-access.ts";
 import { ClusterApi } from "../../runtimes/kubernetes/cluster-api.ts";
 import type { ClusterSettings } from "../../runtimes/kubernetes/cluster-settings.ts";
 import {
@@ -13,8 +13,8 @@ import {
   type SmokeTestRequest,
 } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
 import type { RoutesDocument } from "../../runtimes/kubernetes/edge/routes-document.ts";
+import type { ListenerSettings } from "../edge-listener.ts";
 import { EdgeServer } from "../edge-server.ts";
-import type { ListenerSettings } from "../front.ts";
 import { PublicServer } from "../public-server.ts";
 import { createAdminServer, type AdminTarget } from "./admin-server.ts";
 import { ClusterView } from "./cluster-view.ts";

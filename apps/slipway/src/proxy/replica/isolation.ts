@@ -2,7 +2,7 @@ import { get } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { podAdminPort, UP_TO_DATE_HEADER } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
-import type { ClusterObject } from "../../runtimes/kubernetes/kinds.ts";
+import type { ClusterObject } from "../../runtimes/kubernetes/resource-kinds.ts";
 
 const CHECK_MS = 1_000;
 const REQUEST_MS_MAX = 2_000;

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
 import { hashAdminToken } from "../../runtimes/kubernetes/edge/routes-document.ts";
-import { InFlightTracker } from "../under-way.ts";
+import { InFlightTracker } from "../in-flight-tracker.ts";
 import { createAdminServer } from "./admin-server.ts";
 import { RemoteDrains } from "./remote-drains.ts";
 import { SampleOutbox } from "./sample-outbox.ts";

@@ -7,10 +7,10 @@ import { freePort } from "@holdfast/testkit";
 
 import type { Instance } from "../../model/interfaces/region.ts";
 import { addCounts, emptyCounts } from "../../model/traffic-counts.ts";
+import type { ListenerSettings } from "../edge-listener.ts";
 import { EdgeServer } from "../edge-server.ts";
-import type { ListenerSettings } from "../front.ts";
 import { PublicServer } from "../public-server.ts";
-import type { RegionView } from "../snapshot.ts";
+import type { RegionView } from "../routing-snapshot.ts";
 
 export const HOST = "shop.localhost";
 /** How long the edge proxy holds a request before it gives up. */

@@ -16,9 +16,9 @@ import {
 } from "../../model/canary.ts";
 import { countRequest, emptyCounts, type TrafficCounts } from "../../model/traffic-counts.ts";
 import { CanarySplit, type SplitRoute } from "../canary-split.ts";
-import type { Upstream } from "../snapshot.ts";
-import { LoadBalancer } from "../target-choice.ts";
-import { TrafficCounter, type MeasuredRequest } from "../traffic.ts";
+import { LoadBalancer } from "../load-balancer.ts";
+import type { Upstream } from "../routing-snapshot.ts";
+import { TrafficCounter, type MeasuredRequest } from "../traffic-counter.ts";
 
 const [LIVE, CANARY] = ["shop-1", "shop-2"];
 const STEPS = [10, 50].map((percent) => ({ percent, durationMs: 120_000 }));

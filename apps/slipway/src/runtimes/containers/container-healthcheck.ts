@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import type { ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { findOwnedProcesses } from "../../processes/leftovers.ts";
+import { findOwnedProcesses } from "../../processes/orphans.ts";
 import { EngineGone, type ContainerEngine } from "./container-engine.ts";
 import { demuxOutput } from "./output-frames.ts";
 

@@ -9,7 +9,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { startPodman } from "../../../test-servers/podman.ts";
-import { findOwnedProcesses } from "../../processes/leftovers.ts";
+import { findOwnedProcesses } from "../../processes/orphans.ts";
 import { REGISTRY_LOGIN, registryMissing, startRegistry } from "../../testing/docker-registry.ts";
 import { stepImage } from "../../testing/step-image.ts";
 import { regionContract } from "../local/region.contract.ts";

@@ -6,13 +6,13 @@ import { basename, dirname, join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { tryParseJson } from "../../images/manifests.ts";
-import { splitCommandLine, containerCommand } from "../../model/command-words.ts";
+import { splitCommandLine, containerCommand } from "../../model/command-line.ts";
 import { exposedPorts, portGuessText } from "../../model/image-ports.ts";
 import { missingUserWarning, resolveUser, type ImageAccount } from "../../model/image-user.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
-import { OWNER_VARIABLE } from "../../processes/leftovers.ts";
+import { OWNER_VARIABLE } from "../../processes/orphans.ts";
 import { EnvironmentFiles } from "../local/environment-files.ts";
 import { readIfExists, VersionFolder } from "../local/version-folder.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
@@ -21,14 +21,14 @@ import { ContainerEngine, EngineGone, isNotFound } from "./container-engine.ts";
 import { ContainerHealthcheck, healthcheckWarning, HEALTHY_MARKER } from "./container-healthcheck.ts";
 import type { ContainerRun } from "./container-run.ts";
 import { ImageContents } from "./image-contents.ts";
-import { PulledImages, type PulledImage } from "./pulled-images.ts";
 import {
   COMMAND_LABEL,
   containerLabels,
   ENGINE_SOCKET_FILE,
   findContainers,
   removeOrphans,
-} from "./strays.ts";
+} from "./orphan-containers.ts";
+import { PulledImages, type PulledImage } from "./pulled-images.ts";
 import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
 import { CONTAINER_DATA_DIR, VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";

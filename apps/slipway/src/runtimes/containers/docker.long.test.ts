@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
 import { dockerMissing, startDocker } from "../../../test-servers/docker.ts";
-import { enterNetns } from "../../../test-servers/own-network.ts";
+import { enterNetns } from "../../../test-servers/network-namespace.ts";
 import { regionContract } from "../local/region.contract.ts";
 import { get } from "../local/testing/region-harness.ts";
 import { imageContract } from "./image.contract.ts";

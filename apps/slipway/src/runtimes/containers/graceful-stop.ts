@@ -13,7 +13,7 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { findOwnedProcesses } from "../../processes/leftovers.ts";
+import { findOwnedProcesses } from "../../processes/orphans.ts";
 
 const POLL_MS = 20;
 /** Matches init programs that forward signals to the whole process group. */

@@ -21,8 +21,8 @@ import { promisify } from "node:util";
 
 import { FALLBACK_USER_ID, type ImageAccount } from "../../model/image-user.ts";
 import { listEntries } from "../local/created-files.ts";
-import { hasFile } from "../local/files-within.ts";
 import { readIfExists } from "../local/version-folder.ts";
+import { hasFile } from "../local/walk-files.ts";
 import type { ImageContents } from "./image-contents.ts";
 import { CONTAINER_DATA_DIR, isRealFolder, isWithin, volumePaths, VolumeLayout } from "./volume-layout.ts";
 import { volumeFiles, writeVolumeSeed } from "./volume-seeds.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { commandWaitReason, instancesWaitReason } from "./progress.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
+import { commandWaitReason, instancesWaitReason } from "./wait-reasons.ts";
 
 const CONFLICT = "0/1 nodes are available: 1 node(s) didn't satisfy existing pods anti-affinity rules.";
 

@@ -1,6 +1,8 @@
 /** Handles anti-affinity rules that are meant for replicas but also match the pods of other versions and of commands. */
 
 import { getObject, objectItems, omit } from "../../model/cluster-patch.ts";
+import { includesAny, matchesSelector } from "./label-selector.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
 import {
   getAnnotation,
   getCondition,
@@ -8,9 +10,7 @@ import {
   LABELS,
   type ClusterObject,
   type JsonObject,
-} from "./kinds.ts";
-import { includesAny, matchesSelector } from "./label-selector.ts";
-import type { NamespaceCache } from "./namespace.ts";
+} from "./resource-kinds.ts";
 
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 

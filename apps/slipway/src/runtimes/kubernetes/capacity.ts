@@ -1,9 +1,9 @@
 /** Decides how many pods a version starts with, so that it can take over the traffic of the live version. */
 
-import { appContainerStatus, type ClusterObject } from "./kinds.ts";
-import type { NamespaceCache } from "./namespace.ts";
-import type { Workload } from "./objects.ts";
-import type { RolloutSettings } from "./rollout-terms.ts";
+import type { Workload } from "./desired-objects.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
+import { appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
+import type { RolloutSettings } from "./rollout-settings.ts";
 
 /**
  * How long a reservation lasts after the traffic switch, in milliseconds. During this time, an autoscaler's metrics might

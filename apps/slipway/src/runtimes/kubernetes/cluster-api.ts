@@ -5,8 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket, type ClientOptions } from "ws";
 
 import { outboundRequest, routedOptions } from "../../network/outbound-request.ts";
-import type { ClusterAccessSource } from "./access.ts";
-import { FIELD_MANAGER, type ClusterObject } from "./kinds.ts";
+import type { ClusterAccessSource } from "./cluster-access.ts";
+import { FIELD_MANAGER, type ClusterObject } from "./resource-kinds.ts";
 
 /** The idle timeout while waiting for a response from the API server, in milliseconds. */
 const SILENCE_MS = 20_000;

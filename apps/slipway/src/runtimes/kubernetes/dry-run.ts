@@ -11,14 +11,20 @@ import { errorReason } from "../../model/error-reason.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { RegionCheckRequest, RegionCheckResult } from "../../model/interfaces/region.ts";
 import { ANTI_AFFINITY_WARNING, repelsOtherVersions } from "./anti-affinity.ts";
-import { missingPaths } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
+import {
+  buildObjects,
+  toWorkload,
+  type Workload,
+  type RegionConfig,
+  type DesiredObject,
+} from "./desired-objects.ts";
 import { checkGrants } from "./grants.ts";
-import { RESOURCE_KINDS, LABELS, type ClusterObject } from "./kinds.ts";
 import { matchesSelector } from "./label-selector.ts";
-import type { NamespaceCache } from "./namespace.ts";
-import { buildObjects, toWorkload, type Workload, type RegionConfig, type DesiredObject } from "./objects.ts";
+import { missingPaths } from "./manual-changes.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
 import { overrideFindings } from "./overrides.ts";
+import { RESOURCE_KINDS, LABELS, type ClusterObject } from "./resource-kinds.ts";
 
 const RETRY_MS = 2_000;
 /** Matches a rejection by admission control. Other 403 responses concern Slipway's permissions or the namespace. */

@@ -9,8 +9,8 @@ import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { patchReferences, type ObjectReference } from "../../model/patch/references.ts";
 import { hasStatus } from "./cluster-api.ts";
-import { getAnnotation, ANNOTATIONS, type ClusterObject } from "./kinds.ts";
-import type { NamespaceCache } from "./namespace.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
+import { getAnnotation, ANNOTATIONS, type ClusterObject } from "./resource-kinds.ts";
 
 /**
  * Matches any valid object name. A valid name cannot start with "-", so it is safe to include in a suggested kubectl

@@ -3,7 +3,7 @@
 import { FALLBACK_USER_ID } from "../../model/image-user.ts";
 import type { ImageConfig } from "../../model/interfaces/builder.ts";
 import { signalNumber, SIGTERM } from "../../model/stop-signal.ts";
-import { CONTAINER, type JsonObject } from "./kinds.ts";
+import { CONTAINER, type JsonObject } from "./resource-kinds.ts";
 
 /**
  * The preStop hook script. $1 is the signal number, and $2 is an optional delay in seconds.

@@ -3,8 +3,13 @@
  * SIGTERM.
  */
 
-import { getCondition, appContainerStatus, type ClusterObject, type StatusCondition } from "./kinds.ts";
-import { trimMessage } from "./reasons.ts";
+import {
+  getCondition,
+  appContainerStatus,
+  type ClusterObject,
+  type StatusCondition,
+} from "./resource-kinds.ts";
+import { trimMessage } from "./start-blockers.ts";
 
 /** Messages keyed by the reason in the `DisruptionTarget` condition or in the pod's status. */
 const CAUSES: Readonly<Record<string, string>> = {

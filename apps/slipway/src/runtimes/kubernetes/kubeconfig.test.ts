@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 
 import { needsPosix } from "@holdfast/testkit";
 
-import { ClusterAccessSource } from "./access.ts";
+import { ClusterAccessSource } from "./cluster-access.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import { selectContext } from "./kubeconfig.ts";
 import { KUBECONFIG_CASES, prepareCase } from "./testing/kubeconfig-cases.ts";

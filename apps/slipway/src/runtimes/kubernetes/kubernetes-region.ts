@@ -18,22 +18,20 @@ import type {
   WorkerReadiness,
 } from "../../model/interfaces/region.ts";
 import { patchReferences } from "../../model/patch/references.ts";
-import { imageRequiredError } from "../../model/plan.ts";
+import { imageRequiredError } from "../../model/run-plan.ts";
 import { workerLabel, workerLog } from "../../model/workers.ts";
-import { readLogTail } from "../local/last-words.ts";
+import { readLogTail } from "../local/log-tail.ts";
 import { STOP_GRACE_MS } from "../local/open-regions.ts";
-import { ClusterAccessSource } from "./access.ts";
 import { CapacityPlanner } from "./capacity.ts";
+import { ClusterAccessSource } from "./cluster-access.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
-import { defaultResources } from "./default-requests.ts";
+import { defaultResources } from "./default-resources.ts";
+import { ownerLabel, type RegionConfig, specVersion, toWorkload, type Workload } from "./desired-objects.ts";
 import { dryRun } from "./dry-run.ts";
 import { ReplicatedEdge } from "./edge/replicated-edge.ts";
 import { jobFailure } from "./interruptions.ts";
-import { getAnnotation, appContainerStatus, getLabel, LABELS, type ClusterObject } from "./kinds.ts";
-import { RegionStateFile } from "./memory.ts";
-import { hasPodEnded, NamespaceCache } from "./namespace.ts";
-import { ownerLabel, type RegionConfig, specVersion, toWorkload, type Workload } from "./objects.ts";
+import { hasPodEnded, NamespaceCache } from "./namespace-cache.ts";
 import { startPodCommand } from "./pod-command.ts";
 import { listPodEvents, probeFailures } from "./pod-events.ts";
 import {
@@ -46,11 +44,13 @@ import {
 } from "./pod-instances.ts";
 import { PodLogs } from "./pod-logs.ts";
 import { failingProbe } from "./probes.ts";
-import { WaitTimer, commandWaitReason, instancesWaitReason, type WaitReason } from "./progress.ts";
-import { exitReason, lastAppExit, releaseWaitReason } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
-import { ReleaseJobs } from "./releases.ts";
-import { rolloutSettings } from "./rollout-terms.ts";
+import { ReleaseJobs } from "./release-jobs.ts";
+import { getAnnotation, appContainerStatus, getLabel, LABELS, type ClusterObject } from "./resource-kinds.ts";
+import { rolloutSettings } from "./rollout-settings.ts";
+import { exitReason, lastAppExit, releaseWaitReason } from "./start-blockers.ts";
+import { RegionStateFile } from "./state-file.ts";
+import { WaitTimer, commandWaitReason, instancesWaitReason, type WaitReason } from "./wait-reasons.ts";
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
 
 /** A region's own settings, plus the settings and services that it gets from Slipway. */

@@ -8,13 +8,13 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { buildKubeconfig } from "../../../test-servers/kubernetes-cluster.ts";
 import { nodeMissing } from "../../../test-servers/kubernetes-node.ts";
-import { enterNetns } from "../../../test-servers/own-network.ts";
+import { enterNetns } from "../../../test-servers/network-namespace.ts";
 import { readPatch } from "../../model/patch/read-patch.ts";
 import { registryMissing } from "../../testing/docker-registry.ts";
 import { openTestImages } from "../containers/testing/test-images.ts";
 import { regionContract } from "../local/region.contract.ts";
 import { get } from "../local/testing/region-harness.ts";
-import { checkCluster } from "./examine-cluster.ts";
+import { checkCluster } from "./check-cluster.ts";
 import { openClusterHarness, startCluster } from "./testing/cluster-harness.ts";
 
 const skip =

@@ -1,7 +1,7 @@
 /** Evaluates Kubernetes label selectors. */
 
 import { getObject, objectItems } from "../../model/cluster-patch.ts";
-import type { JsonObject } from "./kinds.ts";
+import type { JsonObject } from "./resource-kinds.ts";
 
 /** Returns whether the selector matches the labels. A missing selector matches nothing, and an empty one matches everything. */
 export function matchesSelector(input: unknown, labels: JsonObject): boolean {

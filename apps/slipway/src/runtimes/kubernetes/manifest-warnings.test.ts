@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { parseSettings } from "../../model/app-settings.ts";
-import { createRunPlan } from "../../model/plan.ts";
+import { createRunPlan } from "../../model/run-plan.ts";
 
 const IMAGE = "registry.example/shop@sha256:" + "0".repeat(64);
 const MAIL = { workers: [{ name: "mail", start: "mail", count: 1 }] };

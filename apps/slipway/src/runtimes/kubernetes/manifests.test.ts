@@ -5,14 +5,14 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readImageSettings } from "../../builders/settings-of-image.ts";
+import { readImageSettings } from "../../builders/image-settings.ts";
 import { parseSettings } from "../../model/app-settings.ts";
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
-import { patchDocument } from "../../model/patch/fields.ts";
-import { clusterSpec, createRunPlan, commonSpec } from "../../model/plan.ts";
+import { patchDocument } from "../../model/patch/allowed-fields.ts";
+import { clusterSpec, createRunPlan, commonSpec } from "../../model/run-plan.ts";
+import { buildObjects, toWorkload } from "./desired-objects.ts";
 import { checkGrants } from "./grants.ts";
-import { buildObjects, toWorkload } from "./objects.ts";
 import { overrideFindings } from "./overrides.ts";
 import { TEAM_MANIFESTS } from "./testing/team-manifests.ts";
 

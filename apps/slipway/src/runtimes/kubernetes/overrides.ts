@@ -15,8 +15,8 @@ import { probePorts } from "../../model/patch/port-candidates.ts";
 import { patchReferences, type ObjectReference } from "../../model/patch/references.ts";
 import type { PatchFindings } from "../../model/patch/translate.ts";
 import { hasStatus } from "./cluster-api.ts";
-import type { NamespaceCache } from "./namespace.ts";
-import { appPort } from "./objects.ts";
+import { appPort } from "./desired-objects.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
 
 /** Slipway sets these in `env`, which takes precedence over `envFrom`. */
 const OWN_VARIABLES = ["PORT", "REGION", "DEPLOYMENT"];

@@ -4,8 +4,8 @@ import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 
 import { ApiError } from "./cluster-api.ts";
-import { CONTAINER } from "./kinds.ts";
 import { startPodCommand } from "./pod-command.ts";
+import { CONTAINER } from "./resource-kinds.ts";
 
 /** A running pod behind a proxy that rejects WebSockets. */
 function commandBehindProxy() {

@@ -9,9 +9,9 @@ import type { WebSocket } from "ws";
 import { errorReason } from "../../model/error-reason.ts";
 import type { CommandOutput, RunningCommand } from "../../model/interfaces/region.ts";
 import { hasExitedFirst, podInterruption } from "./interruptions.ts";
-import { CONTAINER, appContainerStatus, type ClusterObject } from "./kinds.ts";
-import type { NamespaceCache } from "./namespace.ts";
-import { exitReason } from "./reasons.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
+import { CONTAINER, appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
+import { exitReason } from "./start-blockers.ts";
 
 /**
  * The WebSocket subprotocol for attaching to a pod. The first byte of each message selects a channel. A message on the

@@ -6,8 +6,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { hasStatus } from "./cluster-api.ts";
-import { CONTAINER, type TerminatedState } from "./kinds.ts";
-import type { NamespaceCache } from "./namespace.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
+import { CONTAINER, type TerminatedState } from "./resource-kinds.ts";
 
 const ATTEMPTS_MAX = 6;
 const PAUSE_MS = 500;

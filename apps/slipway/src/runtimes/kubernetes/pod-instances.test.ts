@@ -7,8 +7,8 @@ import { setImmediate } from "node:timers/promises";
 import { until } from "@holdfast/testkit";
 
 import { PodInstances, toInstanceView } from "./pod-instances.ts";
-import { WaitTimer, instancesWaitReason } from "./progress.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
+import { WaitTimer, instancesWaitReason } from "./wait-reasons.ts";
 
 const RUNNING = { restartCount: 0, state: { running: {} }, ready: true, started: true };
 const HTTP = { httpGet: { path: "/readyz", port: "http" } };

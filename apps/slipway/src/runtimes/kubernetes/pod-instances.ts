@@ -2,6 +2,10 @@ import { connect } from "node:net";
 
 import type { Address, Instance, InstanceStatus, InstanceFailure } from "../../model/interfaces/region.ts";
 import { probeHealth, type ProbeResult } from "../local/health-probe.ts";
+import { appPort, type Workload } from "./desired-objects.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
+import { listPodEvents, findRestartCause } from "./pod-events.ts";
+import { areContainersReady, hasRestartingProbe, suspectProbes } from "./probes.ts";
 import {
   getAnnotation,
   getCondition,
@@ -9,13 +13,9 @@ import {
   appContainerStatus,
   type ClusterObject,
   type TerminatedState,
-} from "./kinds.ts";
-import type { SavedInstance, SavedRegionState } from "./memory.ts";
-import type { NamespaceCache } from "./namespace.ts";
-import { appPort, type Workload } from "./objects.ts";
-import { listPodEvents, findRestartCause } from "./pod-events.ts";
-import { areContainersReady, hasRestartingProbe, suspectProbes } from "./probes.ts";
-import { lastAppExit, podBlocker, type StartBlocker } from "./reasons.ts";
+} from "./resource-kinds.ts";
+import { lastAppExit, podBlocker, type StartBlocker } from "./start-blockers.ts";
+import type { SavedInstance, SavedRegionState } from "./state-file.ts";
 
 /** The interval between health checks of a healthy pod, in milliseconds. Other pods are checked on every call to `check`. */
 const CHECK_MS = 2_000;

@@ -6,8 +6,8 @@ import { it } from "node:test";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { readLog } from "../local/log-reader.ts";
-import { CONTAINER } from "./kinds.ts";
 import { PodLogs } from "./pod-logs.ts";
+import { CONTAINER } from "./resource-kinds.ts";
 
 it("a pod's lines keep the times that the node recorded", async (t) => {
   const path = join(temporaryDirectory(t), "fra.log");

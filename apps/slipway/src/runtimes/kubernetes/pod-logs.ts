@@ -1,12 +1,12 @@
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { RotatingLog } from "../../processes/limited-log.ts";
+import { RotatingLog } from "../../processes/rotating-log.ts";
 import { responseLines } from "./cluster-api.ts";
-import { CONTAINER, appContainerStatus, type ClusterObject } from "./kinds.ts";
-import type { SavedRegionState } from "./memory.ts";
-import type { NamespaceCache } from "./namespace.ts";
-import { lastAppExit, type PodContainer } from "./reasons.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
+import { CONTAINER, appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
+import { lastAppExit, type PodContainer } from "./start-blockers.ts";
+import type { SavedRegionState } from "./state-file.ts";
 
 const PAUSE_MS = 250;
 const PAUSE_MS_MAX = 8_000;

@@ -17,8 +17,8 @@ import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { mapObjects } from "../../model/patch/translate.ts";
 import { withoutSelfRepulsion } from "./anti-affinity.ts";
 import { withStopHook } from "./image-in-pod.ts";
-import { CONTAINER, type JsonObject } from "./kinds.ts";
-import { legacyMerge, mergePatch, type PatchMerger } from "./patch.ts";
+import { legacyMerge, mergePatch, type PatchMerger } from "./merge-patch.ts";
+import { CONTAINER, type JsonObject } from "./resource-kinds.ts";
 
 /**
  * A readiness gate whose condition is never set. A pod with this gate never becomes ready, so Services that select its

@@ -4,8 +4,8 @@ import { describe, it } from "node:test";
 import { parseSettings } from "../../model/app-settings.ts";
 import { exposedPorts } from "../../model/image-ports.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
-import { clusterSpec, createRunPlan, commonSpec } from "../../model/plan.ts";
-import { appPort } from "./objects.ts";
+import { clusterSpec, createRunPlan, commonSpec } from "../../model/run-plan.ts";
+import { appPort } from "./desired-objects.ts";
 
 const IMAGE = "registry.example/shop@sha256:" + "0".repeat(64);
 const LABELS = { app: "shop" };

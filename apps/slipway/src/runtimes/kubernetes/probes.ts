@@ -1,6 +1,6 @@
 /** Reads a pod's probes: how much time they allow, and which one is failing. */
 
-import { getCondition, CONTAINER, type ClusterObject, type ContainerStatus } from "./kinds.ts";
+import { getCondition, CONTAINER, type ClusterObject, type ContainerStatus } from "./resource-kinds.ts";
 
 /** The Kubernetes defaults. */
 const PERIOD_S = 10;

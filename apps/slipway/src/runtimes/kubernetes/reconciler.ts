@@ -2,9 +2,11 @@ import { errorReason } from "../../model/error-reason.ts";
 import type { Images, ImagePull } from "../../model/interfaces/images.ts";
 import { withAbsentRenamed, type ObjectReference } from "../../model/patch/references.ts";
 import type { WorkloadSize } from "./capacity.ts";
-import { findManualChanges } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
+import { buildObjects, type Workload, type RegionConfig, type DesiredObject } from "./desired-objects.ts";
 import { checkGrants } from "./grants.ts";
+import { findManualChanges } from "./manual-changes.ts";
+import type { NamespaceCache } from "./namespace-cache.ts";
 import {
   ALL_KINDS,
   getAnnotation,
@@ -12,12 +14,10 @@ import {
   getLabel,
   type ClusterObject,
   type ResourceKind,
-} from "./kinds.ts";
-import type { SavedRegionState } from "./memory.ts";
-import type { NamespaceCache } from "./namespace.ts";
-import { buildObjects, type Workload, type RegionConfig, type DesiredObject } from "./objects.ts";
-import type { StartBlocker } from "./reasons.ts";
+} from "./resource-kinds.ts";
 import { resizePatch, withSize } from "./scaling.ts";
+import type { StartBlocker } from "./start-blockers.ts";
+import type { SavedRegionState } from "./state-file.ts";
 
 /** The delay before retrying a request that failed or whose effect has not been observed, in milliseconds. */
 const AGAIN_MS = 3_000;

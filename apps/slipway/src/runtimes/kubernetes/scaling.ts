@@ -1,8 +1,8 @@
 /** Applies a program's `WorkloadSize` to its objects. The digests stay the same, because a size is not part of a version. */
 
 import { replicaCount, type WorkloadSize } from "./capacity.ts";
-import { getAnnotation, ANNOTATIONS, type ClusterObject } from "./kinds.ts";
-import type { DesiredObject } from "./objects.ts";
+import type { DesiredObject } from "./desired-objects.ts";
+import { getAnnotation, ANNOTATIONS, type ClusterObject } from "./resource-kinds.ts";
 
 export function withSize(object: DesiredObject, { replicas, isReserved }: WorkloadSize): DesiredObject {
   const { kind, metadata, spec } = object;

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { readPatch } from "../../model/patch/read-patch.ts";
 import { toServiceName } from "../../model/service-discovery.ts";
-import { buildObjects, toWorkload } from "./objects.ts";
+import { buildObjects, toWorkload } from "./desired-objects.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const DISCOVERY = { namespaces: { eu: "apps" }, links: { "http://127.0.0.1:20001": "shop-api" } };

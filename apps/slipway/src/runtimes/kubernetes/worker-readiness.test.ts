@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { WaitTimer } from "./progress.ts";
+import { WaitTimer } from "./wait-reasons.ts";
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
 
 const UNREADY = { stage: "health", reason: "the probe fails" };

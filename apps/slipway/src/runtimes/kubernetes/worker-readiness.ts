@@ -5,8 +5,8 @@
 
 import type { WorkerReadiness } from "../../model/interfaces/region.ts";
 import { readinessFields } from "../../model/patch/worker-readiness.ts";
-import type { Workload } from "./objects.ts";
-import { stabilityWaitReason, type WaitTimer, type WaitReason } from "./progress.ts";
+import type { Workload } from "./desired-objects.ts";
+import { stabilityWaitReason, type WaitTimer, type WaitReason } from "./wait-reasons.ts";
 
 /**
  * How long to wait for an unreachable cluster, in milliseconds. Other waits for the cluster have no timeout. This one does,

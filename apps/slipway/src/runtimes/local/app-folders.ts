@@ -9,8 +9,8 @@ import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { findFileConflicts } from "./combine-files.ts";
 import { listEntries, findFileChanges, readFileStamps, movePath } from "./created-files.ts";
 import { versionChanges, createdPaths, EnvironmentFiles } from "./environment-files.ts";
-import { walkFiles, hasFile } from "./files-within.ts";
 import { VersionFolder } from "./version-folder.ts";
+import { walkFiles, hasFile } from "./walk-files.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 /**

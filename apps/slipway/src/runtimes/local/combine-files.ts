@@ -4,7 +4,7 @@ import type { BigIntStats } from "node:fs";
 import { link, lstat, mkdir, readdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { DS_STORE } from "../../storage/finder-file.ts";
+import { DS_STORE } from "../../storage/ds-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { listEntries } from "./created-files.ts";
 

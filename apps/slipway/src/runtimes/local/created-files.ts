@@ -14,7 +14,7 @@ import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs"
 import { lstat, mkdir, readdir, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { DS_STORE } from "../../storage/finder-file.ts";
+import { DS_STORE } from "../../storage/ds-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 
 /**

@@ -24,8 +24,8 @@ import type { SetAsideFiles } from "../../model/interfaces/region.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { findFileConflicts, moveWithoutReplacing } from "./combine-files.ts";
 import { listEntries, findFileChanges, movePath, planMove, type FileChanges } from "./created-files.ts";
-import { walkFiles, hasFile } from "./files-within.ts";
 import { readIfExists, replaceFile, type PendingMove, type VersionFolder } from "./version-folder.ts";
+import { walkFiles, hasFile } from "./walk-files.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true };

@@ -9,7 +9,7 @@ import {
   getWithHttp2,
   type GrpcHealth,
   type Http2Request,
-} from "../../network/http2-question.ts";
+} from "../../network/http2-probe.ts";
 
 const PROBE_TIMEOUT_MS = 2_000;
 const STATUS_OK = 200;

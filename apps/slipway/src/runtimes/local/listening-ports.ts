@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
-import { findOwnedProcesses } from "../../processes/leftovers.ts";
+import { findOwnedProcesses } from "../../processes/orphans.ts";
 import { portsWithLsof } from "../../processes/process-tools.ts";
 
 const LISTENING = "0A";

@@ -5,7 +5,7 @@ import { it, type TestContext } from "node:test";
 
 import { needsLinux, temporaryDirectory } from "@holdfast/testkit";
 
-import { RotatingLog } from "../../processes/limited-log.ts";
+import { RotatingLog } from "../../processes/rotating-log.ts";
 import { type LogLine, type LogPosition, readLogAfter, readLog } from "./log-reader.ts";
 
 const LINE = 10;

@@ -9,8 +9,8 @@ import { TerminalError } from "@holdfast/sdk";
 import type { InstanceSpec, RunningCommand } from "../../model/interfaces/region.ts";
 import { releasePort, reserveFreePort } from "../../network/free-port.ts";
 import { sendJson } from "../../processes/json-lines.ts";
-import { killOrphans } from "../../processes/leftovers.ts";
-import { signalGroup } from "../../processes/program.ts";
+import { killOrphans } from "../../processes/orphans.ts";
+import { signalGroup } from "../../processes/process-group.ts";
 import { requireEngine, enterFolder, type StartOptions } from "./start-program.ts";
 
 /** Shells report a program that was killed by a signal as this number plus the signal number. */

@@ -3,9 +3,9 @@ import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { LINGER_MS } from "../../processes/lifeline.ts";
 import type { Containers } from "../containers/containers.ts";
 import { AppFolders } from "./app-folders.ts";
-import { StoppingPrograms } from "./departures.ts";
 import { ProcessRegion } from "./process-region.ts";
-import { RestartQueue } from "./restart-turns.ts";
+import { RestartQueue } from "./restart-queue.ts";
+import { StoppingPrograms } from "./stopping-programs.ts";
 
 /** The default grace period for stopping an instance, in milliseconds. */
 export const STOP_GRACE_MS = 30_000;

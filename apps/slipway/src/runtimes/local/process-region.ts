@@ -15,19 +15,19 @@ import type {
   SetAsideFiles,
   VersionSpec,
 } from "../../model/interfaces/region.ts";
-import { originalCommand } from "../../model/plan.ts";
+import { originalCommand } from "../../model/run-plan.ts";
 import { workerLabel, workerLog } from "../../model/workers.ts";
-import { isStoreError } from "../../storage/directory-store.ts";
+import { isStoreError } from "../../storage/blob-tree-store.ts";
 import { diskFullError, isDiskFull } from "../../storage/free-space.ts";
 import { ENGINE_GONE } from "../containers/container-run.ts";
 import { VolumeLayout } from "../containers/volume-layout.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
-import type { ProgramRef, StoppingPrograms } from "./departures.ts";
-import { readLogTail } from "./last-words.ts";
+import { readLogTail } from "./log-tail.ts";
 import { startCommand } from "./one-off-command.ts";
-import { whenAborted } from "./restart-turns.ts";
+import { whenAborted } from "./restart-queue.ts";
 import { runOnce } from "./run-once.ts";
 import { requireEngine } from "./start-program.ts";
+import type { ProgramRef, StoppingPrograms } from "./stopping-programs.ts";
 import {
   instanceName,
   SupervisedInstance,

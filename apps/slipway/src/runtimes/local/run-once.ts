@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { originalCommand } from "../../model/plan.ts";
+import { originalCommand } from "../../model/run-plan.ts";
 import { releasePort, reserveFreePort } from "../../network/free-port.ts";
 import { SupervisedProcess, type ProgramExit } from "../supervisor/supervised-process.ts";
 import { startProgram, type StartOptions } from "./start-program.ts";

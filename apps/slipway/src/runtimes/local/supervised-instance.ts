@@ -16,8 +16,8 @@ import { ENGINE_GONE } from "../containers/container-run.ts";
 import { SupervisedProcess, type ProgramExit, readExit } from "../supervisor/supervised-process.ts";
 import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
 import { watchHealth, type WatchedProgram, type HealthTimings } from "./health-watch.ts";
-import { readLogTail } from "./last-words.ts";
-import { type RestartQueue, whenAborted } from "./restart-turns.ts";
+import { readLogTail } from "./log-tail.ts";
+import { type RestartQueue, whenAborted } from "./restart-queue.ts";
 import { startProgram, type StartOptions } from "./start-program.ts";
 
 const BACKOFF_MS = 200;

@@ -3,10 +3,10 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 
 import { onJson, sendJson } from "../../processes/json-lines.ts";
-import { killOrphans, OWNER_VARIABLE } from "../../processes/leftovers.ts";
 import { reconnectDetached, startDetached } from "../../processes/lifeline.ts";
-import { RotatingLog } from "../../processes/limited-log.ts";
-import { signalGroup } from "../../processes/program.ts";
+import { killOrphans, OWNER_VARIABLE } from "../../processes/orphans.ts";
+import { signalGroup } from "../../processes/process-group.ts";
+import { RotatingLog } from "../../processes/rotating-log.ts";
 import type {
   SupervisorReport,
   ProgramExit,

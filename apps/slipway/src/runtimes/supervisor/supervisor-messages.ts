@@ -1,6 +1,6 @@
 /** Messages between Slipway and a supervisor. The supervisor may have been started by an older version of Slipway. */
 
-import type { ExitStatus, ProgramOptions } from "../../processes/program.ts";
+import type { ExitStatus, ProgramOptions } from "../../processes/process-group.ts";
 import type { ContainerRun } from "../containers/container-run.ts";
 
 export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {

@@ -12,8 +12,8 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import { onJson, sendJson } from "../../processes/json-lines.ts";
 import { Lifeline } from "../../processes/lifeline.ts";
-import { RotatingLog } from "../../processes/limited-log.ts";
-import { ProcessGroup } from "../../processes/program.ts";
+import { ProcessGroup } from "../../processes/process-group.ts";
+import { RotatingLog } from "../../processes/rotating-log.ts";
 import type {
   SupervisorReport,
   ProgramExit,

@@ -1,9 +1,9 @@
 import type { Secrets } from "../../model/interfaces/secrets.ts";
 import { includesRole, type Role } from "../../model/roles.ts";
-import type { TokenScope } from "../../model/scope.ts";
+import type { TokenScope } from "../../model/token-scope.ts";
 import type { Tokens, TokenView } from "../../operations/tokens.ts";
-import { rejectUnknownHost, rejectCrossOrigin, rejectOtherProcess } from "./guard.ts";
-import { ApiError } from "./problem.ts";
+import { rejectUnknownHost, rejectCrossOrigin, rejectOtherProcess } from "./origin-checks.ts";
+import { ApiError } from "./problem-details.ts";
 
 /** The delay before responding to an invalid token, in milliseconds. The delays of concurrent requests add up. */
 const WRONG_TOKEN_MS = 200;

@@ -1,8 +1,8 @@
 import { z } from "zod";
 
 import type { CanaryAction } from "../../operations/canary-view.ts";
-import { ifRevision, reasonSchema } from "./fields.ts";
-import type { ApiBackend } from "./product.ts";
+import type { ApiBackend } from "./api-backend.ts";
+import { ifRevision, reasonSchema } from "./field-schemas.ts";
 import { route, type ApiRoute } from "./route.ts";
 
 const SUMMARIES: Readonly<Record<CanaryAction, string>> = {

@@ -2,10 +2,10 @@
 
 import type { Activation } from "../../database/activate.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
+import { PRODUCTION } from "../../model/environment-names.ts";
 import type { WithPlan } from "../../model/environment-plan.ts";
 import type { ExternalImage } from "../../model/interfaces/images.ts";
 import type { LogSource } from "../../model/log-sources.ts";
-import { PRODUCTION } from "../../model/production.ts";
 import type { Role } from "../../model/roles.ts";
 import type { AuditEntryView } from "../../operations/audit.ts";
 import type { CanaryResult } from "../../operations/canaries.ts";
@@ -15,8 +15,8 @@ import type { DomainGuard, DomainView } from "../../operations/domains.ts";
 import type { RollbackRequest } from "../../operations/environments.ts";
 import type { EventView } from "../../operations/events.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
-import type { MachineView } from "../../operations/machine.ts";
-import type { RevisionGuard } from "../../operations/revision.ts";
+import type { MachineView } from "../../operations/machine-view.ts";
+import type { RevisionGuard } from "../../operations/revision-guard.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
 import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
 import type { NewUpload } from "../../operations/upload-requests.ts";
@@ -29,7 +29,7 @@ import type {
 } from "../../operations/views.ts";
 import type { CommandEvent } from "./command-routes.ts";
 import { followStream, parseEvents, type FollowStreamOptions } from "./follow-stream.ts";
-import type { ProblemDetails } from "./problem.ts";
+import type { ProblemDetails } from "./problem-details.ts";
 
 export interface ClientOptions {
   /** The API's URL, such as "http://127.0.0.1:7070". Defaults to the page's origin. */

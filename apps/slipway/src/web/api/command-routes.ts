@@ -1,8 +1,8 @@
 import { z } from "zod";
 
-import type { StartedCommand, CommandExit } from "../../operations/commands.ts";
+import type { StartedCommand, CommandExit } from "../../operations/one-off-commands.ts";
+import type { ApiBackend } from "./api-backend.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
-import type { ApiBackend } from "./product.ts";
 import { requireHostAccess } from "./route-scope.ts";
 import { route, type ApiRoute } from "./route.ts";
 

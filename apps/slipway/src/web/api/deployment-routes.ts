@@ -4,10 +4,11 @@ import { parseSettings, parseRawSettings } from "../../model/app-settings.ts";
 import type { WithPlan } from "../../model/environment-plan.ts";
 import { formatImageName, parseImageName } from "../../model/image-name.ts";
 import { includesRole } from "../../model/roles.ts";
-import type { TokenScope } from "../../model/scope.ts";
-import { RefusedError } from "../../operations/core.ts";
+import type { TokenScope } from "../../model/token-scope.ts";
+import { RefusedError } from "../../operations/dependencies.ts";
 import type { StartedDeployment, NewDeployment } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
+import type { ApiBackend } from "./api-backend.ts";
 import {
   countSchema,
   guardBody,
@@ -16,9 +17,8 @@ import {
   nameSchema,
   reasonSchema,
   statusesSchema,
-} from "./fields.ts";
-import { ApiError } from "./problem.ts";
-import type { ApiBackend } from "./product.ts";
+} from "./field-schemas.ts";
+import { ApiError } from "./problem-details.ts";
 import { requireHostAccess, requireUnscoped } from "./route-scope.ts";
 import { route, type ApiRequest, type ApiRoute } from "./route.ts";
 

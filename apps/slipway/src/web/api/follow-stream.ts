@@ -1,6 +1,6 @@
 /** Reads server-sent events with plain `fetch`. The browser's `EventSource` is not used, because it cannot send a token. */
 
-import { pause } from "../../operations/follow.ts";
+import { pause } from "../../operations/follow-deployment.ts";
 
 const WAIT_MS = 500;
 const WAIT_MS_MAX = 5_000;

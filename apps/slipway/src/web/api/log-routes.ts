@@ -2,11 +2,11 @@ import { z } from "zod";
 
 import { BUILD_LOG } from "../../model/log-sources.ts";
 import { workerLabels, workerLog } from "../../model/workers.ts";
-import { RefusedError } from "../../operations/core.ts";
+import { RefusedError } from "../../operations/dependencies.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
+import type { ApiBackend } from "./api-backend.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
-import { limitSchema } from "./fields.ts";
-import type { ApiBackend } from "./product.ts";
+import { limitSchema } from "./field-schemas.ts";
 import { route, type ApiRoute } from "./route.ts";
 
 const LINES = 200;

@@ -1,7 +1,7 @@
 /** The Prometheus metrics. Labels hold only regions and fixed values, so the number of series does not grow with use. */
 
 import type { Inventory } from "../../operations/inventory.ts";
-import type { MachineView } from "../../operations/machine.ts";
+import type { MachineView } from "../../operations/machine-view.ts";
 import type { TrafficStats } from "../../operations/traffic.ts";
 
 export interface MetricSources {

@@ -1,7 +1,7 @@
 import { z } from "zod";
 
+import type { ApiBackend } from "./api-backend.ts";
 import { metricsText } from "./metrics.ts";
-import type { ApiBackend } from "./product.ts";
 import { route, type ApiRoute } from "./route.ts";
 
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };

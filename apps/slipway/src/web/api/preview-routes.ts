@@ -1,4 +1,4 @@
-import type { ApiBackend } from "./product.ts";
+import type { ApiBackend } from "./api-backend.ts";
 import { route, type ApiRoute } from "./route.ts";
 
 /** Routes for preview environments. */

@@ -1,7 +1,7 @@
 import type { z } from "zod";
 
-import { jsonLimitError } from "../../model/json-fault.ts";
-import { ApiError } from "./problem.ts";
+import { jsonLimitError } from "../../model/json-errors.ts";
+import { ApiError } from "./problem-details.ts";
 import type { ApiRoute } from "./route.ts";
 
 /** The size limit of a JSON body. Variables are the largest bodies in practice. */

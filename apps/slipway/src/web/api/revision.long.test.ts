@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import type { RevisionGuard } from "../../operations/revision.ts";
+import type { RevisionGuard } from "../../operations/revision-guard.ts";
 import type { SlipwayClient } from "./client.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 

@@ -1,10 +1,10 @@
 /** Decides whether a project-scoped token can call a route. */
 
 import { hostLabel } from "../../model/host-label.ts";
-import { RefusedError, requireInScope } from "../../operations/core.ts";
+import { RefusedError, requireInScope } from "../../operations/dependencies.ts";
 import type { Principal } from "./access.ts";
-import { ApiError } from "./problem.ts";
-import type { ApiBackend } from "./product.ts";
+import type { ApiBackend } from "./api-backend.ts";
+import { ApiError } from "./problem-details.ts";
 
 /** The kinds of scope check. Every route declares one. The values are descriptions for the API documentation. */
 export const ROUTE_SCOPES = {

@@ -1,8 +1,8 @@
 import { z } from "zod";
 
-import { countSchema, limitSchema } from "./fields.ts";
+import type { ApiBackend } from "./api-backend.ts";
+import { countSchema, limitSchema } from "./field-schemas.ts";
 import { buildOpenApi } from "./openapi.ts";
-import type { ApiBackend } from "./product.ts";
 import { route, type ApiRoute } from "./route.ts";
 
 /** Server-wide routes. */

@@ -1,9 +1,9 @@
 import { z } from "zod";
 
-import type { TokenScope } from "../../model/scope.ts";
+import type { TokenScope } from "../../model/token-scope.ts";
+import type { ApiBackend } from "./api-backend.ts";
 import type { EnvironmentName } from "./client.ts";
-import { countSchema } from "./fields.ts";
-import type { ApiBackend } from "./product.ts";
+import { countSchema } from "./field-schemas.ts";
 import { route, type ApiRoute } from "./route.ts";
 
 const isSecret = z

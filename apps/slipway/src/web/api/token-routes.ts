@@ -2,8 +2,8 @@ import { z } from "zod";
 
 import { ROLES } from "../../model/roles.ts";
 import type { AccessControl } from "./access.ts";
-import { nameSchema } from "./fields.ts";
-import type { ApiBackend } from "./product.ts";
+import type { ApiBackend } from "./api-backend.ts";
+import { nameSchema } from "./field-schemas.ts";
 import { route, type ApiRoute } from "./route.ts";
 
 const STATUS_NO_CONTENT = 204;

@@ -1,7 +1,7 @@
 import { z } from "zod";
 
-import { countSchema, durationSchema } from "./fields.ts";
-import type { ApiBackend } from "./product.ts";
+import type { ApiBackend } from "./api-backend.ts";
+import { countSchema, durationSchema } from "./field-schemas.ts";
 import { route, type ApiRoute } from "./route.ts";
 
 function rangeQuery(points: number, pointsMax: number) {

@@ -1,7 +1,7 @@
 import { z } from "zod";
 
-import { ApiError } from "./problem.ts";
-import type { ApiBackend } from "./product.ts";
+import type { ApiBackend } from "./api-backend.ts";
+import { ApiError } from "./problem-details.ts";
 import { requireHostAccess } from "./route-scope.ts";
 import { route, type ApiRoute } from "./route.ts";
 

@@ -5,8 +5,8 @@ import { after, before, describe, test } from "node:test";
 import { TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { heading, summary } from "../../../../../packages/ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../../../packages/ui/src/testing/browser.ts";
-import { heading, summary } from "../../../../../packages/ui/src/testing/tabs.ts";
 import { SlipwayClient } from "../api/client.ts";
 import { DashboardHarness } from "./testing/dashboard-harness.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { GitRepositories } from "../../sources/repositories.ts";
+import { GitRepositories } from "../../sources/git-repositories.ts";
 import { GitServer } from "./git-server.ts";
 
 test("a web page cannot push, and no project name escapes the repositories directory", async () => {

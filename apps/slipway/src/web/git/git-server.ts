@@ -3,10 +3,10 @@ import { createGunzip } from "node:zlib";
 
 import { errorReason } from "../../model/error-reason.ts";
 import { hostLabel } from "../../model/host-label.ts";
-import { outOfScopeMessage, type TokenScope } from "../../model/scope.ts";
-import { PackError } from "../../sources/repositories.ts";
+import { outOfScopeMessage, type TokenScope } from "../../model/token-scope.ts";
+import { PackError } from "../../sources/git-repositories.ts";
 import { NoGitError } from "../../sources/run-git.ts";
-import { encodeSideBand, SideBand, FLUSH_PACKET, encodePacket } from "./packets.ts";
+import { encodeSideBand, SideBand, FLUSH_PACKET, encodePacket } from "./pkt-line.ts";
 import {
   readPushRequest,
   writeRefs,

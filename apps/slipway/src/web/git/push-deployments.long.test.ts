@@ -10,12 +10,12 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { Deployments } from "../../operations/deployments.ts";
 import { Variables } from "../../operations/variables.ts";
-import { NULL_OBJECT_ID, GitRepositories } from "../../sources/repositories.ts";
-import { TestSlipway } from "../../testing/world.ts";
+import { NULL_OBJECT_ID, GitRepositories } from "../../sources/git-repositories.ts";
+import { TestSlipway } from "../../testing/test-slipway.ts";
 import { ApiServer } from "../api/api-server.ts";
 import { createBackend } from "../api/testing/api-harness.ts";
 import { GitServer } from "./git-server.ts";
-import { FLUSH_PACKET, encodePacket } from "./packets.ts";
+import { FLUSH_PACKET, encodePacket } from "./pkt-line.ts";
 import { PushDeployments } from "./push-deployments.ts";
 
 const skip = spawnSync("git", ["--version"]).status === 0 ? false : "there is no git: apt-get install git";

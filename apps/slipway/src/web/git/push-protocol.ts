@@ -1,7 +1,7 @@
 /** The three messages of a push: the server's ref advertisement, the client's update request, and the status report. */
 
-import { NULL_OBJECT_ID, type RefUpdate } from "../../sources/repositories.ts";
-import { FLUSH_PACKET, encodePacket, readUntilFlush } from "./packets.ts";
+import { NULL_OBJECT_ID, type RefUpdate } from "../../sources/git-repositories.ts";
+import { FLUSH_PACKET, encodePacket, readUntilFlush } from "./pkt-line.ts";
 
 const CAPABILITIES = "report-status delete-refs side-band-64k quiet atomic ofs-delta object-format=sha1";
 /** Git always has this object, even in an empty repository. */

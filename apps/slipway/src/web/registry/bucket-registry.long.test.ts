@@ -9,7 +9,7 @@ import { BucketBlobs } from "../../storage/bucket-blobs.ts";
 import { FolderBlobs } from "../../storage/folder-blobs.ts";
 import { BucketHarness } from "../../testing/bucket-harness.ts";
 import { openImages } from "../../testing/image-harness.ts";
-import { makeImage, pushImage } from "../../testing/made-images.ts";
+import { makeImage, pushImage } from "../../testing/synthetic-images.ts";
 import { ApiHarness } from "../api/testing/api-harness.ts";
 import { RegistryServer } from "./registry-server.ts";
 

@@ -7,7 +7,7 @@ import { sha256Digest } from "../../images/manifests.ts";
 import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
 import { parseImageName } from "../../model/image-name.ts";
 import { openImages } from "../../testing/image-harness.ts";
-import { makeImage, makeIndex, pushImage } from "../../testing/made-images.ts";
+import { makeImage, makeIndex, pushImage } from "../../testing/synthetic-images.ts";
 import { SlipwayClient } from "../api/client.ts";
 import { ApiHarness } from "../api/testing/api-harness.ts";
 import { GitServer } from "../git/git-server.ts";

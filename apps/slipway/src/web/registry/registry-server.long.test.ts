@@ -4,15 +4,15 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { DatabaseRecorder } from "../../database/database-recorder.ts";
+import { DatabaseRecorder } from "../../database/step-recorder.ts";
 import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
 import { sha256Digest } from "../../images/manifests.ts";
 import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
 import { openImages } from "../../testing/image-harness.ts";
-import { makeImage, makeIndex, pushImage } from "../../testing/made-images.ts";
-import { waitingReason } from "../../text/waiting.ts";
+import { makeImage, makeIndex, pushImage } from "../../testing/synthetic-images.ts";
+import { waitingReason } from "../../text/wait-reasons.ts";
 import { ApiHarness } from "../api/testing/api-harness.ts";
 import { RegistryServer } from "./registry-server.ts";
 

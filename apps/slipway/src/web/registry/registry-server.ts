@@ -9,14 +9,14 @@ import { errorReason } from "../../model/error-reason.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import { DIGEST_PATTERN, LATEST_TAG, TAG_PATTERN } from "../../model/image-name.ts";
 import { StoreUnavailableError, type BlobRange } from "../../model/interfaces/blobs.ts";
-import { jsonLimitError } from "../../model/json-fault.ts";
+import { jsonLimitError } from "../../model/json-errors.ts";
 import { ALL_TAGS, matchesTag } from "../../model/preview-tags.ts";
-import { isInScope, type TokenScope } from "../../model/scope.ts";
-import { RefusedError, requireInScope } from "../../operations/core.ts";
+import { isInScope, type TokenScope } from "../../model/token-scope.ts";
+import { RefusedError, requireInScope } from "../../operations/dependencies.ts";
 import { requireContainers, type Deployments } from "../../operations/deployments.ts";
 import { isDiskFull } from "../../storage/free-space.ts";
 import { extractToken, type Principal } from "../api/access.ts";
-import { ApiError } from "../api/problem.ts";
+import { ApiError } from "../api/problem-details.ts";
 import { BlobUploads, UPLOAD_LIMITS, type UploadLimits } from "./blob-uploads.ts";
 import { RegistryError } from "./registry-error.ts";
 

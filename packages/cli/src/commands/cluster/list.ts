@@ -6,9 +6,9 @@ import {
 } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { relativeTime } from "../../output/format-time.ts";
 import type { Output } from "../../output/output.ts";
-import { relativeTime } from "../../output/time.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const list: Command = defineCommand({
   description:

@@ -1,5 +1,5 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { showServiceChanges } from "../../shared/deployment-view.ts";
 
 export const activate: Command = defineCommand({

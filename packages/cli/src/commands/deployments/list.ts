@@ -1,9 +1,9 @@
 import type { DeploymentInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { relativeTime } from "../../output/time.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { deploymentStatusCell } from "../../shared/deployment-view.ts";
 
 const RELEASE_COLUMN: ItemColumn<DeploymentInfo> = ["RELEASE", ({ release }) => release ?? ""];

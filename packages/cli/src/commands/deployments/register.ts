@@ -2,7 +2,7 @@ import { formatLine, type RegisterDeploymentResponse } from "@holdfast/protocol"
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { showServiceChanges } from "../../shared/deployment-view.ts";
 import { readHeaders, readPairs } from "../../shared/read-option.ts";
 import { checkAndRegister } from "../../shared/registration-check.ts";

@@ -3,7 +3,7 @@ import { formatLine } from "@holdfast/protocol";
 
 import { confirmOption, changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const remove: Command = defineCommand({
   description:

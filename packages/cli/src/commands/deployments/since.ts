@@ -2,7 +2,7 @@ import { formatSinceUsage, type SinceName } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { Cell } from "../../output/table.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const since: Command = defineCommand({
   description:

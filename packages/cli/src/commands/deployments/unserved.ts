@@ -1,8 +1,8 @@
 import { unservedHeadline } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { printCheckGroups } from "../../shared/check-view.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
+import { printCheckGroups } from "../../shared/replay-check-view.ts";
 
 export const unserved: Command = defineCommand({
   description:

@@ -1,10 +1,10 @@
 import type { EventInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { relativeTime } from "../../output/time.ts";
-import { previewText } from "../../output/value.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { previewText } from "../../output/print-value.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { limitOptions, showRows } from "../../shared/show-rows.ts";
 import { eventFilterOptions, readEventFilter } from "./selection.ts";
 

@@ -3,7 +3,7 @@ import { countNoun, type RedeliveredEvents } from "@holdfast/protocol";
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { eventFilterOptions, readEventFilter } from "./selection.ts";
 
 const SKIP_REASONS: ReadonlyArray<readonly [keyof RedeliveredEvents["skipped"], string]> = [

@@ -1,6 +1,6 @@
-import { readFlowControl } from "../../calling/call-options.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { readFlowControl } from "../../handler-calls/call-options.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { JSON_HELP, readJson } from "../../shared/json-input.ts";
 import { checkLargeIntegers } from "../../shared/large-numbers.ts";
 

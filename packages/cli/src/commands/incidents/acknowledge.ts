@@ -1,5 +1,5 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { readCount } from "../../shared/read-option.ts";
 import { ID_ARGUMENT, showIncident } from "./incident-view.ts";
 

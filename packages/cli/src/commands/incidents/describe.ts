@@ -3,7 +3,7 @@ import { errorCatalogue } from "@holdfast/protocol";
 import { CliError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { ID_ARGUMENT, showIncident } from "./incident-view.ts";
 
 export const describe: Command = defineCommand({

@@ -2,7 +2,7 @@ import { incidentClosureReason, formatIncidentPeriod, needsAttention, formatLine
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { formatSentence, showIncident } from "./incident-view.ts";
 
 const RESOLVED_SHOWN = 5;

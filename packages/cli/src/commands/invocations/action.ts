@@ -2,10 +2,10 @@
 import { ACTION_HELP, actionInfo, type InvocationAction } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { applyAction, applyActionToOne, selectionOptions } from "../../invocations/act.ts";
 import { actionArguments, actionOptions, readActionFields } from "../../invocations/action-options.ts";
+import { applyAction, applyActionToOne, selectionOptions } from "../../invocations/apply-action.ts";
 import { ADDRESS_HELP } from "../../invocations/selection.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export function actionCommand(name: InvocationAction): Command {
   const { description } = ACTION_HELP[name];

@@ -1,7 +1,7 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
-import { printValue } from "../../output/value.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { printValue } from "../../output/print-value.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const attach: Command = defineCommand({
   description: "Prints the result. If the invocation fails, the exit code is 1.",

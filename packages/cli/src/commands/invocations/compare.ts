@@ -11,9 +11,9 @@ import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
+import { previewText } from "../../output/print-value.ts";
 import type { Cell } from "../../output/table.ts";
-import { previewText } from "../../output/value.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const compare: Command = defineCommand({
   args: [

@@ -9,7 +9,7 @@ import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
 import { ADDRESS_HELP, selectInvocations } from "../../invocations/selection.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { showOrWatch, watchOption } from "../../shared/watch.ts";
 
 export const count: Command = defineCommand({

@@ -24,12 +24,12 @@ import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
+import { fullTime, relativeTime, retentionEnd } from "../../output/format-time.ts";
 import type { Output } from "../../output/output.ts";
+import { previewText } from "../../output/print-value.ts";
 import type { Cell } from "../../output/table.ts";
-import { fullTime, relativeTime, retentionEnd } from "../../output/time.ts";
-import { previewText } from "../../output/value.ts";
-import { showBlockers, showSlotHolders } from "../../shared/blockers.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { showBlockers, showSlotHolders } from "../../shared/blocker-view.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { showOrWatch, watchOption } from "../../shared/watch.ts";
 
 const ENTRIES_AT_END = 30;

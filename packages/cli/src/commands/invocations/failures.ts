@@ -2,9 +2,9 @@ import { toSingleLine, tagColumns, type FailureGroupInfo, type FailureReport } f
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { filterOptions, readInstant } from "../../invocations/filter-options.ts";
+import { relativeTime } from "../../output/format-time.ts";
 import type { Output } from "../../output/output.ts";
-import { relativeTime } from "../../output/time.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { readTags } from "../../shared/tags.ts";
 import { showOrWatch, watchOption } from "../../shared/watch.ts";
 

@@ -13,7 +13,7 @@ import { connectionOptions, defineCommand, type Command } from "../../command.ts
 import { filterOptions } from "../../invocations/filter-options.ts";
 import { ADDRESS_HELP, selectInvocations, type InvocationSelection } from "../../invocations/selection.ts";
 import { showSummaries, type ExtraColumn } from "../../invocations/summary-table.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { readChoice, readCount } from "../../shared/read-option.ts";
 
 const LIMIT_DEFAULT = 50;

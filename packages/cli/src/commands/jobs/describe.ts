@@ -1,8 +1,8 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { showBulkDetails } from "../../invocations/bulk-run.ts";
-import { formatJobProgress } from "../../invocations/job-state.ts";
-import { fullTime } from "../../output/time.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { formatJobProgress } from "../../invocations/job-progress.ts";
+import { fullTime } from "../../output/format-time.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const describe: Command = defineCommand({
   args: [{ name: "job", help: "job ID (bulk_…)" }],

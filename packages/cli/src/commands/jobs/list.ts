@@ -1,7 +1,7 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { formatJobProgress } from "../../invocations/job-state.ts";
-import { relativeTime } from "../../output/time.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { formatJobProgress } from "../../invocations/job-progress.ts";
+import { relativeTime } from "../../output/format-time.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const list: Command = defineCommand({
   args: [],

@@ -1,6 +1,6 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { formatJobProgress } from "../../invocations/job-state.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { formatJobProgress } from "../../invocations/job-progress.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const stop: Command = defineCommand({
   description:

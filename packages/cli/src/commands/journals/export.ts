@@ -10,13 +10,18 @@ import {
   type JournalExportLine,
 } from "@holdfast/protocol";
 
-import { EXPORT_HEADER, toExportLine, fetchJournals, journalMessages } from "../../check/journals.ts";
-import { FieldOmission } from "../../check/left-out.ts";
 import { CliError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { readFilter, filterOptions } from "../../invocations/filter-options.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import {
+  EXPORT_HEADER,
+  toExportLine,
+  fetchJournals,
+  journalMessages,
+} from "../../replay-check/journal-source.ts";
+import { FieldOmission } from "../../replay-check/omitted-fields.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const exportJournals: Command = defineCommand({
   description:

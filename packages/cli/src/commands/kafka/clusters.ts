@@ -5,7 +5,7 @@ import { describeError, type KafkaClusterInfo } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { readProperties } from "./properties.ts";
 
 const NAME = { name: "name", help: "cluster name" } as const;

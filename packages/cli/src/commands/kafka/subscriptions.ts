@@ -1,9 +1,9 @@
 import type { SubscriptionDetail, SubscriptionInfo } from "@holdfast/protocol";
 
 import { changeOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
-import { relativeTime } from "../../output/time.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { readProperties } from "./properties.ts";
 
 const COLUMNS: ReadonlyArray<ItemColumn<SubscriptionInfo>> = [

@@ -1,6 +1,6 @@
 import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 import { expectedVersion, reportStateChange, versionOption } from "../../shared/state-change.ts";
 

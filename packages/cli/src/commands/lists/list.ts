@@ -2,7 +2,7 @@ import { formatBytes, type ListInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { limitOptions, showRows } from "../../shared/show-rows.ts";
 
 const COLUMNS: ReadonlyArray<ItemColumn<ListInfo>> = [

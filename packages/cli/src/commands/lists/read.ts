@@ -2,7 +2,7 @@ import { stringifyExactJson, type ListItem, type ValuePreview } from "@holdfast/
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 import { readIndex } from "../../shared/read-option.ts";
 import { limitOptions, showRows } from "../../shared/show-rows.ts";

@@ -3,10 +3,10 @@ import { resolve } from "node:path";
 import { redactAddress, formatLine } from "@holdfast/protocol";
 import { copyToDirectory, copyToShared } from "@holdfast/server";
 
-import { shellQuote } from "../../calling/curl-line.ts";
 import { CliError } from "../../cli-error.ts";
 import { defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
+import { shellQuote } from "../../handler-calls/curl-command.ts";
 import { startFailure } from "../../server/start-failure.ts";
 
 const URL_FORM = /^[a-z]+:\/\//i;

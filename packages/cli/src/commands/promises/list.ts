@@ -1,12 +1,12 @@
 import type { AdminClient } from "@holdfast/client";
 import { isUnlimitedTime, type OpenDecision, type PromiseInfo } from "@holdfast/protocol";
 
-import { readFlowControl } from "../../calling/call-options.ts";
 import { defineCommand, type Command } from "../../command.ts";
+import { readFlowControl } from "../../handler-calls/call-options.ts";
+import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
-import { relativeTime } from "../../output/time.ts";
-import { previewText } from "../../output/value.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { previewText } from "../../output/print-value.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 import { promiseOptions, promiseStatusCell } from "../../shared/promise-address.ts";
 

@@ -1,8 +1,8 @@
-import { readFlowControl } from "../../calling/call-options.ts";
 import { defineCommand, type Command } from "../../command.ts";
-import { fullTime, retentionEnd } from "../../output/time.ts";
-import { previewText } from "../../output/value.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { readFlowControl } from "../../handler-calls/call-options.ts";
+import { fullTime, retentionEnd } from "../../output/format-time.ts";
+import { previewText } from "../../output/print-value.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import {
   parsePromiseAddress,
   promiseArgs,

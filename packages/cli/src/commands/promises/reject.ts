@@ -1,7 +1,7 @@
-import { readFlowControl } from "../../calling/call-options.ts";
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { readFlowControl } from "../../handler-calls/call-options.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import {
   readAwakeableArgs,
   parsePromiseAddress,

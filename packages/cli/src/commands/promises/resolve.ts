@@ -1,8 +1,8 @@
 import { parseAwakeableId } from "@holdfast/protocol";
 
-import { readFlowControl } from "../../calling/call-options.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { readFlowControl } from "../../handler-calls/call-options.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { JSON_HELP, readJson } from "../../shared/json-input.ts";
 import { checkLargeIntegers } from "../../shared/large-numbers.ts";
 import {

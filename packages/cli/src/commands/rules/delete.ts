@@ -1,5 +1,5 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { handlerOption, patternArg, readRulePattern, formatRuleName } from "../../shared/limit-rule.ts";
 
 export const deleteRule: Command = defineCommand({

@@ -2,7 +2,7 @@ import type { LimitRuleUse } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { formatLimit } from "../../shared/limit-rule.ts";
 
 export const list: Command = defineCommand({

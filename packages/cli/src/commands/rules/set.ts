@@ -2,7 +2,7 @@ import type { LimitRuleOptions } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command, type OptionValues } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import {
   handlerOption,
   patternArg,

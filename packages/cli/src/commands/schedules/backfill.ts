@@ -3,7 +3,7 @@ import { countNoun } from "@holdfast/protocol";
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { readInstant } from "../../invocations/filter-options.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { NAME_ARGUMENT, readOverlap, scheduleOptions } from "./schedule-options.ts";
 
 export const backfill: Command = defineCommand({

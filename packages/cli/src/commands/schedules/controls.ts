@@ -4,7 +4,7 @@ import { scheduleOutcomeText, formatLine } from "@holdfast/protocol";
 import { CliError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { NAME_ARGUMENT, readOverlap, scheduleOptions } from "./schedule-options.ts";
 import { showScheduleChange } from "./schedule-view.ts";
 

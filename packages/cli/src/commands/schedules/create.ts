@@ -1,7 +1,7 @@
-import { callArgs } from "../../calling/call-options.ts";
-import { parseCallTarget } from "../../calling/call-target.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { callArgs } from "../../handler-calls/call-options.ts";
+import { parseCallTarget } from "../../handler-calls/call-target.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { readJson } from "../../shared/json-input.ts";
 import { readScheduleOptions, scheduleOptions } from "./schedule-options.ts";
 import { showSchedulePlan, showSchedule } from "./schedule-view.ts";

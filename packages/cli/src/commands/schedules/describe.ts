@@ -1,5 +1,5 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { NAME_ARGUMENT } from "./schedule-options.ts";
 import { showSchedule } from "./schedule-view.ts";
 

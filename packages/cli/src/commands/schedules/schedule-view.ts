@@ -9,8 +9,8 @@ import {
   type ScheduleTime,
 } from "@holdfast/protocol";
 
+import { fullTime, relativeTime } from "../../output/format-time.ts";
 import type { Output } from "../../output/output.ts";
-import { fullTime, relativeTime } from "../../output/time.ts";
 
 const NEXT_AFTER_CHANGE = 3;
 

@@ -1,6 +1,6 @@
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { JSON_HELP, readJson } from "../../shared/json-input.ts";
 import { readChoice } from "../../shared/read-option.ts";
 import { NAME_ARGUMENT, readScheduleOptions, scheduleOptions } from "./schedule-options.ts";

@@ -9,11 +9,11 @@ import {
   type ServiceInfo,
 } from "@holdfast/protocol";
 
-import { curlCommand } from "../../calling/curl-line.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { curlCommand } from "../../handler-calls/curl-command.ts";
 import type { Output } from "../../output/output.ts";
 import type { Cell } from "../../output/table.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const describe: Command = defineCommand({
   args: [{ name: "service", help: "name of the service" }],

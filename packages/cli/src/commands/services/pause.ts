@@ -2,7 +2,7 @@ import { formatPause, shellQuote } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { pauseTargetArg, pauseScopeOption, readPauseTarget } from "../../shared/limit-rule.ts";
 
 export const pause: Command = defineCommand({

@@ -1,9 +1,9 @@
 import type { ReleaseHistory, ReleaseInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn } from "../../output/output.ts";
-import { relativeTime } from "../../output/time.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const releases: Command = defineCommand({
   description:

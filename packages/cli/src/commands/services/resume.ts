@@ -1,7 +1,7 @@
 import { normalizeLimitPattern, formatPattern } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { pauseTargetArg, pauseScopeOption, readPauseTarget, formatLimit } from "../../shared/limit-rule.ts";
 
 export const resume: Command = defineCommand({

@@ -2,7 +2,7 @@ import { countNoun } from "@holdfast/protocol";
 
 import { confirmOption, changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 import { expectedVersion, reportStateChange, versionOption } from "../../shared/state-change.ts";
 

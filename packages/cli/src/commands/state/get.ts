@@ -3,7 +3,7 @@ import { formatLine, stringifyExactJson, type StateInfo } from "@holdfast/protoc
 import { CliError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 import { showStateEntries } from "../../shared/state-view.ts";
 

@@ -1,9 +1,9 @@
 import type { ObjectInfo, ObjectList, StateKeyInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
-import { relativeTime } from "../../output/time.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { readCount } from "../../shared/read-option.ts";
 
 const LIMIT_DEFAULT = 100;

@@ -2,7 +2,7 @@ import { isJsonObject } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { JSON_HELP, readJson } from "../../shared/json-input.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 import { expectedVersion, reportStateChange, versionOption } from "../../shared/state-change.ts";

@@ -1,9 +1,9 @@
 import { formatLine } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { relativeTime } from "../../output/time.ts";
-import { showBlockers } from "../../shared/blockers.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { relativeTime } from "../../output/format-time.ts";
+import { showBlockers } from "../../shared/blocker-view.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 
 export const queue: Command = defineCommand({

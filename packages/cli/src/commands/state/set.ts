@@ -1,6 +1,6 @@
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { parseJson } from "../../shared/json-input.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
 import { expectedVersion, reportStateChange, versionOption } from "../../shared/state-change.ts";

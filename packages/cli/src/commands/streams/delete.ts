@@ -3,7 +3,7 @@ import { countNoun, formatBytes, type StreamName } from "@holdfast/protocol";
 import { CliError, usageError } from "../../cli-error.ts";
 import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const remove: Command = defineCommand({
   description:

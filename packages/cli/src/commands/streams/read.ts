@@ -1,11 +1,11 @@
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import { countNoun, stringifyExactJson, type StreamEvent } from "@holdfast/protocol";
 
-import { readFlowControl } from "../../calling/call-options.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { readFlowControl } from "../../handler-calls/call-options.ts";
 import { resolveInvocationId } from "../../invocations/selection.ts";
 import type { Output } from "../../output/output.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 
 export const read: Command = defineCommand({
   description:

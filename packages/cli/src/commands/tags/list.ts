@@ -1,5 +1,5 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { showTagInfos } from "../../shared/tags.ts";
 
 export const list: Command = defineCommand({

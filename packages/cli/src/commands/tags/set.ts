@@ -1,5 +1,5 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-to.ts";
+import { connectClient } from "../../shared/connect-client.ts";
 import { readTags, showTagInfos, parseTagTarget, TAG_TARGET_HELP } from "../../shared/tags.ts";
 
 export const set: Command = defineCommand({

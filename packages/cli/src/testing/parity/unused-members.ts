@@ -8,7 +8,7 @@ const SDK = join(import.meta.dirname, "../../../../sdk/src");
 const INTERFACES: Readonly<Record<string, RegExp>> = {
   "context.ts": /./,
   "stream-types.ts": /./,
-  "definition/options.ts": /Options$/,
+  "definition/execution-options.ts": /Options$/,
   "definition/event.ts": /Options$/,
   "definition/handler.ts": /^HandlerSpec$/,
 };

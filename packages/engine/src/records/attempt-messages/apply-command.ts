@@ -1,10 +1,10 @@
 /** Dispatches each command to its own function. */
 import { isInheritedEffect, MessageType, type Message } from "@holdfast/protocol";
 
-import type { Rejection } from "../../rules/fold.ts";
+import type { Rejection } from "../../rules/core/apply-context.ts";
 import { attachInvocation, getInvocationOutput } from "./attach.ts";
 import { callHandler, sendToHandler, takeProposedId } from "./call.ts";
-import type { CommandContext } from "./context.ts";
+import type { CommandContext } from "./command-context.ts";
 import { emitEventCommand, requestEventCommand } from "./event.ts";
 import { appendList, readList } from "./list.ts";
 import { completePromise, getPromise, peekPromiseCommand } from "./promise.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { service } from "../../testing/handlers.ts";
-import { World } from "../../testing/world.ts";
+import { service } from "../../testing/manifest-builders.ts";
+import { World } from "../../testing/test-world.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send"])] });

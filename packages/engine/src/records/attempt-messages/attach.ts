@@ -8,16 +8,16 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import { callRoutingKey } from "../../placement.ts";
+import { callRoutingKey } from "../../partition-placement.ts";
 import type { Invocation } from "../../rows.ts";
-import { findDeadlock } from "../../rules/deadlock.ts";
-import type { Rejection } from "../../rules/fold.ts";
-import { completeCommand } from "../../rules/journal.ts";
-import { latestWorkflowRun } from "../../rules/promises.ts";
-import { addWaiter } from "../../rules/waiters.ts";
+import { addWaiter } from "../../rules/calls/waiters.ts";
+import type { Rejection } from "../../rules/core/apply-context.ts";
+import { latestWorkflowRun } from "../../rules/journal/durable-promises.ts";
+import { completeCommand } from "../../rules/journal/journal.ts";
+import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
 import { takeProposedId } from "./call.ts";
-import type { CommandContext } from "./context.ts";
-import { sendRemoteRequest } from "./remote.ts";
+import type { CommandContext } from "./command-context.ts";
+import { sendRemoteRequest } from "./remote-call.ts";
 import { openOperation, rejectReusedId } from "./steps.ts";
 
 const NOT_FOUND: Failure = {

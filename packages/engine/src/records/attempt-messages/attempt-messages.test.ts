@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import { sessionMessage } from "../../testing/attempt.ts";
-import { describeMessage, describeResult } from "../../testing/describe.ts";
-import { service, workflow } from "../../testing/handlers.ts";
-import { World } from "../../testing/world.ts";
+import { describeMessage, describeResult } from "../../testing/format-values.ts";
+import { service, workflow } from "../../testing/manifest-builders.ts";
+import { World } from "../../testing/test-world.ts";
 
 test("a recorded output is the outcome, even if a later attempt completes the invocation", () => {
   const w = new World({ services: [service("mail", ["send"])] });

@@ -23,13 +23,17 @@ import {
 } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../../effect.ts";
-import type { AttemptMessagesRecord, SessionMessage } from "../../record.ts";
+import type { AttemptMessagesRecord, SessionMessage } from "../../log-record.ts";
 import type { AwaitingSet, Invocation, JournalEntry } from "../../rows.ts";
-import { failAttempt, recordProgress, suspendInvocation } from "../../rules/attempt-end.ts";
-import { recordBreakerResponse } from "../../rules/breaker.ts";
-import { completeInvocation } from "../../rules/completion.ts";
-import type { ApplyContext, Rejection } from "../../rules/fold.ts";
-import { failInvalidEvents } from "../../rules/invalid-events.ts";
+import { pendingStop } from "../../rules/calls/pending-stops.ts";
+import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
+import { rejectStaleAttempt } from "../../rules/core/rejections.ts";
+import { storeHandlerTags } from "../../rules/core/tags.ts";
+import { timeAfter } from "../../rules/core/timers.ts";
+import { needlessSuspensionMessage } from "../../rules/core/versioned-messages.ts";
+import { recordBreakerResponse } from "../../rules/deployments/circuit-breaker.ts";
+import { countRecovery, countStall } from "../../rules/deployments/release-outcomes.ts";
+import { resumeLater } from "../../rules/dispatch/provisional-suspension.ts";
 import {
   exceedsJournalLimits,
   journalTooLong,
@@ -37,22 +41,23 @@ import {
   mayJournalBeFull,
   openSteps,
   withLimitMargin,
-} from "../../rules/journal-limits.ts";
-import { appendEntry, hasAwaitedNotification, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
-import { killEarly } from "../../rules/kill-tree.ts";
-import { pendingStop } from "../../rules/pending-stops.ts";
-import { resumeLater } from "../../rules/provisional-suspension.ts";
-import { rejectStaleAttempt } from "../../rules/refusals.ts";
-import { countRecovery, countStall } from "../../rules/release-outcomes.ts";
-import { recordSchemaNote } from "../../rules/schemas.ts";
-import { needlessSuspensionMessage } from "../../rules/stored-messages.ts";
-import { closeStepOutput } from "../../rules/streams.ts";
-import { isInvalidKey } from "../../rules/submit.ts";
-import { storeHandlerTags } from "../../rules/tags.ts";
-import { timeAfter } from "../../rules/timers.ts";
+} from "../../rules/journal/journal-limits.ts";
+import {
+  appendEntry,
+  hasAwaitedNotification,
+  hasNewEntries,
+  recordRunResult,
+} from "../../rules/journal/journal.ts";
+import { recordSchemaNote } from "../../rules/journal/schema-notes.ts";
+import { failAttempt, recordProgress, suspendInvocation } from "../../rules/lifecycle/attempt-end.ts";
+import { completeInvocation } from "../../rules/lifecycle/completion.ts";
+import { failInvalidEvents } from "../../rules/lifecycle/invalid-events.ts";
+import { killEarly } from "../../rules/lifecycle/kill-tree.ts";
+import { isInvalidKey } from "../../rules/lifecycle/submit.ts";
+import { closeStepOutput } from "../../rules/streams/streams.ts";
 import { hasBehavior } from "../../versions.ts";
 import { applyCommand } from "./apply-command.ts";
-import type { CommandContext } from "./context.ts";
+import type { CommandContext } from "./command-context.ts";
 import { writeStepOutput } from "./stream.ts";
 
 const OK: ApplyOutcome = { ok: true };

@@ -3,9 +3,9 @@ import { test } from "node:test";
 
 import { encodeValue } from "@holdfast/protocol";
 
-import { describeResult } from "../../testing/describe.ts";
-import { object, service, workflow, RESTATE } from "../../testing/handlers.ts";
-import { World } from "../../testing/world.ts";
+import { describeResult } from "../../testing/format-values.ts";
+import { object, service, workflow, RESTATE } from "../../testing/manifest-builders.ts";
+import { World } from "../../testing/test-world.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send"]), object("cart", ["add"]), workflow("flow", [])] });

@@ -12,26 +12,24 @@ import {
 import { must } from "../../assert.ts";
 import { hashBytes } from "../../hash.ts";
 import { hashJson } from "../../json-hash.ts";
-import { KEY_LENGTH_MAX } from "../../limits.ts";
+import { colocateId } from "../../partition-placement.ts";
 import type { InvokeMessage } from "../../partition-rows.ts";
-import { colocateId } from "../../placement.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
-import { findCallConflict, restartAncestors } from "../../rules/call-conflicts.ts";
-import { getCallMode, setCallMode } from "../../rules/call-ownership.ts";
-import { rejectSplitGroup } from "../../rules/call-placement.ts";
-import { calleeExtras } from "../../rules/callee-extras.ts";
-import { withCancelKey } from "../../rules/cancel-keys.ts";
-import { precedesCancel } from "../../rules/cancel-signal.ts";
-import { cancelCall, cancelCallTree } from "../../rules/cancel-tree.ts";
-import { completeInvocation } from "../../rules/completion.ts";
-import { calleeQueueing, setCallDeadline } from "../../rules/deadlines.ts";
-import { findDeadlock } from "../../rules/deadlock.ts";
-import type { Rejection } from "../../rules/fold.ts";
-import { findInheritedCall } from "../../rules/identity.ts";
-import { cachedDigest, cacheDigest } from "../../rules/input-digest.ts";
-import { completeCommand } from "../../rules/journal.ts";
-import { rejectFullOutbox } from "../../rules/partition-outbox.ts";
-import { keyTooLongMessage } from "../../rules/stored-messages.ts";
+import { findCallConflict, restartAncestors } from "../../rules/calls/call-conflicts.ts";
+import { getCallMode, setCallMode } from "../../rules/calls/call-ownership.ts";
+import { calleeExtras } from "../../rules/calls/callee-extras.ts";
+import { calleeQueueing, setCallDeadline } from "../../rules/calls/deadlines.ts";
+import { addWaiter } from "../../rules/calls/waiters.ts";
+import type { Rejection } from "../../rules/core/apply-context.ts";
+import { cachedDigest, cacheDigest } from "../../rules/core/input-digest.ts";
+import { keyTooLongMessage } from "../../rules/core/versioned-messages.ts";
+import { rejectSplitGroup } from "../../rules/dispatch/call-placement.ts";
+import { withCancelKey } from "../../rules/events/cancel-keys.ts";
+import { precedesCancel } from "../../rules/journal/cancel-signal.ts";
+import { completeCommand } from "../../rules/journal/journal.ts";
+import { cancelCall, cancelCallTree } from "../../rules/lifecycle/cancel-tree.ts";
+import { completeInvocation } from "../../rules/lifecycle/completion.ts";
+import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
 import {
   isInvalidKey,
   isRejection,
@@ -39,10 +37,12 @@ import {
   submitInvocation,
   type Submission,
   type SubmitResult,
-} from "../../rules/submit.ts";
-import { addWaiter } from "../../rules/waiters.ts";
-import type { CommandContext } from "./context.ts";
-import { joinRemoteCallee, sendRemoteRequest } from "./remote.ts";
+} from "../../rules/lifecycle/submit.ts";
+import { rejectFullOutbox } from "../../rules/partitions/partition-outbox.ts";
+import { findInheritedCall } from "../../rules/restarts/restart-identity.ts";
+import { KEY_LENGTH_MAX } from "../../settings.ts";
+import type { CommandContext } from "./command-context.ts";
+import { joinRemoteCallee, sendRemoteRequest } from "./remote-call.ts";
 import { openOperation, rejectReusedId, rejectReusedIds } from "./steps.ts";
 import { rejectDuringCalleeWait } from "./stop-calls.ts";
 

@@ -7,16 +7,16 @@ import {
 } from "@holdfast/protocol";
 
 import type { EventRecipient, TopicName } from "../../event-rows.ts";
-import { COORDINATOR } from "../../placement.ts";
-import { advanceCancelClock } from "../../rules/cancel-clock.ts";
-import { toPredecessor } from "../../rules/cancel-keys.ts";
-import { handlersCancelledBy } from "../../rules/event-topics.ts";
-import { requestEvent } from "../../rules/event-waits.ts";
-import type { Rejection } from "../../rules/fold.ts";
-import { sendToPartition } from "../../rules/partition-outbox.ts";
+import { COORDINATOR } from "../../partition-placement.ts";
+import type { Rejection } from "../../rules/core/apply-context.ts";
+import { toPredecessor } from "../../rules/events/cancel-keys.ts";
+import { handlersCancelledBy } from "../../rules/events/event-topics.ts";
+import { requestEvent } from "../../rules/journal/event-waits.ts";
+import { advanceCancelClock } from "../../rules/partitions/cancel-clock.ts";
+import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { acceptEvent, planEvent } from "../emit-event.ts";
 import { takeProposedId } from "./call.ts";
-import type { CommandContext } from "./context.ts";
+import type { CommandContext } from "./command-context.ts";
 import { rejectReusedId } from "./steps.ts";
 
 /** The proposer provides the recipients as JSON, in the place of an invocation id. */

@@ -8,21 +8,21 @@ import {
 } from "@holdfast/protocol";
 
 import { hashBytes, hashText } from "../../hash.ts";
+import { setExtras, type Rejection } from "../../rules/core/apply-context.ts";
+import { editObject } from "../../rules/dispatch/object-locks.ts";
+import { journalLimits } from "../../rules/journal/journal-limits.ts";
+import { completeCommand } from "../../rules/journal/journal.ts";
+import { retainList, replayBytes } from "../../rules/streams/state-lists.ts";
+import type { ListRow } from "../../sequence-rows.ts";
 import {
   LIST_ITEM_BYTES_MAX,
   LIST_READ_BYTES_MAX,
   LIST_READ_ITEMS_MAX,
   LISTS_PER_KEY_MAX,
-} from "../../limits.ts";
-import { setExtras, type Rejection } from "../../rules/fold.ts";
-import { journalLimits } from "../../rules/journal-limits.ts";
-import { completeCommand } from "../../rules/journal.ts";
-import { retainList, replayBytes } from "../../rules/lists.ts";
-import { editObject } from "../../rules/locks.ts";
-import type { ListRow } from "../../sequence-rows.ts";
+} from "../../settings.ts";
 import { listKey, pageIndex } from "../../tables/sequence-tables.ts";
 import { toObjectKey } from "../../tables/tables.ts";
-import type { CommandContext } from "./context.ts";
+import type { CommandContext } from "./command-context.ts";
 import { checkStateRead, checkStateWrite } from "./state.ts";
 import { rejectReusedId } from "./steps.ts";
 

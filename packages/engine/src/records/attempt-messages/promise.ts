@@ -7,19 +7,19 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import type { Rejection } from "../../rules/fold.ts";
-import { completeCommand } from "../../rules/journal.ts";
+import type { Rejection } from "../../rules/core/apply-context.ts";
+import { notWorkflowMessage } from "../../rules/core/versioned-messages.ts";
+import { maySettleLate } from "../../rules/deployments/restate-compatibility.ts";
 import {
   awaitPromise,
   peekPromise,
   settlePromise,
   type PromiseName,
   type SettleResult,
-} from "../../rules/promises.ts";
-import { maySettleLate } from "../../rules/restate.ts";
-import { notWorkflowMessage } from "../../rules/stored-messages.ts";
-import { removeReleasedRun } from "../../rules/submit.ts";
-import type { CommandContext } from "./context.ts";
+} from "../../rules/journal/durable-promises.ts";
+import { completeCommand } from "../../rules/journal/journal.ts";
+import { removeReleasedRun } from "../../rules/lifecycle/submit.ts";
+import type { CommandContext } from "./command-context.ts";
 import { openOperation, rejectReusedId } from "./steps.ts";
 
 function rejectOutsideWorkflow(attempt: CommandContext): Rejection | undefined {

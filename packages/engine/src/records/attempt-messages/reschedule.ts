@@ -1,11 +1,11 @@
 /** The command that changes the start time of a delayed send. */
 import { MessageType, type RescheduleCommand, type Result } from "@holdfast/protocol";
 
-import type { ApplyContext, Rejection } from "../../rules/fold.ts";
-import { completeCommand } from "../../rules/journal.ts";
+import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
+import { completeCommand } from "../../rules/journal/journal.ts";
 import { rescheduleInvocation } from "../reschedule.ts";
-import type { CommandContext } from "./context.ts";
-import { sendRemoteRequest } from "./remote.ts";
+import type { CommandContext } from "./command-context.ts";
+import { sendRemoteRequest } from "./remote-call.ts";
 import { rejectReusedId } from "./steps.ts";
 
 export function rescheduleCommand(

@@ -19,9 +19,9 @@ import {
 } from "@holdfast/protocol";
 
 import { sessionMessage } from "../../testing/attempt.ts";
-import { dumpTables, type Dump } from "../../testing/dump.ts";
-import { bytesOf, object, runId, service, workflow } from "../../testing/handlers.ts";
-import { World } from "../../testing/world.ts";
+import { dumpTables, type Dump } from "../../testing/dump-tables.ts";
+import { bytesOf, object, runId, service, workflow } from "../../testing/manifest-builders.ts";
+import { World } from "../../testing/test-world.ts";
 
 const SENDER = "sender";
 const VICTIM = "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k";

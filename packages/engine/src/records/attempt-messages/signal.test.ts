@@ -3,8 +3,8 @@ import { test } from "node:test";
 
 import { encodeMessage, MessageType, type Message } from "@holdfast/protocol";
 
-import { StateMachine } from "../../apply.ts";
-import type { RecordBody } from "../../record.ts";
+import type { RecordBody } from "../../log-record.ts";
+import { StateMachine } from "../../state-machine.ts";
 import { Tables } from "../../tables/tables.ts";
 
 /** Creates a partition with a service `s`, whose handlers `caller` and `callee` are driven manually. */

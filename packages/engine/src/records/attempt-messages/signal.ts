@@ -8,11 +8,11 @@ import {
 } from "@holdfast/protocol";
 
 import type { SignalMessage } from "../../partition-rows.ts";
-import type { ApplyContext, Rejection } from "../../rules/fold.ts";
-import { sendToPartition } from "../../rules/partition-outbox.ts";
-import { sdkCancelsCallees } from "../../rules/restate.ts";
+import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
+import { sdkCancelsCallees } from "../../rules/deployments/restate-compatibility.ts";
+import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { sendSignal } from "../signal.ts";
-import type { CommandContext } from "./context.ts";
+import type { CommandContext } from "./command-context.ts";
 
 /** Sends a signal. If the target is unknown or has completed, the signal is dropped and the sender is unaffected. */
 export function sendSignalCommand(

@@ -3,10 +3,10 @@ import { test } from "node:test";
 
 import type { HandlerOptions } from "@holdfast/protocol";
 
-import type { ApplySettings } from "../../limits.ts";
-import { describeEffect, describeValue } from "../../testing/describe.ts";
-import { object, service, workflow } from "../../testing/handlers.ts";
-import { World } from "../../testing/world.ts";
+import type { ApplySettings } from "../../settings.ts";
+import { describeEffect, describeValue } from "../../testing/format-values.ts";
+import { object, service, workflow } from "../../testing/manifest-builders.ts";
+import { World } from "../../testing/test-world.ts";
 
 const KEY = "cart\u0000ada";
 

@@ -8,14 +8,14 @@ import {
 } from "@holdfast/protocol";
 
 import type { Invocation, ObjectRow } from "../../rows.ts";
-import type { ApplyContext, Rejection } from "../../rules/fold.ts";
-import { dropInheritedValue, visibleState } from "../../rules/inherited-state.ts";
-import { completeCommand } from "../../rules/journal.ts";
-import { clearLists } from "../../rules/lists.ts";
-import { editObject } from "../../rules/locks.ts";
+import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
+import { editObject } from "../../rules/dispatch/object-locks.ts";
+import { completeCommand } from "../../rules/journal/journal.ts";
+import { dropInheritedValue, visibleState } from "../../rules/restarts/inherited-state.ts";
+import { clearLists } from "../../rules/streams/state-lists.ts";
 import { compareCodeUnits } from "../../tables/key-order.ts";
 import { toObjectKey } from "../../tables/tables.ts";
-import type { CommandContext } from "./context.ts";
+import type { CommandContext } from "./command-context.ts";
 import { rejectReusedId } from "./steps.ts";
 
 export function checkStateRead(row: Invocation): Rejection | undefined {

@@ -3,11 +3,11 @@ import { test } from "node:test";
 
 import { MessageType } from "@holdfast/protocol";
 
-import { isUndoing } from "../../rules/journal-limits.ts";
+import { isUndoing } from "../../rules/journal/journal-limits.ts";
 import { sessionMessage } from "../../testing/attempt.ts";
-import { describeEffect } from "../../testing/describe.ts";
-import { service } from "../../testing/handlers.ts";
-import { World } from "../../testing/world.ts";
+import { describeEffect } from "../../testing/format-values.ts";
+import { service } from "../../testing/manifest-builders.ts";
+import { World } from "../../testing/test-world.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send"])] });

@@ -2,10 +2,10 @@
 import { isUndoStep, type OutputCommand, type RunCommand, type SleepCommand } from "@holdfast/protocol";
 
 import type { Invocation, OpenOperation } from "../../rows.ts";
-import { setExtras, type Rejection } from "../../rules/fold.ts";
-import { isNamedUndoStep } from "../../rules/journal-limits.ts";
-import { setTimer } from "../../rules/timers.ts";
-import type { CommandContext } from "./context.ts";
+import { setExtras, type Rejection } from "../../rules/core/apply-context.ts";
+import { setTimer } from "../../rules/core/timers.ts";
+import { isNamedUndoStep } from "../../rules/journal/journal-limits.ts";
+import type { CommandContext } from "./command-context.ts";
 
 /** Registers a command as an open operation that is waiting for its completion. */
 export function openOperation(

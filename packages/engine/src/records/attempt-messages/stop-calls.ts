@@ -2,11 +2,11 @@
 import { MessageType, type CancelCallsCommand, type EndCallsCommand } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
-import { isPendingCall, pendingCalls } from "../../rules/call-ownership.ts";
-import { isWaitingForCallees } from "../../rules/ending-state.ts";
-import { beginCalleeWait, cancelCalls } from "../../rules/ending.ts";
-import type { Rejection } from "../../rules/fold.ts";
-import type { CommandContext } from "./context.ts";
+import { isPendingCall, pendingCalls } from "../../rules/calls/call-ownership.ts";
+import { isWaitingForCallees } from "../../rules/calls/callee-wait-state.ts";
+import type { Rejection } from "../../rules/core/apply-context.ts";
+import { beginCalleeWait, cancelCalls } from "../../rules/lifecycle/callee-wait.ts";
+import type { CommandContext } from "./command-context.ts";
 import { openOperation, rejectReusedId } from "./steps.ts";
 
 export function stopCalls(

@@ -1,9 +1,9 @@
 /** The messages that write to streams. */
 import type { StepOutputMessage, WriteStreamCommand } from "@holdfast/protocol";
 
-import type { Rejection } from "../../rules/fold.ts";
-import { checkStreamWrite, writeStreamItems } from "../../rules/streams.ts";
-import type { CommandContext } from "./context.ts";
+import type { Rejection } from "../../rules/core/apply-context.ts";
+import { checkStreamWrite, writeStreamItems } from "../../rules/streams/streams.ts";
+import type { CommandContext } from "./command-context.ts";
 
 export function writeStream(
   { context, row }: CommandContext,

@@ -3,7 +3,7 @@
  * `next()` settles within `RETURN_MS_MAX` of its end.
  */
 import { toReadableError, UsageError } from "../../errors.ts";
-import { logWarning, errorText, type LogContext } from "../failure.ts";
+import { logWarning, errorText, type LogContext } from "../error-conversion.ts";
 import type { InterceptorHook } from "./interceptor-options.ts";
 
 /** How long interceptors may take to return after their work has ended, in milliseconds. */

@@ -6,8 +6,8 @@ import { MessageType, type Interceptor, type StartMessage } from "@holdfast/prot
 import type { Context } from "../../context.ts";
 import { inProcessEndpoint } from "../../endpoint/in-process.ts";
 import { service } from "../../services/service.ts";
-import { drive, valueOf } from "../../testing/drive.ts";
-import { OrphanedExecutions } from "../executions.ts";
+import { drive, valueOf } from "../../testing/drive-handler.ts";
+import { OrphanedExecutions } from "../step-executions.ts";
 
 const never = (): Promise<never> => new Promise(() => {});
 

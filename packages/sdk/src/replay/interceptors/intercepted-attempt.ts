@@ -23,12 +23,18 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { retryAfterMs } from "../../definition/retry.ts";
+import { retryAfterMs } from "../../definition/retry-policy.ts";
 import { toReadableError } from "../../errors.ts";
 import type { Environment } from "../environment.ts";
-import { failureToError, handlerError, logFailedAttempt, logUnhandled, logWarning } from "../failure.ts";
+import {
+  failureToError,
+  handlerError,
+  logFailedAttempt,
+  logUnhandled,
+  logWarning,
+} from "../error-conversion.ts";
+import { queueMicrotask } from "../microtask-drain.ts";
 import { Session, type HandlerProgram } from "../session.ts";
-import { queueMicrotask } from "../turns.ts";
 import { InterceptorChain } from "./chain.ts";
 import type { InterceptorHooks } from "./interceptor-options.ts";
 import { StepInterceptors } from "./step-interceptors.ts";

@@ -1,7 +1,7 @@
 /** Generates the OpenAPI document for this server's implementation of Restate's admin API, from the route table. */
 
-import { documentedPath } from "../../http/router.ts";
-import { ARROW_STREAM_TYPE } from "../../query/arrow/arrow-stream.ts";
+import { documentedPath } from "../../base/index.ts";
+import { ARROW_STREAM_TYPE } from "../../sql/index.ts";
 import type { ApiVersion } from "./exchange.ts";
 import { INVOCATION_CHANGES } from "./invocation-changes.ts";
 import { OPENAPI_SCHEMAS, type Schema, type SchemaName } from "./openapi-schemas.ts";

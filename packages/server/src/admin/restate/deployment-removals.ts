@@ -4,13 +4,17 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { HoldfastError, parseDeploymentId } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import { boolean, invalidRequest, list, required, text, known } from "../../http/json-request.ts";
-import { rejectionError } from "../../ingress/outcome.ts";
-import { proposeRemoval, usageBeforeRemoval, type DeploymentUsage } from "../deployments/deployment-use.ts";
-import { jsonBody } from "../exchange.ts";
+import { boolean, invalidRequest, list, required, text, known } from "../../base/index.ts";
+import { rejectionError } from "../../ingress/index.ts";
+import type { EngineAccess } from "../../runtime/index.ts";
+import {
+  proposeRemoval,
+  usageBeforeRemoval,
+  type DeploymentUsage,
+} from "../operations/deployments/deployment-usage.ts";
+import { jsonBody } from "../routes/exchange.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
-import { messageWithHint } from "./refusal.ts";
+import { messageWithHint } from "./restate-errors.ts";
 
 /** The maximum number of deployments in one request. */
 const REMOVED_MAX = 1_000;

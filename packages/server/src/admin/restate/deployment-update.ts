@@ -6,16 +6,16 @@
 import { IN_PROCESS_SCHEME, type DeploymentRow, type Tables } from "@holdfast/engine";
 import { isRestateEndpoint, type EndpointManifest } from "@holdfast/protocol";
 
-import { boolean, invalidRequest, record, text } from "../../http/json-request.ts";
-import { rejectionError } from "../../ingress/outcome.ts";
-import { requireDeployment } from "../deployments/deployment-lookup.ts";
-import { readUrl } from "../deployments/registration.ts";
-import { param, type AdminExchange } from "../exchange.ts";
-import { protocolVersionRange, restateDeployment } from "./deployment-view.ts";
+import { boolean, invalidRequest, record, text } from "../../base/index.ts";
+import { rejectionError } from "../../ingress/index.ts";
+import { requireDeployment } from "../operations/deployments/deployment-lookup.ts";
+import { readUrl } from "../operations/deployments/registration.ts";
+import { protocolVersionRange, restateDeployment } from "../operations/restate-views/deployment-view.ts";
+import { param, type AdminExchange } from "../routes/exchange.ts";
 import { readHeaders, rejectChangedTypes, deploymentServices } from "./deployments.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
-import { RestateRefusal } from "./refusal.ts";
 import { readRequest } from "./request.ts";
+import { RestateRefusal } from "./restate-errors.ts";
 
 const UPDATE_FIELDS = {
   uri: text,

@@ -3,8 +3,8 @@ import { after, before, describe, it } from "node:test";
 
 import type { ServiceManifest } from "@holdfast/protocol";
 
-import { manifestOf } from "../../engine/testing/fake-engine.ts";
 import { DEPLOYMENT, type HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
+import { manifestOf } from "../../runtime/engine/testing/fake-engine.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 
 let harness: AdminHarness;

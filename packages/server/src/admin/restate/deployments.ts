@@ -3,19 +3,22 @@
 import { findDeploymentByUrl, type DeploymentRow, type Tables } from "@holdfast/engine";
 import { isRestateEndpoint, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
 
-import { normalizeHeaders } from "../../base/header-names.ts";
-import { anyValue, boolean, record, required, text } from "../../http/json-request.ts";
-import { rejectionError } from "../../ingress/outcome.ts";
-import { allDeployments, requireDeployment } from "../deployments/deployment-lookup.ts";
-import { proposeRemoval, usageBeforeRemoval } from "../deployments/deployment-use.ts";
-import { readUrl, requireHeaders } from "../deployments/registration.ts";
-import { param } from "../exchange.ts";
-import { protocolVersionRange, restateDeployment } from "./deployment-view.ts";
+import { anyValue, boolean, normalizeHeaders, record, required, text } from "../../base/index.ts";
+import { rejectionError } from "../../ingress/index.ts";
+import { allDeployments, requireDeployment } from "../operations/deployments/deployment-lookup.ts";
+import { proposeRemoval, usageBeforeRemoval } from "../operations/deployments/deployment-usage.ts";
+import { readUrl, requireHeaders } from "../operations/deployments/registration.ts";
+import { protocolVersionRange, restateDeployment } from "../operations/restate-views/deployment-view.ts";
+import {
+  restateService,
+  restateServiceType,
+  type ServiceRevision,
+} from "../operations/restate-views/service-view.ts";
+import { param } from "../routes/exchange.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
-import { unsupportedError } from "./not-offered.ts";
-import { RestateRefusal } from "./refusal.ts";
 import { queryFlag, readRequest } from "./request.ts";
-import { restateService, restateServiceType, type ServiceRevision } from "./service-view.ts";
+import { RestateRefusal } from "./restate-errors.ts";
+import { unsupportedError } from "./unsupported-routes.ts";
 
 export type RestateRegistration = {
   readonly url: string;

@@ -1,8 +1,8 @@
 /** Handles requests and responses in the format of Restate's admin API. */
 
-import { sendBytes, sendEmpty, sendJson } from "../../http/response.ts";
-import type { AdminExchange, AdminRoute } from "../exchange.ts";
-import { sendRestateError } from "./refusal.ts";
+import { sendBytes, sendEmpty, sendJson } from "../../base/index.ts";
+import type { AdminExchange, AdminRoute } from "../routes/exchange.ts";
+import { sendRestateError } from "./restate-errors.ts";
 
 /** The supported versions of Restate's admin API. An unversioned path uses the newest. */
 export const API_VERSIONS = [2, 3, 4, 5] as const;

@@ -3,12 +3,12 @@
 import type { Invocation, PausableWork } from "@holdfast/engine";
 import { HoldfastError, isCommandType, parseInvocationId, type InvocationAction } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../engine/engine-access.ts";
-import { invalidRequest } from "../../http/json-request.ts";
-import type { ActionRequest } from "../actions/action-request.ts";
-import { performAction } from "../actions/invocation-actions.ts";
-import { readJournal, withPauses } from "../restart/pausing.ts";
-import { messageWithHint, RestateRefusal } from "./refusal.ts";
+import { invalidRequest } from "../../base/index.ts";
+import type { EngineAccess } from "../../runtime/index.ts";
+import { performAction } from "../operations/actions/invocation-actions.ts";
+import type { ActionRequest } from "../operations/invocations/action-request.ts";
+import { readJournal, withPauses } from "../operations/journal/cooperative-work.ts";
+import { messageWithHint, RestateRefusal } from "./restate-errors.ts";
 
 export const INVOCATION_CHANGES = [
   "cancel",

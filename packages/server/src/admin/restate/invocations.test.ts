@@ -4,8 +4,8 @@ import { after, before, beforeEach, describe, it } from "node:test";
 import { HoldfastError, MessageType } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { value } from "../../engine/testing/fake-engine.ts";
 import { DEPLOYMENT } from "../../ingress/testing/ingress-harness.ts";
+import { value } from "../../runtime/engine/testing/fake-engine.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 
 let harness: AdminHarness;

@@ -4,13 +4,19 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { EngineAccess, Procedure } from "../../engine/engine-access.ts";
-import { groupByOwner, LONG_TIMEOUT, PING, SHORT_TIMEOUT, callOwner } from "../../engine/partition-calls.ts";
-import { invalidRequest, list, required, text } from "../../http/json-request.ts";
-import { pathNotFound } from "../../http/request-path.ts";
-import { loadPlanGraph, planBulk } from "../actions/bulk-plan.ts";
-import { param } from "../exchange.ts";
-import type { Operator } from "../operators.ts";
+import { invalidRequest, list, pathNotFound, required, text } from "../../base/index.ts";
+import {
+  callOwner,
+  type EngineAccess,
+  groupByOwner,
+  LONG_TIMEOUT,
+  PING,
+  type Procedure,
+  SHORT_TIMEOUT,
+} from "../../runtime/index.ts";
+import type { Operator } from "../operations/access/operator-auth.ts";
+import { loadPlanGraph, planBulk } from "../operations/bulk/bulk-plan.ts";
+import { param } from "../routes/exchange.ts";
 import type { RestateResponse, RestateExchange, RestateRoute } from "./exchange.ts";
 import {
   actionForChange,
@@ -21,8 +27,8 @@ import {
   type InvocationChange,
   type ChangeOptions,
 } from "./invocation-changes.ts";
-import { messageWithHint } from "./refusal.ts";
 import { queryText, readRequest } from "./request.ts";
+import { messageWithHint } from "./restate-errors.ts";
 
 /** The maximum number of invocations in one request. */
 const BATCH_MAX = 1_000;

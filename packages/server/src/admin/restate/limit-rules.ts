@@ -3,7 +3,6 @@
 import type { LimitRule, LimitRuleChange } from "@holdfast/engine";
 import { CONCURRENCY_MAX } from "@holdfast/protocol";
 
-import { ANY_RULE_VERSION, changeRules } from "../../engine/limit-rule-changes.ts";
 import {
   boolean,
   count,
@@ -13,9 +12,10 @@ import {
   type FieldParser,
   type ParsedFields,
   known,
-} from "../../http/json-request.ts";
-import { jsonBody, type AdminRoute } from "../exchange.ts";
-import { descriptionField, patternField, putLimitRule } from "../limit-rules.ts";
+} from "../../base/index.ts";
+import { ANY_RULE_VERSION, changeRules } from "../../runtime/index.ts";
+import { descriptionField, patternField, putLimitRule } from "../routes/configuration/limit-rules.ts";
+import { jsonBody, type AdminRoute } from "../routes/exchange.ts";
 import { asAdminRoute, type RestateResponse, type RestateExchange } from "./exchange.ts";
 import { readItems } from "./request.ts";
 

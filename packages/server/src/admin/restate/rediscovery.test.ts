@@ -7,10 +7,13 @@ import { after, before, beforeEach, describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { loadConfig } from "../../hosts/standalone/config.ts";
+import { startServer, type RunningServer } from "../../hosts/standalone/server.ts";
 import { send, type HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
-import { MANIFEST_V4, scriptedRestateManifest } from "../../invoker/restate/testing/scripted-restate.ts";
-import { loadConfig } from "../../server/config.ts";
-import { startServer, type RunningServer } from "../../server/server.ts";
+import {
+  MANIFEST_V4,
+  scriptedRestateManifest,
+} from "../../runtime/invoker/restate/testing/scripted-restate.ts";
 
 const directory = new TemporaryDirectory().path;
 let server: RunningServer;

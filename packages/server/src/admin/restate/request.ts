@@ -2,17 +2,10 @@
 
 import { HoldfastError, parseDuration } from "@holdfast/protocol";
 
-import {
-  invalidRequest,
-  list,
-  text,
-  type FieldParser,
-  type ParsedFields,
-  known,
-} from "../../http/json-request.ts";
-import { jsonBody } from "../exchange.ts";
+import { invalidRequest, list, text, type FieldParser, type ParsedFields, known } from "../../base/index.ts";
+import { jsonBody } from "../routes/exchange.ts";
 import type { RestateExchange } from "./exchange.ts";
-import { messageWithHint, RestateRefusal } from "./refusal.ts";
+import { messageWithHint, RestateRefusal } from "./restate-errors.ts";
 
 const UNPROCESSABLE = 422;
 

@@ -5,9 +5,9 @@
 
 import type { Role } from "@holdfast/protocol";
 
-import { Router } from "../../http/router.ts";
-import type { PartitionRouting, RouteOptions, RouteDeclaration } from "../exchange.ts";
-import * as kafkaRoutes from "../kafka-routes.ts";
+import { Router } from "../../base/index.ts";
+import type { PartitionRouting, RouteOptions, RouteDeclaration } from "../routes/exchange.ts";
+import * as kafkaRoutes from "../routes/triggers/kafka-routes.ts";
 import { adminOpenApi, type DescribedRoute, type RouteDescription } from "./admin-openapi.ts";
 import { removeDeployments } from "./deployment-removals.ts";
 import { updateDeployment } from "./deployment-update.ts";
@@ -21,7 +21,6 @@ import type { RestateExchange, RestateResponse, RestateRoute } from "./exchange.
 import type { InvocationChange } from "./invocation-changes.ts";
 import { changeInvocations, deleteInvocation, patchInvocationRoute } from "./invocations.ts";
 import { deleteRules, upsertRules } from "./limit-rules.ts";
-import { unsupportedRoute } from "./not-offered.ts";
 import { asUnprocessable } from "./request.ts";
 import { convertValue } from "./serdes.ts";
 import { getClusterHealth, getRestateHealth, getRestateVersion } from "./server-info.ts";
@@ -34,6 +33,7 @@ import {
   patchService,
 } from "./services.ts";
 import { modifyState } from "./state.ts";
+import { unsupportedRoute } from "./unsupported-routes.ts";
 
 type Row = DescribedRoute & RouteDeclaration<RestateRoute>;
 

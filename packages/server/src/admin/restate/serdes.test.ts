@@ -3,9 +3,9 @@ import { after, before, describe, it } from "node:test";
 
 import { HoldfastError, type RestateEndpoint } from "@holdfast/protocol";
 
-import { manifestOf } from "../../engine/testing/fake-engine.ts";
 import type { HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
-import type { CollectedResponse } from "../../invoker/restate/whole-answer.ts";
+import { manifestOf } from "../../runtime/engine/testing/fake-engine.ts";
+import type { CollectedResponse } from "../../runtime/invoker/restate/buffered-request.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 
 const restate: RestateEndpoint = {

@@ -5,11 +5,11 @@
 
 import { HoldfastError, isRestateEndpoint } from "@holdfast/protocol";
 
-import { param } from "../exchange.ts";
+import { param } from "../routes/exchange.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
-import { unsupportedError } from "./not-offered.ts";
-import { RestateRefusal } from "./refusal.ts";
 import { queryText } from "./request.ts";
+import { RestateRefusal } from "./restate-errors.ts";
+import { unsupportedError } from "./unsupported-routes.ts";
 
 const JSON_TYPE = "application/json";
 const BYTES_TYPE = "application/octet-stream";

@@ -2,8 +2,8 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { CLUSTER_NAME } from "../../invoker/restate/cluster-name.ts";
-import type { AdminSettings } from "../admin-settings.ts";
+import { CLUSTER_NAME } from "../../runtime/index.ts";
+import type { AdminSettings } from "../routes/admin-settings.ts";
 import { API_VERSIONS, type RestateResponse, type RestateExchange } from "./exchange.ts";
 
 const NODE = 1;

@@ -5,8 +5,8 @@
 
 import type { HandlerManifest } from "@holdfast/protocol";
 
-import { RESULT_PATHS, RESULT_SCHEMAS } from "./result-paths.ts";
-import type { ServiceRevision } from "./service-view.ts";
+import type { ServiceRevision } from "../operations/restate-views/service-view.ts";
+import { RESULT_PATHS, RESULT_SCHEMAS } from "./openapi-result-paths.ts";
 
 type Schema = unknown;
 type Operation = {

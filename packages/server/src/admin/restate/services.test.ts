@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
-import { manifestOf } from "../../engine/testing/fake-engine.ts";
 import { DEPLOYMENT } from "../../ingress/testing/ingress-harness.ts";
+import { manifestOf } from "../../runtime/engine/testing/fake-engine.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 
 let harness: AdminHarness;

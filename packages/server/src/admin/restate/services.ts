@@ -2,14 +2,13 @@
 
 import type { ServiceOverrides, ServiceRow } from "@holdfast/engine";
 
-import { boolean, type ParsedFields } from "../../http/json-request.ts";
-import { findHandler, findService } from "../../ingress/addressing.ts";
-import { rejectionError } from "../../ingress/outcome.ts";
-import { param } from "../exchange.ts";
+import { boolean, type ParsedFields } from "../../base/index.ts";
+import { findHandler, findService, rejectionError } from "../../ingress/index.ts";
+import { restateHandler, restateService } from "../operations/restate-views/service-view.ts";
+import { param } from "../routes/exchange.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
 import { durationField, readRequest } from "./request.ts";
 import { serviceOpenApi } from "./service-openapi.ts";
-import { restateHandler, restateService } from "./service-view.ts";
 
 const SERVICE_FIELDS = {
   public: boolean,

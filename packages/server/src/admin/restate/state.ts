@@ -2,13 +2,10 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { RestateStateChange } from "../../bodies/state-change.ts";
-import { invalidRequest } from "../../http/json-request.ts";
-import { findService, requireKey } from "../../ingress/addressing.ts";
-import { rejectionError } from "../../ingress/outcome.ts";
-import { requireScope } from "../../ingress/scopes.ts";
-import { param } from "../exchange.ts";
-import { editedEntries } from "../state.ts";
+import { invalidRequest, type RestateStateChange } from "../../base/index.ts";
+import { findService, rejectionError, requireKey, requireScope } from "../../ingress/index.ts";
+import { param } from "../routes/exchange.ts";
+import { editedEntries } from "../routes/state/state.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
 import { asUnprocessable } from "./request.ts";
 

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 
 import { encodeMessage, MessageType } from "@holdfast/protocol";
 
-import type { FakeEngine } from "../../engine/testing/fake-engine.ts";
-import { HttpServer } from "../../http/http-server.ts";
-import { ReceiveBudget } from "../../http/receive-budget.ts";
+import { HttpServer } from "../../base/http/http-server.ts";
+import { ReceiveBudget } from "../../base/http/receive-budget.ts";
+import { Kafka } from "../../ingress/kafka/kafka.ts";
 import {
   listenOptions,
   send,
@@ -14,9 +14,9 @@ import {
   type HarnessResponse,
   type HarnessRequest,
 } from "../../ingress/testing/ingress-harness.ts";
-import { Kafka } from "../../kafka/kafka.ts";
-import type { AdminSettings } from "../admin-settings.ts";
+import type { FakeEngine } from "../../runtime/engine/testing/fake-engine.ts";
 import { createAdmin, STREAMED_PATHS } from "../admin.ts";
+import type { AdminSettings } from "../routes/admin-settings.ts";
 
 export const adminSettings: AdminSettings = {
   token: undefined,

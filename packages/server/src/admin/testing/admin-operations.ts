@@ -1,5 +1,5 @@
 /** Lets tests in other packages visit every admin route. */
-import type { Router } from "../../http/router.ts";
+import type { Router } from "../../base/http/router.ts";
 import { adminRoutes } from "../admin.ts";
 
 /** Each operation is a method and a path pattern, such as "GET /invocations/{id}". */

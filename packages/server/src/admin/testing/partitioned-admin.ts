@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 
 import { until } from "@holdfast/testkit";
 
-import { servePartitions } from "../../server/testing/partitions.ts";
+import { servePartitions } from "../../hosts/standalone/testing/partitions.ts";
 
 export async function partitionedAdmin(t, services, settings = {}) {
   const served = await servePartitions(t, services, settings);

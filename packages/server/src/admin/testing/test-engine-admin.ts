@@ -3,8 +3,8 @@ import type { TestContext } from "node:test";
 
 import type { Servable } from "@holdfast/sdk";
 
-import { createTestEngine, type TestEngine } from "../../embedded/test-engine.ts";
-import { HttpServer } from "../../http/http-server.ts";
+import { HttpServer } from "../../base/http/http-server.ts";
+import { createTestEngine, type TestEngine } from "../../hosts/embedded/test-engine.ts";
 import { listenOptions } from "../../ingress/testing/ingress-harness.ts";
 import { createAdmin } from "../admin.ts";
 import { adminSettings } from "./admin-harness.ts";

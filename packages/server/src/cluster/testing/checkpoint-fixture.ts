@@ -6,7 +6,7 @@ import { MemoryStore } from "@holdfast/storage";
 import { packBackup, unpackBackup } from "@holdfast/storage/backup";
 import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 
-import { LOG_MARK_KEY } from "../../partition/checkpointer.ts";
+import { LOG_MARK_KEY } from "../../runtime/processor/checkpointer.ts";
 import { checkpointOwner, verifyCheckpoint } from "../checkpoint-storage.ts";
 import { openReplica } from "../replica.ts";
 import { SharedCheckpoints } from "../shared-checkpoints.ts";

@@ -6,10 +6,10 @@ import { createServer, type ServerResponse } from "node:http";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { systemClock } from "../../base/clock.ts";
-import { listen, type Listener } from "../../http/testing/loopback.ts";
-import { parseResponses, exchangeRaw } from "../../http/testing/raw-http.ts";
-import { createAuthentication } from "../../server/authentication-settings.ts";
-import { loadConfig } from "../../server/config.ts";
+import { listen, type Listener } from "../../base/http/testing/loopback.ts";
+import { parseResponses, exchangeRaw } from "../../base/http/testing/raw-http.ts";
+import { createAuthentication } from "../../hosts/standalone/authentication-settings.ts";
+import { loadConfig } from "../../hosts/standalone/config.ts";
 import {
   assertProblem,
   IngressHarness,

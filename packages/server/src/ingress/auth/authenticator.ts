@@ -2,10 +2,10 @@
 
 import { HoldfastError, MINUTE, SECOND } from "@holdfast/protocol";
 
-import type { HttpRequest } from "../../http/exchange.ts";
-import { AddressSemaphore } from "./address-slots.ts";
+import type { HttpRequest } from "../../base/index.ts";
+import { AddressSemaphore } from "./address-semaphore.ts";
 import type { TokenVerifier } from "./principal.ts";
-import { RateLimiter } from "./rate.ts";
+import { RateLimiter } from "./rate-limiter.ts";
 
 export type AuthenticatorOptions = {
   readonly verifier: TokenVerifier;

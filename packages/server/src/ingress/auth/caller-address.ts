@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 
-import type { HttpRequest } from "../../http/exchange.ts";
+import type { HttpRequest } from "../../base/index.ts";
 
 /**
  * Returns a function that finds the nearest address that is not a trusted proxy. Earlier entries in the header come from an

@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 
 import type { ErrorSource, ProblemJson } from "@holdfast/protocol";
 
-import { FakeEngine, manifestOf, value } from "../../engine/testing/fake-engine.ts";
-import type { HttpHandler } from "../../http/exchange.ts";
-import { HttpServer, type HttpServerOptions } from "../../http/http-server.ts";
-import { ReceiveBudget } from "../../http/receive-budget.ts";
-import { registration } from "../../partition/testing/partition-harness.ts";
+import type { HttpHandler } from "../../base/http/exchange.ts";
+import { HttpServer, type HttpServerOptions } from "../../base/http/http-server.ts";
+import { ReceiveBudget } from "../../base/http/receive-budget.ts";
+import { FakeEngine, manifestOf, value } from "../../runtime/engine/testing/fake-engine.ts";
+import { registration } from "../../runtime/processor/testing/partition-harness.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
 import { createIngress } from "../ingress.ts";
 

@@ -6,11 +6,11 @@ import type { WorldEvent } from "../../invariants/world-event.ts";
 import type { EngineMachine } from "../engine-machine.ts";
 import type { ClusterTuning } from "../tuning.ts";
 import type { WorldMarker } from "../world-markers.ts";
-import { Degradations } from "./ailments.ts";
 import type { ClusterFault, DiskOf, ServerChoice, UnreadBy } from "./cluster-fault.ts";
-import { LostEntries } from "./forgotten.ts";
+import { Degradations } from "./degradations.ts";
 import { SharedHistory } from "./history.ts";
 import { LogSystem } from "./log-system.ts";
+import { LostEntries } from "./lost-entries.ts";
 import { ServerProcess } from "./server-process.ts";
 
 /**

@@ -29,9 +29,9 @@ import {
 } from "@holdfast/server/internals";
 
 import type { Effect } from "../../invariants/world-event.ts";
+import { EngineEnvironment } from "../engine-environment.ts";
 import type { EngineMachine } from "../engine-machine.ts";
 import { ADMIN, INGRESS } from "../engine-process.ts";
-import { EngineEnvironment } from "../engine-surroundings.ts";
 import { DelayQueue, Lifetime } from "../lifetime.ts";
 import { processClock } from "../process-clock.ts";
 import type { ClusterTuning } from "../tuning.ts";

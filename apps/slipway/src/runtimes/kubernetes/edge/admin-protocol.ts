@@ -7,9 +7,9 @@ import { objectItems } from "../../../model/cluster-patch.ts";
 import type { DrainOptions, EdgeResponse, HostTraffic } from "../../../model/interfaces/edge.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
 import type { ClusterApi } from "../cluster-api.ts";
-import { getCondition, resourcePath, type ClusterObject } from "../kinds.ts";
-import { Informer } from "../mirror.ts";
+import { Informer } from "../informer.ts";
 import type { PodHealth } from "../pod-instances.ts";
+import { getCondition, resourcePath, type ClusterObject } from "../resource-kinds.ts";
 
 export const ADMIN_PORT = 8_001;
 /** Carries the token. The API server does not forward the `Authorization` header. */

@@ -9,9 +9,9 @@ import { getObject, objectItems } from "../../../model/cluster-patch.ts";
 import { errorReason } from "../../../model/error-reason.ts";
 import { SERVICE_PORT } from "../../../model/service-discovery.ts";
 import { hasStatus } from "../cluster-api.ts";
-import { FIELD_MANAGER, LABELS } from "../kinds.ts";
-import { Informer } from "../mirror.ts";
-import type { NamespaceCache } from "../namespace.ts";
+import { Informer } from "../informer.ts";
+import type { NamespaceCache } from "../namespace-cache.ts";
+import { FIELD_MANAGER, LABELS } from "../resource-kinds.ts";
 import { replicaLabels } from "./admin-protocol.ts";
 import type { ReplicaRoutes } from "./routes-document.ts";
 

@@ -10,13 +10,13 @@ import type {
   RegionRoutes,
 } from "../../../model/interfaces/edge.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
-import type { NamespaceCache } from "../namespace.ts";
-import { ownerLabel, appPort, type Workload, type RegionConfig } from "../objects.ts";
+import { ownerLabel, appPort, type Workload, type RegionConfig } from "../desired-objects.ts";
+import type { NamespaceCache } from "../namespace-cache.ts";
 import type { PodHealth } from "../pod-instances.ts";
 import type { ApplyRejection } from "../reconciler.ts";
 import { isPodReady, type SmokeTestRequest, type SmokeTestResponse } from "./admin-protocol.ts";
 import { EnvironmentServices } from "./environment-services.ts";
-import { ReplicaPoller, type Replica } from "./replica-set.ts";
+import { ReplicaPoller, type Replica } from "./replica-poller.ts";
 import { hashAdminToken, type RoutedProgram } from "./routes-document.ts";
 import { RoutesPublisher } from "./routes-publisher.ts";
 

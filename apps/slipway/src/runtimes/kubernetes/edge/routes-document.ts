@@ -6,8 +6,8 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import type { UnversionedRoute } from "../../../model/interfaces/edge.ts";
 import type { InstanceSpec } from "../../../model/interfaces/region.ts";
 import type { ClusterApi } from "../cluster-api.ts";
-import { resourcePath, type ClusterObject } from "../kinds.ts";
-import { Informer } from "../mirror.ts";
+import { Informer } from "../informer.ts";
+import { resourcePath, type ClusterObject } from "../resource-kinds.ts";
 
 /** Increases only with a change that older replicas would misinterpret. They ignore unknown fields. */
 const FORMAT = 1;

@@ -1,8 +1,8 @@
 import { errorReason } from "../../../model/error-reason.ts";
 import { hasStatus } from "../cluster-api.ts";
-import { FIELD_MANAGER, getLabel, LABELS, type ClusterObject } from "../kinds.ts";
-import type { Informer } from "../mirror.ts";
-import type { NamespaceCache } from "../namespace.ts";
+import type { Informer } from "../informer.ts";
+import type { NamespaceCache } from "../namespace-cache.ts";
+import { FIELD_MANAGER, getLabel, LABELS, type ClusterObject } from "../resource-kinds.ts";
 import { withServicePorts } from "./environment-services.ts";
 import {
   decodeRoutes,

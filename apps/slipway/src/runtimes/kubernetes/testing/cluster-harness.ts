@@ -8,7 +8,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { KubernetesCluster } from "../../../../test-servers/kubernetes-cluster.ts";
 import { KubernetesNode } from "../../../../test-servers/kubernetes-node.ts";
 import { REGISTRY_LOGIN, startRegistry } from "../../../testing/docker-registry.ts";
-import { makeImage, pushImage } from "../../../testing/made-images.ts";
+import { makeImage, pushImage } from "../../../testing/synthetic-images.ts";
 import { HOST } from "../../local/testing/region-harness.ts";
 import { KubernetesRegion, type KubernetesRegionOptions } from "../kubernetes-region.ts";
 

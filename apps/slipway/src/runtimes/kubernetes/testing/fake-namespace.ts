@@ -1,5 +1,5 @@
-import type { ClusterObject, ResourceKind } from "../kinds.ts";
-import { NamespaceCache, type NamespaceOptions } from "../namespace.ts";
+import { NamespaceCache, type NamespaceOptions } from "../namespace-cache.ts";
+import type { ClusterObject, ResourceKind } from "../resource-kinds.ts";
 
 /** A fake namespace. Tests set its objects and its connection state directly. */
 export class FakeNamespace extends NamespaceCache {

@@ -4,12 +4,12 @@ import { createServer, type Server, type ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { KubernetesCluster } from "../../../../test-servers/kubernetes-cluster.ts";
-import { isInNetns } from "../../../../test-servers/own-network.ts";
+import { isInNetns } from "../../../../test-servers/network-namespace.ts";
 import { objectItems } from "../../../model/cluster-patch.ts";
-import { ClusterAccessSource } from "../access.ts";
+import { ClusterAccessSource } from "../cluster-access.ts";
 import { ClusterApi, hasStatus } from "../cluster-api.ts";
-import { getLabel, resourcePath, type ClusterObject } from "../kinds.ts";
-import { Informer } from "../mirror.ts";
+import { Informer } from "../informer.ts";
+import { getLabel, resourcePath, type ClusterObject } from "../resource-kinds.ts";
 
 const NETWORK = "10.201.0";
 

@@ -8,9 +8,9 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import type { Address } from "../../../model/interfaces/region.ts";
 import { systemClock } from "../../../platform/system-clock.ts";
-import { findOwnedProcesses } from "../../../processes/leftovers.ts";
-import { BlobTreeStore } from "../../../storage/directory-store.ts";
-import { killProcesses } from "../../../testing/end-all.ts";
+import { findOwnedProcesses } from "../../../processes/orphans.ts";
+import { BlobTreeStore } from "../../../storage/blob-tree-store.ts";
+import { killProcesses } from "../../../testing/kill-processes.ts";
 import { openRegions, type RegionsOptions } from "../open-regions.ts";
 import type { ProcessRegion } from "../process-region.ts";
 

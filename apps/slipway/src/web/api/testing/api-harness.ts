@@ -5,14 +5,14 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { TrafficHistory } from "../../../database/traffic-history.ts";
 import { Logs } from "../../../operations/logs.ts";
-import { viewMachine } from "../../../operations/machine.ts";
+import { viewMachine } from "../../../operations/machine-view.ts";
 import { Operations } from "../../../operations/operations.ts";
 import { TrafficStats } from "../../../operations/traffic.ts";
 import { systemClock } from "../../../platform/system-clock.ts";
-import { TestSlipway } from "../../../testing/world.ts";
+import { TestSlipway } from "../../../testing/test-slipway.ts";
+import type { ApiBackend } from "../api-backend.ts";
 import { ApiServer, type ApiOptions } from "../api-server.ts";
 import { SlipwayClient } from "../client.ts";
-import type { ApiBackend } from "../product.ts";
 
 /** Serves the API of an in-process Slipway on its own port. */
 export class ApiHarness implements AsyncDisposable {

@@ -2,10 +2,10 @@
 import { EmptyState, errorText, linkTo, UserText, formatTime, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { Timestamp } from "../components/times.tsx";
 import { Page } from "../frame/page.tsx";
 import { useQuery } from "../frame/session.ts";
-import { Timestamp } from "../parts/times.tsx";
-import { formatAuditDetail, formatAuditAction } from "./deed-words.ts";
+import { formatAuditDetail, formatAuditAction } from "./audit-text.ts";
 
 const PAGE_LENGTH = 100;
 

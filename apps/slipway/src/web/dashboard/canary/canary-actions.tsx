@@ -3,14 +3,14 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { CanaryAction, CanaryView } from "../../../operations/canary-view.ts";
-import type { RevisionGuard } from "../../../operations/revision.ts";
+import type { RevisionGuard } from "../../../operations/revision-guard.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
-import { GuardedDialog } from "../environments/guard.tsx";
-import { OvertakenError, type ObservedOutcome } from "../frame/deeds.ts";
+import { isBusy } from "../components/action-status.tsx";
+import { GuardedDialog } from "../environments/guarded-dialog.tsx";
+import { OvertakenError, type ObservedOutcome } from "../frame/action-tracker.ts";
 import { useHasRole } from "../frame/role.tsx";
 import { useEnvironmentAction, type PerformAction } from "../frame/session.ts";
-import { isBusy } from "../parts/doing.tsx";
 
 type Offer = {
   readonly name: string;

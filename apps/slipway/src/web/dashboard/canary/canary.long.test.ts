@@ -5,9 +5,9 @@ import { after, afterEach, before, beforeEach, describe, test } from "node:test"
 import { until } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
 
+import { press, WIDE } from "../../../../../../packages/ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
-import { press, WIDE } from "../../../../../../packages/ui/src/testing/tabs.ts";
-import { CanaryHarness } from "../../../testing/canary-world.ts";
+import { CanaryHarness } from "../../../testing/canary-harness.ts";
 import { DashboardHarness } from "../testing/dashboard-harness.ts";
 
 const PROJECT = "/projects/shop";

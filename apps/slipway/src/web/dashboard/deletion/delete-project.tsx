@@ -4,10 +4,10 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
+import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { HostList } from "../components/host-list.tsx";
 import { RequireRole } from "../frame/role.tsx";
 import { useAction } from "../frame/session.ts";
-import { ActionStatus, isBusy } from "../parts/doing.tsx";
-import { HostList } from "../parts/host-list.tsx";
 
 export function DeleteProject({
   project: { name, environments, revision },

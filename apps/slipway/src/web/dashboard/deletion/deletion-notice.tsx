@@ -3,10 +3,10 @@ import { linkTo, UserText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ProjectView } from "../../../operations/views.ts";
+import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { Timestamp, RelativeTime } from "../components/times.tsx";
 import { RequireRole } from "../frame/role.tsx";
 import { useQuery, useAction } from "../frame/session.ts";
-import { ActionStatus, isBusy } from "../parts/doing.tsx";
-import { Timestamp, RelativeTime } from "../parts/times.tsx";
 
 type DeletionNoticeProps = { readonly project: Pick<ProjectView, "name" | "deletion"> };
 

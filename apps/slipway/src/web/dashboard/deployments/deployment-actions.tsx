@@ -2,8 +2,9 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import type { DeploymentAction } from "../../../model/gate.ts";
+import type { DeploymentAction } from "../../../model/allowed-actions.ts";
 import type { DeploymentDetail, DeploymentView, EnvironmentView } from "../../../operations/views.ts";
+import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import {
   cancelDeployAction,
   stopActionOptions,
@@ -14,10 +15,9 @@ import {
   restartAction,
 } from "../environments/actions.ts";
 import { EnvironmentProgress } from "../environments/environment-actions.tsx";
-import { useGuardedAction, type GuardedAction } from "../environments/guard.tsx";
-import { SwitchDialog } from "../environments/switch-question.tsx";
+import { useGuardedAction, type GuardedAction } from "../environments/guarded-dialog.tsx";
+import { SwitchDialog } from "../environments/switch-dialog.tsx";
 import { useAction, useEnvironment, useEnvironmentAction, type PerformAction } from "../frame/session.ts";
-import { ActionStatus, isBusy } from "../parts/doing.tsx";
 
 type Offer = {
   readonly name: string;

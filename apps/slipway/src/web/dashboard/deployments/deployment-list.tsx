@@ -3,11 +3,11 @@ import { Badge, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
-import { RollbackNotice } from "../environments/rolled-back.tsx";
-import { DeploymentName } from "../parts/deployment-name.tsx";
-import { HELD_REASON, isHeld, isDeploying, deploymentState } from "../parts/deployment-state.ts";
-import { SourceText } from "../parts/source-text.tsx";
-import { Timestamp, Duration } from "../parts/times.tsx";
+import { DeploymentName } from "../components/deployment-name.tsx";
+import { HELD_REASON, isHeld, isDeploying, deploymentState } from "../components/deployment-state.ts";
+import { SourceText } from "../components/source-text.tsx";
+import { Timestamp, Duration } from "../components/times.tsx";
+import { RollbackNotice } from "../environments/rollback-notice.tsx";
 
 type DeploymentListProps = {
   readonly deployments: readonly DeploymentView[];

@@ -15,24 +15,30 @@ import { useState } from "preact/hooks";
 
 import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../../model/log-sources.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
-import { waitSuffix, releaseBlocker, imageWaitText } from "../../../text/waiting.ts";
+import { waitSuffix, releaseBlocker, imageWaitText } from "../../../text/wait-reasons.ts";
 import { CanaryRollout } from "../canary/canary-rollout.tsx";
+import { DeploymentName } from "../components/deployment-name.tsx";
+import {
+  HELD_REASON,
+  isHeld,
+  isDeploying,
+  deploymentState,
+  statePhrase,
+} from "../components/deployment-state.ts";
+import { HostLink } from "../components/host-link.tsx";
+import { sourceCommit, SourceText } from "../components/source-text.tsx";
+import { Timestamp, RelativeTime, Duration } from "../components/times.tsx";
 import { DeletionNoticeByName } from "../deletion/deletion-notice.tsx";
-import { RollbackNotice } from "../environments/rolled-back.tsx";
+import { RollbackNotice } from "../environments/rollback-notice.tsx";
 import { Page } from "../frame/page.tsx";
 import { RequireRole } from "../frame/role.tsx";
 import { useDeployment, useEnvironment } from "../frame/session.ts";
 import { parseLogSelection, selectLog } from "../logs/log-query.ts";
 import { LogViewer } from "../logs/log-view.tsx";
-import { DeploymentName } from "../parts/deployment-name.tsx";
-import { HELD_REASON, isHeld, isDeploying, deploymentState, statePhrase } from "../parts/deployment-state.ts";
-import { HostLink } from "../parts/host-link.tsx";
-import { sourceCommit, SourceText } from "../parts/source-text.tsx";
-import { Timestamp, RelativeTime, Duration } from "../parts/times.tsx";
-import { VersionDiff } from "./against-live.tsx";
 import { DeploymentActions, DeploymentProgress } from "./deployment-actions.tsx";
 import { InstanceList } from "./instances.tsx";
 import { DeploymentSteps } from "./steps.tsx";
+import { VersionDiff } from "./version-diff.tsx";
 
 /** The number of log lines in the failure notice. The whole log is further down the page. */
 const FAILURE_LINES = 8;

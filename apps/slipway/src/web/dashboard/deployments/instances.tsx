@@ -5,8 +5,8 @@ import type { JSX } from "preact";
 import type { InstanceStatus } from "../../../model/interfaces/region.ts";
 import { workerLabel } from "../../../model/workers.ts";
 import type { DeploymentDetail } from "../../../operations/views.ts";
-import { RestartCount } from "../parts/restarts.tsx";
-import { Timestamp, RelativeTime } from "../parts/times.tsx";
+import { RestartCount } from "../components/restart-count.tsx";
+import { Timestamp, RelativeTime } from "../components/times.tsx";
 
 const STATES: Readonly<Record<InstanceStatus, BadgeState>> = {
   starting: { word: "Starting", mark: "run" },

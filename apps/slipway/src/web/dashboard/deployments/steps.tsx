@@ -12,9 +12,9 @@ import {
 import type { JSX } from "preact";
 
 import type { DeploymentDetail, StepView } from "../../../operations/views.ts";
+import { isDeploying } from "../components/deployment-state.ts";
+import { Timestamp, Duration } from "../components/times.tsx";
 import { useNow } from "../frame/use-now.ts";
-import { isDeploying } from "../parts/deployment-state.ts";
-import { Timestamp, Duration } from "../parts/times.tsx";
 
 const NAMES: Readonly<Record<string, string>> = {
   upload: "Upload",

@@ -4,9 +4,9 @@ import { goTo } from "@holdfast/ui";
 import type { Activation } from "../../../database/activate.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import type { EnvironmentName, SlipwayClient } from "../../api/client.ts";
-import { OvertakenError } from "../frame/deeds.ts";
+import { OvertakenError } from "../frame/action-tracker.ts";
 import type { ActionOptions, PerformAction } from "../frame/session.ts";
-import type { GuardedAction } from "./guard.tsx";
+import type { GuardedAction } from "./guarded-dialog.tsx";
 
 type EnvironmentKey = Required<EnvironmentName>;
 

@@ -6,12 +6,12 @@ import { useState } from "preact/hooks";
 import type { CertificateState } from "../../../model/interfaces/certificates.ts";
 import type { DomainView } from "../../../operations/domains.ts";
 import type { EnvironmentName } from "../../api/client.ts";
+import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { HostLink } from "../components/host-link.tsx";
+import { submitAndClear } from "../components/submit-form.ts";
+import { Timestamp, RelativeTime } from "../components/times.tsx";
 import { RequireRole } from "../frame/role.tsx";
 import { useQuery, useAction, type ActionOptions } from "../frame/session.ts";
-import { ActionStatus, isBusy } from "../parts/doing.tsx";
-import { HostLink } from "../parts/host-link.tsx";
-import { submitAndClear } from "../parts/send-from.ts";
-import { Timestamp, RelativeTime } from "../parts/times.tsx";
 
 type DomainsProps = { readonly project: string; readonly environment: string };
 

@@ -2,10 +2,10 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { PRODUCTION } from "../../../model/production.ts";
+import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
+import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import { useEnvironment, useEnvironmentAction, useRollbackTargets } from "../frame/session.ts";
-import { ActionStatus, isBusy } from "../parts/doing.tsx";
 import {
   isRunning,
   LIFT_HOLD_LABEL,
@@ -14,8 +14,8 @@ import {
   requireStopped,
   restartAction,
 } from "./actions.ts";
-import { useGuardedAction } from "./guard.tsx";
-import { SwitchDialog } from "./switch-question.tsx";
+import { useGuardedAction } from "./guarded-dialog.tsx";
+import { SwitchDialog } from "./switch-dialog.tsx";
 
 type EnvironmentActionsProps = { readonly project: string; readonly environment: EnvironmentView };
 

@@ -13,30 +13,30 @@ import {
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
+import { PRODUCTION } from "../../../model/environment-names.ts";
 import { ALL_INSTANCES_LOG } from "../../../model/log-sources.ts";
-import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView, ProjectView } from "../../../operations/views.ts";
 import { planRows } from "../../../text/plan-report.ts";
 import { EnvironmentCanary } from "../canary/canary-rollout.tsx";
+import { EnvironmentLabel } from "../components/environment-label.tsx";
+import { DELETED_STATUS, environmentStatus } from "../components/environment-state.ts";
 import { DeleteProject } from "../deletion/delete-project.tsx";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
 import { RequireRole } from "../frame/role.tsx";
 import { useQuery } from "../frame/session.ts";
 import { logCommand, parseLogSelection } from "../logs/log-query.ts";
-import { DELETED_STATUS, environmentStatus } from "../parts/environment-state.ts";
-import { EnvironmentLabel } from "../parts/place-name.tsx";
-import { useErrorAlarms } from "../projects/use-needs.ts";
+import { useErrorAlarms } from "../projects/use-urgent-problems.ts";
 import { TrafficCharts } from "../traffic/traffic-charts.tsx";
 import { DomainSettings } from "./domains.tsx";
 import { EnvironmentActions, EnvironmentProgress } from "./environment-actions.tsx";
 import { FailedSwitches } from "./failed-switches.tsx";
-import { HoldNotice } from "./held.tsx";
 import { SwitchHistory } from "./history.tsx";
+import { HoldNotice } from "./hold-notice.tsx";
 import { LiveLogs } from "./live-logs.tsx";
 import { LiveVersion, NothingLive } from "./live-version.tsx";
+import { PendingSwitches } from "./pending-switches.tsx";
 import { RecentDeployments } from "./recent-deployments.tsx";
-import { PendingSwitches } from "./requests.tsx";
 import { VariableSettings } from "./variables.tsx";
 
 /** The name of each tab, by the last segment of its path. */

@@ -4,8 +4,8 @@ import { after, afterEach, before, describe, test } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
+import { dragAcross, heading, press } from "../../../../../../packages/ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
-import { dragAcross, heading, press } from "../../../../../../packages/ui/src/testing/tabs.ts";
 import { countRequest, emptyCounts, SAMPLE_INTERVAL_MS } from "../../../model/traffic-counts.ts";
 import { SlipwayClient } from "../../api/client.ts";
 import { DashboardHarness } from "../testing/dashboard-harness.ts";

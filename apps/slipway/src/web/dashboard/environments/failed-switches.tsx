@@ -3,8 +3,8 @@ import { linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
+import { Timestamp } from "../components/times.tsx";
 import { useDeployment } from "../frame/session.ts";
-import { Timestamp } from "../parts/times.tsx";
 
 export function FailedSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   return (

@@ -3,8 +3,8 @@ import { EmptyState, errorText, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ActivationKind } from "../../../model/activation.ts";
+import { Timestamp } from "../components/times.tsx";
 import { useSwitchHistory } from "../frame/session.ts";
-import { Timestamp } from "../parts/times.tsx";
 
 const VERBS: Readonly<Record<ActivationKind, string>> = {
   deploy: "",

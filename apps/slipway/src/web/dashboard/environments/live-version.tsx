@@ -3,10 +3,10 @@ import { EmptyState, errorText, Icon, linkTo, UserText, Section } from "@holdfas
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
+import { HostLink } from "../components/host-link.tsx";
+import { sourceCommit, SourceText } from "../components/source-text.tsx";
+import { Timestamp, RelativeTime } from "../components/times.tsx";
 import { useDeployment } from "../frame/session.ts";
-import { HostLink } from "../parts/host-link.tsx";
-import { sourceCommit, SourceText } from "../parts/source-text.tsx";
-import { Timestamp, RelativeTime } from "../parts/times.tsx";
 import { RegionSummary } from "./region-summary.tsx";
 
 export function LiveVersion({ environment }: { readonly environment: EnvironmentView }): JSX.Element {

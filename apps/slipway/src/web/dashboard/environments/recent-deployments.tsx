@@ -4,11 +4,11 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
+import { isBusy } from "../components/action-status.tsx";
 import { DeploymentList } from "../deployments/deployment-list.tsx";
 import { RequireRole } from "../frame/role.tsx";
 import { useQuery, useEnvironmentAction, useRollbackTargets } from "../frame/session.ts";
-import { isBusy } from "../parts/doing.tsx";
-import { SwitchDialog } from "./switch-question.tsx";
+import { SwitchDialog } from "./switch-dialog.tsx";
 
 const PAGE_LENGTH = 50;
 

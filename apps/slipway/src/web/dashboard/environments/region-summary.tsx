@@ -3,7 +3,7 @@ import { Badge, linkTo, UserText, Section, type BadgeState } from "@holdfast/ui"
 import type { JSX } from "preact";
 
 import type { DeploymentDetail, RegionInstance } from "../../../operations/views.ts";
-import { RestartCount } from "../parts/restarts.tsx";
+import { RestartCount } from "../components/restart-count.tsx";
 
 export function RegionSummary({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element {
   const { project, environment, regions, instances, workers = [] } = deployment;

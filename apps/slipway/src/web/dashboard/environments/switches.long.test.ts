@@ -5,9 +5,9 @@ import { after, afterEach, before, beforeEach, describe, test } from "node:test"
 import { until } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
 
+import { press, pressAndConfirm, summary } from "../../../../../../packages/ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
-import { press, pressAndConfirm, summary } from "../../../../../../packages/ui/src/testing/tabs.ts";
-import { DatabaseRecorder } from "../../../database/database-recorder.ts";
+import { DatabaseRecorder } from "../../../database/step-recorder.ts";
 import { SlipwayClient } from "../../api/client.ts";
 import { DashboardHarness } from "../testing/dashboard-harness.ts";
 

@@ -4,8 +4,8 @@ import { after, before, describe, test } from "node:test";
 
 import type { Page } from "playwright-core";
 
+import { press } from "../../../../../../packages/ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
-import { press } from "../../../../../../packages/ui/src/testing/tabs.ts";
 import { SlipwayClient } from "../../api/client.ts";
 import { DashboardHarness } from "../testing/dashboard-harness.ts";
 

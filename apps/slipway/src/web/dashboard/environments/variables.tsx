@@ -3,13 +3,13 @@ import { EmptyState, errorText, UserText, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ALL_PREVIEWS } from "../../../model/production.ts";
+import { ALL_PREVIEWS } from "../../../model/environment-names.ts";
 import type { NewVariable, VariableView } from "../../../operations/variables.ts";
+import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { submitAndClear } from "../components/submit-form.ts";
+import { Timestamp } from "../components/times.tsx";
 import { RequireRole } from "../frame/role.tsx";
 import { useQuery, useAction } from "../frame/session.ts";
-import { ActionStatus, isBusy } from "../parts/doing.tsx";
-import { submitAndClear } from "../parts/send-from.ts";
-import { Timestamp } from "../parts/times.tsx";
 import { VariableForm } from "./variable-form.tsx";
 
 type EnvironmentProps = { readonly project: string; readonly environment: string };

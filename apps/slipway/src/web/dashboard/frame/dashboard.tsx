@@ -17,15 +17,15 @@ import type { JSX } from "preact";
 import { useEffect, useMemo, useReducer, useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
-import { isDeploying } from "../parts/deployment-state.ts";
-import { useUrgentProblems } from "../projects/use-needs.ts";
+import { isDeploying } from "../components/deployment-state.ts";
+import { useUrgentProblems } from "../projects/use-urgent-problems.ts";
 import { dashboardSearch } from "../search/dashboard-search.ts";
-import { QueryCache } from "./answers.ts";
+import { ActionTracker } from "./action-tracker.ts";
 import { createClient, isUnauthorized } from "./connection.ts";
-import { ActionTracker } from "./deeds.ts";
-import { LiveUpdates } from "./live.ts";
+import { LiveUpdates } from "./live-updates.ts";
 import { Page } from "./page.tsx";
 import { ADMIN_PAGE_GROUP, PAGES } from "./pages.tsx";
+import { QueryCache } from "./query-cache.ts";
 import { useHasRole, useIdentity } from "./role.tsx";
 import { SessionProvider, storedToken, storeToken, useQuery, useSession, type Session } from "./session.ts";
 

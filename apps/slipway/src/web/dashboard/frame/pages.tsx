@@ -2,7 +2,7 @@
 import type { NavigationEntry, Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { PRODUCTION } from "../../../model/production.ts";
+import { PRODUCTION } from "../../../model/environment-names.ts";
 import { AuditPage } from "../audit/audit-page.tsx";
 import { DeploymentPage } from "../deployments/deployment-page.tsx";
 import { DeploymentsPage } from "../deployments/deployments-page.tsx";

@@ -3,7 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 
 import { includesRole, type Role } from "../../../model/roles.ts";
 import type { SlipwayClient } from "../../api/client.ts";
-import type { QueryResult } from "./answers.ts";
+import type { QueryResult } from "./query-cache.ts";
 import { useQuery } from "./session.ts";
 
 /** Returns the token's name, role and projects. */

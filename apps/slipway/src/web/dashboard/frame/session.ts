@@ -9,9 +9,9 @@ import type {
   EnvironmentView,
 } from "../../../operations/views.ts";
 import { SlipwayError, type SlipwayClient } from "../../api/client.ts";
-import type { QueryResult, QueryCache, ServerChange } from "./answers.ts";
-import type { TrackedAction, ActionTracker, ObservedOutcome } from "./deeds.ts";
-import type { LiveUpdates } from "./live.ts";
+import type { TrackedAction, ActionTracker, ObservedOutcome } from "./action-tracker.ts";
+import type { LiveUpdates } from "./live-updates.ts";
+import type { QueryResult, QueryCache, ServerChange } from "./query-cache.ts";
 
 const STATUS_CONFLICT = 409;
 

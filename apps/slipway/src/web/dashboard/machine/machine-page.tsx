@@ -2,7 +2,7 @@
 import { Badge, errorText, UserText, Section, formatCount, type BadgeState } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import type { MachineView } from "../../../operations/machine.ts";
+import type { MachineView } from "../../../operations/machine-view.ts";
 import { Page } from "../frame/page.tsx";
 import { useQuery } from "../frame/session.ts";
 

@@ -11,20 +11,20 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { PRODUCTION } from "../../../model/production.ts";
+import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
+import { deploymentState } from "../components/deployment-state.ts";
+import { environmentStatus } from "../components/environment-state.ts";
+import { HostLink } from "../components/host-link.tsx";
+import { SourceText } from "../components/source-text.tsx";
+import { Timestamp } from "../components/times.tsx";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
 import { RequireRole } from "../frame/role.tsx";
 import { useQuery } from "../frame/session.ts";
-import { deploymentState } from "../parts/deployment-state.ts";
-import { environmentStatus } from "../parts/environment-state.ts";
-import { HostLink } from "../parts/host-link.tsx";
-import { SourceText } from "../parts/source-text.tsx";
-import { Timestamp } from "../parts/times.tsx";
 import { TrafficSummary } from "../traffic/traffic-summary.tsx";
 import { DeployFolderForm } from "./deploy-folder.tsx";
-import { useUrgentProblems } from "./use-needs.ts";
+import { useUrgentProblems } from "./use-urgent-problems.ts";
 
 export function ProjectsPage(): JSX.Element {
   const { value: projects, error } = useQuery("projects", (api) => api.projects());

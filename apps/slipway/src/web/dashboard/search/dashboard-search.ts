@@ -1,12 +1,12 @@
 /** Finds projects, previews and recent deployments for the search box. */
 import { linkTo, type SearchSource, type SearchItem } from "@holdfast/ui";
 
-import { PRODUCTION } from "../../../model/production.ts";
+import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
-import { deploymentState } from "../parts/deployment-state.ts";
-import { environmentStatus } from "../parts/environment-state.ts";
-import { sourceCommit } from "../parts/source-text.tsx";
+import { deploymentState } from "../components/deployment-state.ts";
+import { environmentStatus } from "../components/environment-state.ts";
+import { sourceCommit } from "../components/source-text.tsx";
 
 /** The number of recent deployments that are searched. */
 const SEARCHED = 200;

@@ -11,7 +11,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { readServerInfo } from "../../../platform/data-lock.ts";
 import { apiUrl, TestData } from "../../../testing/slipway-process.ts";
 import { SlipwayClient } from "../../api/client.ts";
-import { backdate, writeTraffic } from "./busy-day/past.ts";
+import { backdate, writeTraffic } from "./busy-day/backdate.ts";
 import { PROJECTS, Team } from "./busy-day/projects.ts";
 
 const TICK_MS = 200;

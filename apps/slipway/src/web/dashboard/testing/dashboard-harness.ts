@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { freePort, TemporaryDirectory } from "@holdfast/testkit";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 
+import { findUsabilityIssues, openTab } from "../../../../../../packages/ui/src/testing/browser-tabs.ts";
 import { launch } from "../../../../../../packages/ui/src/testing/browser.ts";
-import { findUsabilityIssues, openTab } from "../../../../../../packages/ui/src/testing/tabs.ts";
-import { RotatingLog } from "../../../processes/limited-log.ts";
-import { TestSlipway } from "../../../testing/world.ts";
+import { RotatingLog } from "../../../processes/rotating-log.ts";
+import { TestSlipway } from "../../../testing/test-slipway.ts";
 import { ApiServer } from "../../api/api-server.ts";
 import { createBackend } from "../../api/testing/api-harness.ts";
 import { dashboardPage } from "../dashboard-page.ts";

@@ -5,11 +5,11 @@ import { useState } from "preact/hooks";
 
 import { ROLES, type Role } from "../../../model/roles.ts";
 import type { NewToken, TokenView } from "../../../operations/tokens.ts";
+import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { submitAndClear } from "../components/submit-form.ts";
+import { Timestamp } from "../components/times.tsx";
 import { Page } from "../frame/page.tsx";
 import { useQuery, useAction } from "../frame/session.ts";
-import { ActionStatus, isBusy } from "../parts/doing.tsx";
-import { submitAndClear } from "../parts/send-from.ts";
-import { Timestamp } from "../parts/times.tsx";
 
 const ALLOWS: Readonly<Record<Role, string>> = {
   read: "view only",

@@ -10,7 +10,7 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { PRODUCTION } from "../../../model/production.ts";
+import { PRODUCTION } from "../../../model/environment-names.ts";
 import { usePolledQuery } from "../frame/session.ts";
 
 const EVERY_MS = 60_000;

@@ -6,14 +6,14 @@ import { LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storag
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
-import { LocalClient } from "../../../embedded/local-client.ts";
-import type { EngineLimits } from "../../../engine/engine-limits.ts";
-import { Engine } from "../../../engine/engine.ts";
-import { EngineHistory } from "../../../history/engine-history.ts";
-import { createEndpoints } from "../../../invoker/own-endpoints.ts";
-import { AuditLog } from "../../audit/audit-log.ts";
-import { auditedEngine } from "../../audit/audited-engine.ts";
-import { longestQueuesOf } from "../../object-search.ts";
+import { LocalClient } from "../../../hosts/embedded/local-client.ts";
+import type { EngineLimits } from "../../../runtime/engine/engine-limits.ts";
+import { Engine } from "../../../runtime/engine/engine.ts";
+import { createEndpoints } from "../../../runtime/invoker/in-process-endpoints.ts";
+import { AuditLog } from "../../operations/audit/audit-log.ts";
+import { auditedEngine } from "../../operations/audit/audited-engine.ts";
+import { EngineHistory } from "../../operations/history/engine-history.ts";
+import { longestQueuesOf } from "../../operations/search/object-search.ts";
 
 const HOUR_MS = 3_600_000;
 /** The number of event-loop ticks without a record after which handlers are assumed to be waiting for the clock. */

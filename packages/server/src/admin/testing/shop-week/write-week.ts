@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { serve } from "@holdfast/sdk";
 import { seededRandom } from "@holdfast/testkit";
 
-import { readDiskUsage } from "../../../base/disk-use.ts";
+import { readDiskUsage } from "../../../base/disk-usage.ts";
 import { billingOf, remindersOf, searchOf, shopOf, type World } from "./company.ts";
 import { Past } from "./past.ts";
 import { liveThroughWeek, SLOW_SEARCH_MS, WEEK_MS } from "./week.ts";

@@ -5,7 +5,7 @@ import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
-import { followDeployment } from "../../../../operations/follow.ts";
+import { followDeployment } from "../../../../operations/follow-deployment.ts";
 import type { SlipwayClient } from "../../../api/client.ts";
 
 interface DemoRoute {

@@ -1,0 +1,74 @@
+import { join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { asRecord } from "../model/as-record.ts";
+import { jsonSyntaxError } from "../model/json-errors.ts";
+import { readText } from "./text-files.ts";
+
+/** A parsed package.json. Fields that are missing or have the wrong type are empty. */
+export interface PackageJson {
+  readonly name: string | undefined;
+  readonly version: string | undefined;
+  readonly main: string | undefined;
+  readonly scripts: Readonly<Record<string, string>>;
+  /** The names of all dependencies, including development dependencies. */
+  readonly dependencies: readonly string[];
+  readonly packageManager: string | undefined;
+  /** Glob patterns for the directories of the workspace's packages. */
+  readonly workspaces: readonly string[];
+  readonly engines: Readonly<Record<string, string>>;
+  readonly config: Readonly<Record<string, string>>;
+}
+
+const DEPENDENCIES = ["dependencies", "devDependencies", "optionalDependencies"];
+
+/**
+ * Reads a directory's package.json, or returns undefined if there is none. Throws TerminalError "build_detect_failed" if it
+ * cannot be read.
+ */
+export function readPackageJson(folder: string): PackageJson | undefined {
+  const content = readText(join(folder, "package.json"));
+  if (content === undefined) return undefined;
+  const manifest = asRecord(parsePackageJson(content));
+  const { name, version, main, scripts, packageManager, workspaces, engines, config } = manifest;
+  const patterns = Array.isArray(workspaces) ? workspaces : asRecord(workspaces)["packages"];
+  return {
+    name: asString(name),
+    version: asString(version),
+    main: asString(main),
+    scripts: asStringMap(scripts),
+    dependencies: DEPENDENCIES.flatMap((key) => Object.keys(asRecord(manifest[key]))),
+    packageManager: asString(packageManager),
+    workspaces: Array.isArray(patterns) ? patterns.filter((pattern) => typeof pattern === "string") : [],
+    engines: asStringMap(engines),
+    config: asStringMap(config),
+  };
+}
+
+function parsePackageJson(content: string): unknown {
+  try {
+    return JSON.parse(content);
+  } catch {
+    const fault =
+      jsonSyntaxError(content, { disallowComments: true }) ??
+      "it contains a character that JSON does not allow.";
+    throw detectionError(`package.json is not valid JSON: ${fault}`);
+  }
+}
+
+/** Creates the error for an application that cannot be built or started without changes. */
+export function detectionError(message: string): TerminalError {
+  return new TerminalError(message, { code: "build_detect_failed", status: 422 });
+}
+
+function asString(value: unknown): string | undefined {
+  return typeof value === "string" && value !== "" ? value : undefined;
+}
+
+function asStringMap(value: unknown): Readonly<Record<string, string>> {
+  const texts = Object.entries(asRecord(value)).flatMap(([key, text]) =>
+    typeof text === "string" ? [[key, text] as const] : [],
+  );
+  return Object.fromEntries(texts);
+}

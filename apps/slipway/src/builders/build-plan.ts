@@ -1,0 +1,162 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import type { TerminalError } from "@holdfast/sdk";
+
+import { detectionError } from "../app-files/package-json.ts";
+import { type Procfile, readProcfile } from "../app-files/procfile.ts";
+import { findWorkers, rejectWorkersOnly } from "../app-files/workers.ts";
+import type { Worker } from "../model/workers.ts";
+import { planGo } from "./go-plan.ts";
+import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
+import { callsUnusedStart, planNode } from "./node-plan.ts";
+import { planPython } from "./python-plan.ts";
+import { findStaticSite, staticSiteStart } from "./static-site.ts";
+import { localPackages } from "./workspace.ts";
+
+export interface BuildPlan extends Required<
+  Omit<LanguagePlan, "setup" | "install" | "build" | "isServer" | "findStart">
+> {
+  readonly steps: readonly BuildStep[];
+  readonly workers: readonly Worker[];
+  /** @throws TerminalError "build_detect_failed", listing the files that Slipway looked for. */
+  readonly findStart: () => StartPlan;
+}
+
+const LOOKED_FOR = [
+  'a package.json with a "start" script or with a "build" script that generates a site',
+  "a server.js or index.js",
+  "an index.html",
+  "a requirements.txt, pyproject.toml or manage.py",
+  "a go.mod",
+  "a Procfile",
+  'a slipway.json with "start" or "static"',
+].join("; ");
+
+/** Hints for the error message, each shown if the given file or directory exists. */
+const HINTS = [
+  [".svelte-kit/output", "SvelteKit needs @sveltejs/adapter-node, or adapter-static for a site. "],
+  ["Procfile.txt", "Rename Procfile.txt to Procfile. "],
+  ["slipway.json.txt", "Rename slipway.json.txt to slipway.json. "],
+  ["Procfile", 'The Procfile has no web process, such as "web: node server.js". '],
+  [
+    "Dockerfile",
+    'A Dockerfile is used only if Slipway runs with --containers and slipway.json does not set "dockerfile": false. ',
+  ],
+] as const;
+
+/**
+ * Determines how to build and start an application. slipway.json takes precedence, then the Procfile, then language
+ * detection.
+ *
+ * @throws TerminalError "build_detect_failed", listing the files that Slipway looked for.
+ */
+export function planBuild(location: AppLocation): BuildPlan {
+  const { settings, folder } = location;
+  const languages = detectLanguages(location);
+  const warnings = languages.flatMap((language) => language.warnings ?? []);
+  const procfile = readProcfile(join(location.root, folder), (warning) => warnings.push(warning));
+  const workers = findWorkers(procfile, settings.processes);
+  const isKnown =
+    languages.some(({ isServer, build }) => isServer || build.length > 0) ||
+    (settings.build ?? "") !== "" ||
+    procfile.has("web") ||
+    settings.start !== undefined ||
+    settings.static !== undefined ||
+    findStaticSite(join(location.root, folder)) !== undefined;
+  if (!isKnown) {
+    rejectWorkersOnly(workers, undefined);
+    throw noStartError(location);
+  }
+
+  const own = (command: string | undefined, isInstall: boolean): readonly BuildStep[] | undefined => {
+    if (command === undefined) return undefined;
+    return command === "" ? [] : [{ command, folder, isInstall }];
+  };
+  return {
+    tools: languages.flatMap(({ tools = [] }) => tools),
+    path: languages.flatMap(({ path = [] }) => path),
+    environment: mergePlans(languages.map(({ environment }) => environment)),
+    files: mergePlans(languages.map(({ files }) => files)),
+    steps: [
+      ...languages.flatMap(({ setup = [] }) => setup),
+      ...(own(settings.install, true) ?? languages.flatMap(({ install }) => install)),
+      ...(own(settings.build, false) ?? languages.flatMap(({ build }) => build)),
+    ],
+    workers,
+    warnings,
+    findStart: () => {
+      const found = configuredStart(location, procfile) ?? guessStart(location, languages, workers);
+      const release = settings.release ?? procfile.get("release") ?? found.release;
+      const { command, files = {}, isSite = false } = found;
+      return { command, files, isSite, ...(release === undefined || release === "" ? {} : { release }) };
+    },
+  };
+}
+
+function mergePlans(
+  records: readonly (Readonly<Record<string, string>> | undefined)[],
+): Readonly<Record<string, string>> {
+  return Object.fromEntries(records.flatMap((record) => Object.entries(record ?? {})));
+}
+
+function configuredStart({ settings, root, folder }: AppLocation, procfile: Procfile): StartPlan | undefined {
+  if (settings.start !== undefined && settings.start !== "") return { command: settings.start };
+  const directory = join(root, folder);
+  if (settings.static !== undefined) {
+    const site = findStaticSite(directory, [settings.static]);
+    if (site !== undefined) return staticSiteStart(site);
+    throw detectionError(
+      `The directory "${settings.static}" has no index.html. Check the "static" setting in slipway.json.`,
+    );
+  }
+  const web = procfile.get("web");
+  return web === undefined || callsUnusedStart(directory, web) ? undefined : { command: web };
+}
+
+function guessStart(
+  location: AppLocation,
+  languages: readonly LanguagePlan[],
+  workers: readonly Worker[],
+): StartPlan {
+  for (const language of languages) {
+    const start = language.findStart();
+    if (start === undefined) continue;
+    rejectWorkersOnly(workers, start.command);
+    return start;
+  }
+  const site = findStaticSite(join(location.root, location.folder));
+  if (site !== undefined) return staticSiteStart(site);
+  rejectWorkersOnly(workers, undefined);
+  throw noStartError(location);
+}
+
+/**
+ * Detects the languages. If one provides the server, the others are included only if they build something, such as the front
+ * end of a Django application.
+ */
+function detectLanguages(location: AppLocation): readonly LanguagePlan[] {
+  const found = [planNode(location), planGo(location), planPython(location)].filter(
+    (plan) => plan !== undefined,
+  );
+  const server = found.find(({ isServer }) => isServer);
+  if (server === undefined) return found;
+  return [...found.filter((plan) => plan !== server && !plan.isServer && plan.build.length > 0), server];
+}
+
+function noStartError({ root, folder }: AppLocation): TerminalError {
+  const directory = join(root, folder);
+  const applications = localPackages(directory)
+    .filter(
+      ({ manifest }) => manifest.scripts["start"] !== undefined || manifest.scripts["build"] !== undefined,
+    )
+    .map((local) => local.folder);
+  if (applications.length > 0) {
+    const names = applications.join(", ");
+    return detectionError(
+      `This directory is a workspace root, not an application. Deploy one of its applications: ${names}.`,
+    );
+  }
+  const hint = HINTS.find(([path]) => existsSync(join(directory, path)))?.[1] ?? "";
+  return detectionError(`No start command was detected. ${hint}Looked for: ${LOOKED_FOR}.`);
+}

@@ -1,0 +1,74 @@
+import { randomBytes } from "node:crypto";
+import { accessSync, constants, existsSync, renameSync } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
+import { delimiter, join } from "node:path";
+
+import { detectionError } from "../app-files/package-json.ts";
+import { quoteArgument } from "./host-shell.ts";
+import { UV } from "./python-plan.ts";
+
+/** Runs a command line in a directory. Rejects if the command fails. */
+export type RunCommand = (command: string, directory: string) => Promise<void>;
+
+/**
+ * Installs package managers that the machine lacks. Each version has its own directory under the data directory, and is
+ * added to the `PATH` of the builds that need it.
+ */
+export class ToolInstaller {
+  readonly #directory: string;
+  readonly #workDirectory: string;
+
+  /** Installations are staged in `workDirectory`, which is cleared at startup, so a crash leaves nothing behind. */
+  constructor(directory: string, workDirectory: string) {
+    this.#directory = directory;
+    this.#workDirectory = workDirectory;
+  }
+
+  /** Installs the tools and returns the directories to add to `PATH`. `path` is the machine's own `PATH`. */
+  async prepare(tools: readonly string[], path: string, run: RunCommand): Promise<readonly string[]> {
+    const folders: string[] = [];
+    for (const tool of tools) {
+      if (tool === UV && process.platform === "win32")
+        throw detectionError(
+          "Slipway cannot build Python applications on Windows. Run Slipway in WSL instead.",
+        );
+      if (tool === UV && isOnPath(UV, path)) continue;
+      folders.push(await this.#install(tool, run));
+    }
+    return folders;
+  }
+
+  async #install(tool: string, run: RunCommand): Promise<string> {
+    const home = join(this.#directory, tool.replaceAll("/", "+"));
+    const programs = tool === UV ? join(home, "bin") : join(home, "node_modules", ".bin");
+    if (existsSync(home)) return programs;
+    // Install into a temporary directory and then rename it, so that a directory with the final name is always complete.
+    const aside = join(this.#workDirectory, `tool.${randomBytes(4).toString("hex")}`);
+    await mkdir(aside, { recursive: true });
+    await mkdir(this.#directory, { recursive: true });
+    try {
+      const command =
+        tool === UV
+          ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV}`
+          : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quoteArgument(tool)}`;
+      await run(command, aside);
+      // Another build might have installed the tool in the meantime. Builds install tools independently, so that one hung
+      // installation cannot block other builds.
+      if (!existsSync(home)) renameSync(aside, home);
+    } finally {
+      await rm(aside, { recursive: true, force: true });
+    }
+    return programs;
+  }
+}
+
+function isOnPath(program: string, path: string): boolean {
+  return path.split(delimiter).some((folder) => {
+    try {
+      accessSync(join(folder, program), constants.X_OK);
+      return true;
+    } catch {
+      return false; // The file is missing or not executable by this user.
+    }
+  });
+}

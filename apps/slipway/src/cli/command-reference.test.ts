@@ -1,0 +1,21 @@
+import { it } from "node:test";
+
+import { assertGenerated } from "@holdfast/testkit";
+
+import { createStyle } from "../text/style.ts";
+import { commandReference } from "./command-reference.ts";
+import { createProgram } from "./program.ts";
+
+it("the command reference lists all commands and their options", () => {
+  const terminal = {
+    screen: { isTerminal: false, columns: 80, write: () => undefined },
+    style: createStyle(false),
+    keys: undefined,
+  };
+  const program = createProgram(() => () => Promise.resolve(), {
+    program: "slipway",
+    terminal,
+    printError: () => undefined,
+  });
+  assertGenerated("docs/slipway/commands.md", commandReference(program), "commands");
+});

@@ -1,0 +1,143 @@
+import { formatLine } from "@holdfast/ui/text";
+import { Option, type Command } from "commander";
+
+import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../model/log-sources.ts";
+import { workerLabels, workerLog } from "../../model/workers.ts";
+import type { LogEntry } from "../../operations/logs.ts";
+import { UsageError } from "../../platform/config.ts";
+import { formatRelative } from "../../text/format-time.ts";
+import { formatTable } from "../../text/table.ts";
+import type { CommandContext } from "../command-context.ts";
+import type { CommandRunner } from "../runner.ts";
+import { findTarget } from "../target.ts";
+
+const SELECTORS = ["build", "region", "process"];
+const UNKNOWN_TIME = "-".padEnd(new Date(0).toISOString().length);
+
+interface LogOptions {
+  readonly follow?: boolean;
+  readonly build?: boolean;
+  readonly region?: string;
+  readonly process?: string;
+  readonly env?: string;
+  readonly lines: string;
+  readonly all?: boolean;
+  readonly source?: string;
+  readonly search?: string;
+  readonly timestamps?: boolean;
+}
+
+/** Adds the commands that read logs and the audit log. */
+export function addLogCommands(program: Command, run: CommandRunner): void {
+  program
+    .command("logs")
+    .argument("[deployment]", "deployment ID, or a project name for its live deployment")
+    .option("-f, --follow", "stream new log lines")
+    .option("--build", "show the build log instead of the instance logs")
+    .option("--region <name>", "show logs from this region; default: the deployment's first region")
+    .option("--process <name>", "show a worker's logs (NAME, NAME.2 and so on); default: web")
+    .addOption(
+      new Option("--all", "merge the logs of all instances and workers by time").conflicts([
+        "source",
+        ...SELECTORS,
+      ]),
+    )
+    .addOption(
+      new Option("--source <name>", "show one log by the name that --all prints, such as fra-1").conflicts(
+        SELECTORS,
+      ),
+    )
+    .option("--search <text>", "show only lines that contain this text, ignoring case")
+    .option("-t, --timestamps", "show the time of each line, in UTC")
+    .option("--env <name>", "environment; default: production")
+    .option("--lines <n>", "number of recent lines to show", "200")
+    .description("Show the logs of a deployment.")
+    .action(run((context, word: string | undefined, options: LogOptions) => showLog(context, word, options)));
+  program
+    .command("audit")
+    .option("--limit <n>", "maximum number of entries", "50")
+    .description("Show the audit log, newest first.")
+    .action(
+      run(async (context, { limit }: { readonly limit: string }) => {
+        const deeds = await context.client.audit({ limit: parseNumber("--limit", limit) });
+        const rows = deeds.map(({ at, actor, action, target, detail }) => [
+          formatRelative(at, Date.now()),
+          actor,
+          action,
+          action === "run" ? `${target}: ${formatLine(String(detail["command"]))}` : target,
+        ]);
+        context.answer(deeds, () =>
+          formatTable(["TIME", "ACTOR", "ACTION", "TARGET"], rows, context.caller.terminal),
+        );
+      }),
+    );
+}
+
+async function showLog(
+  context: CommandContext,
+  word: string | undefined,
+  options: LogOptions,
+): Promise<void> {
+  const { client, caller } = context;
+  const target = await findTarget(context, word, options.env);
+  const id = target.kind === "deployment" ? target.id : target.live;
+  if (id === undefined)
+    throw new UsageError(`The environment has no live deployment. See ${context.command("list")}`);
+  const source =
+    options.all === true ? ALL_INSTANCES_LOG : (options.source ?? (await selectLog(context, id, options)));
+  const { search, timestamps = false } = options;
+  const query = {
+    source,
+    lines: parseNumber("--lines", options.lines),
+    ...(search === undefined ? {} : { search }),
+  };
+  const format = ({ at, source: name, text }: LogEntry): string => {
+    const time = at === undefined ? UNKNOWN_TIME : new Date(at).toISOString();
+    return `${timestamps ? `${time} ` : ""}${source === ALL_INSTANCES_LOG ? `[${name}] ` : ""}${formatLine(text)}`;
+  };
+  // Request entries only if they are needed, because older servers reject the parameter.
+  const needsEntries = timestamps || source === ALL_INSTANCES_LOG;
+  if (options.follow !== true) {
+    const log = await (needsEntries ? client.logEntries(id, query) : client.log(id, query));
+    context.answer(log, () =>
+      ("entries" in log ? log.entries.map(format) : log.lines.map(formatLine)).join("\n"),
+    );
+    return;
+  }
+  const stop = new AbortController();
+  const end = (): void => stop.abort();
+  process.once("SIGINT", end);
+  try {
+    const following = { ...query, signal: stop.signal };
+    const print = (line: string): void => caller.terminal.screen.write(`${line}\n`);
+    if (needsEntries)
+      for await (const { entries } of client.followLogEntries(id, following))
+        entries.map(format).forEach(print);
+    else for await (const lines of client.followLog(id, following)) lines.map(formatLine).forEach(print);
+  } finally {
+    process.off("SIGINT", end);
+  }
+}
+
+/** Returns the log that `--build`, `--region` and `--process` select, and mentions the logs of other processes. */
+async function selectLog(context: CommandContext, id: string, options: LogOptions): Promise<string> {
+  const detail = await context.client.deployment(id);
+  const region = options.region ?? detail.regions[0];
+  // A deployment that has never started has only a build log.
+  if (options.build === true || region === undefined) return BUILD_LOG;
+  const { process: label = "web" } = options;
+  const others = workerLabels(detail.workers).filter(
+    (each) => options.process === undefined || each.startsWith(`${label}.`),
+  );
+  if (others.length > 0 && context.options.json !== true)
+    context.caller.printError(
+      `Other processes have separate logs: ${others.map((each) => `--process ${each}`).join(", ")}`,
+    );
+  return label === "web" ? region : workerLog(label.toLowerCase());
+}
+
+function parseNumber(flag: string, text: string): number {
+  const value = Number(text);
+  if (Number.isInteger(value) && value > 0) return value;
+  throw new UsageError(`${flag} must be a positive whole number, but is "${text}".`);
+}

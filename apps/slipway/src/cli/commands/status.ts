@@ -1,0 +1,202 @@
+import { spawn } from "node:child_process";
+
+import { shellQuote } from "@holdfast/ui/text";
+import type { Command } from "commander";
+
+import { renderLine } from "../../builders/build-log.ts";
+import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import { formatInstanceFailure } from "../../model/instance-failure.ts";
+import type { DeploymentView, ProjectView } from "../../operations/views.ts";
+import { reportBackups } from "../../text/backup-report.ts";
+import { canaryProgress } from "../../text/canary-report.ts";
+import { certificateProblems } from "../../text/certificate-report.ts";
+import { describeDeployment, formatLiveState } from "../../text/deployment-report.ts";
+import { formatRelative } from "../../text/format-time.ts";
+import { sourceText } from "../../text/report.ts";
+import { formatTable } from "../../text/table.ts";
+import { waitSuffix } from "../../text/wait-reasons.ts";
+import type { CommandContext } from "../command-context.ts";
+import { environmentUrl } from "../environment-url.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { CommandRunner } from "../runner.ts";
+import { resolveEnvironment, findTarget } from "../target.ts";
+
+/** Adds the read-only commands. */
+export function addStatusCommands(program: Command, run: CommandRunner): void {
+  program
+    .command("status")
+    .argument("[deployment]", "deployment ID, or a project name for its live deployment")
+    .option("--env <name>", "environment; default: production")
+    .summary("show the status of all projects or one deployment")
+    .description(
+      "Show the status of all projects. For one deployment, show its progress, what it is waiting for and suggested actions. Prints JSON when piped.",
+    )
+    .action(
+      run((context, word: string | undefined, { env }: { readonly env?: string }) =>
+        word === undefined ? showAll(context) : showOne(context, word, env),
+      ),
+    );
+  program
+    .command("list")
+    .argument("[project]")
+    .option("--env <name>", "list only this environment")
+    .option("--limit <n>", "maximum number of deployments", "20")
+    .description("List deployments, newest first.")
+    .action(
+      run(
+        async (
+          context,
+          project: string | undefined,
+          options: { readonly env?: string; readonly limit: string },
+        ) => {
+          const deployments = await context.client.deployments({
+            limit: Number(options.limit),
+            ...(project === undefined ? {} : { project }),
+            ...(options.env === undefined ? {} : { environment: options.env }),
+          });
+          context.answer(deployments, () => deploymentTable(context, deployments));
+        },
+      ),
+    );
+  program
+    .command("open")
+    .argument("[project]", "project name; optional if there is only one project")
+    .option("--env <name>", "environment; default: production")
+    .description("Open an application in the browser and print its URL.")
+    .action(
+      run(async (context, word: string | undefined, { env }: { readonly env?: string }) => {
+        const { place } = await resolveEnvironment(context, word, env);
+        const url = await environmentUrl(context, place);
+        context.answer({ url }, () => url);
+        if (context.caller.terminal.screen.isTerminal) openBrowser(url);
+      }),
+    );
+}
+
+async function showAll(context: CommandContext): Promise<void> {
+  const { options, caller, client } = context;
+  // Request the projects first for a better error message. The status route returns errors in an older format that has no
+  // code or hint.
+  const projects = await client.projects();
+  const status = await client.status();
+  const { backups, regions } = await client.machine();
+  const notes = new Set([
+    ...regions.flatMap(({ name, edge }) => (edge?.problem === undefined ? [] : `${name}: ${edge.problem}.`)),
+    ...projects.flatMap(({ environments }) => environments.flatMap((each) => each.notes ?? [])),
+  ]);
+  const files = projects.flatMap(({ environments }) =>
+    environments.flatMap((each) => each.filesWarning ?? []),
+  );
+  // Piped output is JSON, for backward compatibility.
+  if (options.json === true || !caller.terminal.screen.isTerminal) {
+    const regionNotes = notes.size === 0 ? undefined : [...notes];
+    const filesWarnings = files.length === 0 ? undefined : files;
+    context.print(JSON.stringify({ ...status, backups, regionNotes, filesWarnings }, null, 2));
+    return;
+  }
+  const now = Date.now();
+  const rows = projects.flatMap((project) =>
+    project.environments.map((environment) => [
+      project.name,
+      environment.name,
+      formatState(project, environment, now),
+      environment.live ?? "",
+      status.apps.find(({ app, environment: name }) => app === project.name && name === environment.name)
+        ?.url ?? "",
+    ]),
+  );
+  context.print(
+    rows.length === 0
+      ? `Nothing has been deployed. To get started: ${context.command("deploy path/to/app")}`
+      : formatTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
+  );
+  if (backups !== undefined) context.print(`\nBackups\n  ${reportBackups(backups, now).lines.join("\n  ")}`);
+  const domains = status.apps.flatMap((each) => each.domains ?? []);
+  const problems = certificateProblems(domains, now);
+  if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);
+  if (notes.size > 0)
+    context.print(`\nRegions\n${[...notes].map((note) => `  ${renderLine(note)}`).join("\n")}`);
+  if (files.length > 0) context.print(`\nFiles\n${files.map((text) => `  ${renderLine(text)}`).join("\n")}`);
+  const open = await client.deployments({ status: IN_FLIGHT_STATUSES });
+  const canaries = open.flatMap(({ id, canary }) => {
+    const progress = canaryProgress(canary);
+    return progress === undefined ? [] : [`  ${id}: ${progress}`];
+  });
+  if (canaries.length > 0) context.print(`\nCanaries\n${canaries.join("\n")}`);
+  if (open.length > 0) context.print(`\nIn flight\n${deploymentTable(context, open)}`);
+}
+
+function formatState(
+  { deletion }: ProjectView,
+  {
+    live,
+    isStopped,
+    isStoppedUnexpectedly,
+    awaited,
+    instances,
+    held,
+    missingRegions,
+    unavailableWorkers,
+  }: ProjectView["environments"][number],
+  now: number,
+): string {
+  if (deletion !== undefined) return `deletion due ${formatRelative(deletion.dueAt, now)}`;
+  if (live === undefined) return "not live";
+  if (isStopped) return "stopped";
+  if (isStoppedUnexpectedly === true) return "stopped unexpectedly";
+  if (awaited !== undefined) return "requests waiting";
+  if (instances.trouble !== undefined) return formatInstanceFailure(instances.trouble);
+  // Having no instances is normal for an idle preview, unless a missing region prevents it from starting.
+  if (instances.healthy === 0 && (instances.all > 0 || missingRegions !== undefined)) return "not responding";
+  if (unavailableWorkers !== undefined) return "live, workers unavailable";
+  return held === undefined ? "live" : "live, rolled back";
+}
+
+async function showOne(context: CommandContext, word: string, env: string | undefined): Promise<ExitCode> {
+  const target = await findTarget(context, word, env);
+  const id = target.kind === "deployment" ? target.id : target.live;
+  if (id === undefined) {
+    context.caller.printError(
+      `${word} has no live deployment. To list its deployments: ${context.command(`list ${shellQuote(word)}`)}`,
+    );
+    return ExitCode.failed;
+  }
+  const detail = await context.client.deployment(id);
+  const url = await environmentUrl(context, detail);
+  const info = {
+    words: context.words,
+    now: Date.now(),
+    url,
+    rollout: target.kind === "environment" ? target.canary : undefined,
+    plan: target.kind === "environment" ? target.plan : undefined,
+  };
+  context.answer({ ...detail, url, plan: info.plan }, () =>
+    describeDeployment(detail, info, context.caller.terminal.style),
+  );
+  return ExitCode.ok;
+}
+
+function deploymentTable({ caller }: CommandContext, deployments: readonly DeploymentView[]): string {
+  const now = Date.now();
+  const rows = deployments.map((each) => [
+    each.id,
+    each.environment,
+    formatLiveState(each) ?? each.status + waitSuffix(each),
+    formatRelative(each.createdAt, now),
+    each.actor,
+    sourceText(each.source),
+  ]);
+  return formatTable(["DEPLOYMENT", "ENVIRONMENT", "STATUS", "BEGUN", "BY", "FROM"], rows, caller.terminal);
+}
+
+/** Opens the URL in a browser, without using a shell. Ignores failures, because the URL has already been printed. */
+function openBrowser(url: string): void {
+  const programs: Readonly<Record<string, readonly [string, ...string[]]>> = {
+    darwin: ["open"],
+    win32: ["rundll32", "url.dll,FileProtocolHandler"],
+  };
+  const [program, ...args] = programs[process.platform] ?? ["xdg-open"];
+  const browser = spawn(program, [...args, url], { stdio: "ignore", detached: true });
+  browser.on("error", () => undefined);
+  browser.unref();
+}

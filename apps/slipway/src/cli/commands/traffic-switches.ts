@@ -1,0 +1,244 @@
+import { formatLine } from "@holdfast/ui/text";
+import type { Command } from "commander";
+
+import type { Activation } from "../../database/activate.ts";
+import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import type { WithPlan } from "../../model/environment-plan.ts";
+import type { RequestView } from "../../operations/request-views.ts";
+import { UsageError } from "../../platform/config.ts";
+import { environmentFlag } from "../../text/deployment-report.ts";
+import { planLines } from "../../text/plan-report.ts";
+import { requestText } from "../../text/wait-reasons.ts";
+import type { CommandContext } from "../command-context.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { CommandRunner } from "../runner.ts";
+import { resolveEnvironment, findTarget, printBlocker, withPlan, type CommandTarget } from "../target.ts";
+import { printStarted, watchDeployment } from "../watch-deployment.ts";
+import { SKIP_CANARY_OPTION } from "./canary.ts";
+
+interface TargetOptions {
+  readonly env?: string;
+}
+interface ReasonOptions {
+  readonly reason?: string;
+}
+
+const ENV = ["--env <name>", "environment; default: production"] as const;
+const REASON = ["--reason <text>", "reason to record in the history"] as const;
+
+/** Adds the commands that switch traffic to another deployment, and that stop or start a deployment. */
+export function addSwitchCommands(program: Command, run: CommandRunner): void {
+  program
+    .command("promote")
+    .argument("<deployment>")
+    .summary("make a deployment live")
+    .description("Switch an environment's traffic to a deployment. A stopped deployment is started first.")
+    .option(...REASON)
+    .action(
+      run(async (context, deployment: string, { reason }: ReasonOptions) => {
+        await printBlocker(context, { kind: "deployment", id: deployment });
+        const made = await context.client.promote(deployment, reason === undefined ? {} : { reason });
+        return printSwitch(context, made);
+      }),
+    );
+  addRollback(program, run);
+  program
+    .command("cancel")
+    .argument("[deployment]", "deployment ID or project name; optional if only one request is in flight")
+    .summary("cancel a deployment, rollback, promotion or restart")
+    .description(
+      "Cancel a deployment in flight, or the rollback, promotion or restart that is starting it. The live version keeps its traffic.",
+    )
+    .action(
+      run(async (context, word: string | undefined) => {
+        const { deployment, request } = await findCancelTarget(context, word);
+        const plan = await withPlan(context, { kind: "deployment", id: deployment }, () =>
+          context.client.cancel(deployment),
+        );
+        const text = request === undefined ? deployment : `The ${requestText(request)}`;
+        context.answer({ deployment, status: "cancelled", plan }, () =>
+          [`${text} was cancelled.`, ...planLines(plan)].join("\n"),
+        );
+      }),
+    );
+  program
+    .command("redeploy")
+    .argument(
+      "[deployment]",
+      "deployment ID, or a project name for its live deployment (or newest, if none is live)",
+    )
+    .option(...ENV)
+    .option(...SKIP_CANARY_OPTION)
+    .option("--detach", "do not wait for the deployment to finish")
+    .description("Redeploy the source of an earlier deployment with the current variables.")
+    .action(
+      run(
+        async (
+          context,
+          word: string | undefined,
+          options: TargetOptions & { readonly detach?: boolean; readonly skipCanary?: true },
+        ) => {
+          const target = await findTarget(context, word, options.env);
+          const started = await context.client.redeploy(sourceToRedeploy(context, target), {
+            key: crypto.randomUUID(),
+            ...(options.skipCanary && { skipCanary: true }),
+          });
+          return options.detach === true ? printStarted(context, started) : watchDeployment(context, started);
+        },
+      ),
+    );
+  addStopAndWake(program, run);
+}
+
+/** If a release or a rollback is in flight, a project name does not determine which source the user wants. */
+function sourceToRedeploy(context: CommandContext, target: CommandTarget): string {
+  if (target.kind === "deployment") return target.id;
+  const { live, latest, competingSource: next } = target;
+  const source = live ?? latest;
+  if (source === undefined) throw new UsageError("The environment has no deployments yet.");
+  if (next === undefined) return source;
+  throw new UsageError(
+    `${next} is about to replace the live version ${source}. Specify which one to redeploy.\n` +
+      `To continue with ${next}: ${context.command(`redeploy ${next}`)}\n` +
+      `To abandon it: ${context.command(`redeploy ${source}`)}`,
+  );
+}
+
+function addRollback(program: Command, run: CommandRunner): void {
+  program
+    .command("rollback")
+    .argument("[project]", "project name; optional if there is only one project")
+    .summary("roll back to the previous deployment")
+    .description(
+      "Switch traffic back to the previous deployment. During a canary, end the canary and keep the live version instead. A deployment that starts after this command goes live as usual.",
+    )
+    .option(...ENV)
+    .option("--to <deployment>", "roll back to this deployment instead")
+    .option(...REASON)
+    .action(
+      run(
+        async (
+          context,
+          word: string | undefined,
+          options: TargetOptions & ReasonOptions & { readonly to?: string },
+        ) => {
+          const { place, live, plan } = await resolveEnvironment(context, word, options.env);
+          await printBlocker(context, { kind: "environment", place, live });
+          const { to, reason } = options;
+          const made = await context.client.rollBack(place, {
+            ...(live === undefined ? {} : { seen: live }),
+            // An older server has no plan, and rejects the field.
+            ...(plan === undefined ? {} : { seenCanary: plan.canary ?? null }),
+            ...(to === undefined ? {} : { to }),
+            ...(reason === undefined ? {} : { reason }),
+          });
+          return printSwitch(context, made);
+        },
+      ),
+    );
+}
+
+function addStopAndWake(program: Command, run: CommandRunner): void {
+  program
+    .command("stop")
+    .argument("[project]", "project name or deployment ID")
+    .option(...ENV)
+    .description("Stop the live deployment. Requests get an error page until you start it again.")
+    .action(
+      run(async (context, word: string | undefined, { env }: TargetOptions) => {
+        const target = await findTarget(context, word, env);
+        await printBlocker(context, target);
+        const plan = await withPlan(context, target, () =>
+          target.kind === "deployment"
+            ? context.client.stopDeployment(target.id)
+            : context.client.stop(target.place),
+        );
+        const name = target.kind === "deployment" ? target.id : target.place.project;
+        const flag = target.kind === "deployment" ? "" : environmentFlag(target.place.environment);
+        const subject =
+          target.kind === "deployment" || flag === "" ? name : `${name} (${target.place.environment})`;
+        const isEmpty = target.kind === "environment" && target.live === undefined;
+        const text = isEmpty
+          ? `${subject} has no live deployment.`
+          : `${subject} has stopped. To start it again: ${context.command(`wake ${name}${flag}`)}`;
+        context.answer({ stopped: name, plan }, () => [text, ...planLines(plan)].join("\n"));
+      }),
+    );
+  program
+    .command("wake")
+    .argument("[project]", "project name or deployment ID")
+    .option(...ENV)
+    .description("Start a stopped deployment.")
+    .action(
+      run(async (context, word: string | undefined, { env }: TargetOptions) => {
+        const target = await findTarget(context, word, env);
+        await printBlocker(context, target);
+        const made =
+          target.kind === "deployment"
+            ? await context.client.wakeDeployment(target.id)
+            : await context.client.wake(target.place);
+        if (made.outcome === "superseded") return printSwitch(context, made);
+        context.answer(made, () => [`${made.to} is running.`, ...planLines(made.plan)].join("\n"));
+        return ExitCode.ok;
+      }),
+    );
+}
+
+/**
+ * If the traffic switch had to start the deployment, prints the result of the first request sent to that deployment,
+ * including any warnings.
+ */
+async function printStart({ client, caller }: CommandContext, deployment: string): Promise<void> {
+  const { steps } = await client.deployment(deployment);
+  const visit = steps.findLast(({ name }) => name === "visit");
+  const previousSwitch = steps.filter(({ name }) => name === "switch").at(-2);
+  if (visit?.note === undefined || visit.begunAt <= (previousSwitch?.begunAt ?? 0)) return;
+  for (const line of visit.note.split("\n")) caller.printError(formatLine(line));
+}
+
+async function printSwitch(context: CommandContext, made: WithPlan<Activation>): Promise<ExitCode> {
+  const { outcome, from, to, plan } = made;
+  // The traffic switch has already succeeded, so ignore errors in this follow-up request and still print the result.
+  if (outcome === "switch") await printStart(context, to).catch(() => undefined);
+  const instead = from === undefined ? "" : `, in place of ${from}`;
+  const text: Readonly<Record<string, string>> = {
+    switch: `${to} is live${instead}.`,
+    superseded: `A later request has taken effect instead. The live version is ${to}.`,
+    confirm: `${to} is live. The rollback no longer prevents newer deployments from going live.`,
+  };
+  const unchanged =
+    (plan?.abandoned.length ?? 0) > 0 ? `${to} stays live.` : `Nothing was changed: ${to} is already live.`;
+  context.answer(made, () => [text[outcome] ?? unchanged, ...planLines(plan)].join("\n"));
+  return outcome === "superseded" ? ExitCode.overtaken : ExitCode.ok;
+}
+
+/**
+ * Finds the deployment to cancel. `word` is a deployment ID or a project name. If it is a project name or is omitted,
+ * exactly one matching deployment must be in flight.
+ */
+async function findCancelTarget(
+  { client }: CommandContext,
+  word: string | undefined,
+): Promise<{ readonly deployment: string; readonly request: RequestView | undefined }> {
+  const projects = await client.projects();
+  const project = projects.find(({ name }) => name === word);
+  const requests = (project === undefined ? projects : [project])
+    .flatMap(({ environments }) => environments)
+    .flatMap((environment) => environment.requests ?? []);
+  const found = (deployment: string) => ({
+    deployment,
+    request: requests.findLast((each) => each.deployment === deployment),
+  });
+  if (word !== undefined && project === undefined) return found(word);
+  const open = await client.deployments({
+    status: IN_FLIGHT_STATUSES,
+    ...(project && { project: project.name }),
+  });
+  const ids = [
+    ...new Set([...open.map(({ id }) => id), ...requests.flatMap(({ deployment }) => deployment ?? [])]),
+  ];
+  const [only] = ids;
+  if (only === undefined) throw new UsageError("No deployment is in flight.");
+  if (ids.length === 1) return found(only);
+  throw new UsageError(`Several deployments are in flight. Specify one of: ${ids.join(", ")}.`);
+}

@@ -1,0 +1,67 @@
+import { createInterface } from "node:readline/promises";
+
+import { decodeText, normalizeNewlines } from "../model/text-decoding.ts";
+import { UsageError } from "../platform/config.ts";
+import { printable } from "../text/printable.ts";
+import type { CliProcess } from "./cli-process.ts";
+
+/** Asks a yes/no question. Without a terminal, throws an error that tells the user to pass `flag`. */
+export async function confirm(caller: CliProcess, question: string, flag = "--yes"): Promise<boolean> {
+  if (caller.terminal.keys === undefined)
+    throw new UsageError(`${question}\nCannot prompt without a terminal. To confirm, add ${flag}.`);
+  const lines = createInterface({ input: caller.input, output: process.stdout });
+  try {
+    return /^y(es)?$/i.test((await lines.question(`${printable(question)} [y/N] `)).trim());
+  } finally {
+    lines.close();
+  }
+}
+
+/** Decodes user-supplied bytes as text. Prints a warning if the encoding had to be guessed. */
+export function decodeInput({ printError }: CliProcess, bytes: Uint8Array): string {
+  const { text, guessedLine } = decodeText(bytes);
+  if (guessedLine === undefined) return text;
+  if (/[^\P{Cc}\s]/u.test(normalizeNewlines(text)))
+    throw new UsageError(
+      "The input is binary data. Encode it as Base64 to store it in a variable. Nothing was set.",
+    );
+  printError(
+    `Line ${guessedLine} is not valid UTF-8 and was read as Windows-1252. If that is wrong, save the input as UTF-8 and retry.`,
+  );
+  return text;
+}
+
+/**
+ * Reads a secret: one hidden line from a terminal, or all input from a pipe. Strips the newline that `echo` adds to a single
+ * line. Multiline input keeps its final newline, because OpenSSH rejects a key without it.
+ */
+export async function readSecret(caller: CliProcess, name: string): Promise<string> {
+  const { terminal, input, printError } = caller;
+  const { keys } = terminal;
+  if (keys === undefined || !input.isTTY) {
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of input as AsyncIterable<Uint8Array>) chunks.push(chunk);
+    return decodeInput(caller, Buffer.concat(chunks)).replace(/^([^\r\n]*)[\r\n]+$/, "$1");
+  }
+  printError(`Enter the value of ${name} (input is hidden):`);
+  keys.setRawMode(true);
+  keys.setEncoding("utf8");
+  try {
+    let typed = "";
+    for await (const text of keys as AsyncIterable<string>) {
+      // Pasted text arrives in a single chunk.
+      if (/[\r\n][^\r\n]/.test(text))
+        throw new UsageError(
+          "The value has multiple lines. Pipe it in, or add < FILE to the command. Nothing was changed.",
+        );
+      for (const character of text) {
+        if (character === "\r" || character === "\n") return typed;
+        if (character === "\u0003") throw new UsageError("Nothing was changed.");
+        typed = character === "\u007F" ? typed.slice(0, -1) : typed + character;
+      }
+    }
+    return typed;
+  } finally {
+    keys.setRawMode(false);
+  }
+}

@@ -1,0 +1,139 @@
+import {
+  isFinalStatus,
+  canTransition,
+  RUNNING_STATUSES,
+  type DeploymentStatus,
+} from "../model/deployment-status.ts";
+import type { DeploymentFailure } from "../model/environment-state.ts";
+import { parsePlan } from "../model/run-plan.ts";
+import type { DbTransaction, DbReader } from "./database.ts";
+import { appendEvent } from "./event-log.ts";
+
+export interface StatusTransition {
+  readonly deployment: string;
+  /** The transition applies only if the deployment has one of these statuses. */
+  readonly from: readonly DeploymentStatus[];
+  readonly to: DeploymentStatus;
+  readonly at: number;
+  readonly failure?: DeploymentFailure;
+  /** The deployment that has replaced this one. Also recorded as the failure. */
+  readonly supersededBy?: string;
+}
+
+/**
+ * Changes a deployment's status with a compare-and-set, and appends an event. This is the only way to change a status.
+ * Returns false if the status was changed concurrently. A transition to the current status succeeds without a change, so a
+ * retried step is idempotent.
+ */
+export async function transitionStatus(change: DbTransaction, requested: StatusTransition): Promise<boolean> {
+  const { deployment, from, to, at } = requested;
+  const illegal = from.find((status) => status !== to && !canTransition(status, to));
+  if (illegal !== undefined) throw new Error(`A deployment that is ${illegal} cannot become ${to}.`);
+
+  const row = await change
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select(["deployment.status", "deployment.statusVersion", "deployment.endedAt", "deployment.plan"])
+    .select(["environment.id as environmentId", "environment.projectId"])
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirst();
+  if (row === undefined) return false;
+  if (row.status === to) return true;
+  if (!from.includes(row.status)) return false;
+
+  const isReleased =
+    isFinalStatus(to) &&
+    parsePlan(row.plan)?.release !== undefined &&
+    // A deployment that has yielded to a later request returns to "building", so its status alone does not show whether the
+    // release command has run.
+    (RUNNING_STATUSES.includes(row.status) || (await hasReleased(change, deployment)));
+  const reason =
+    requested.supersededBy === undefined ? requested.failure : replacedBy(requested.supersededBy);
+  const failure = isReleased ? afterRelease(reason) : reason;
+  // A held deployment stops without ever having been ready.
+  const isEnd = isFinalStatus(to) || to === "ready" || to === "stopped";
+  const { numUpdatedRows } = await change
+    .updateTable("deployment")
+    .set({
+      status: to,
+      statusVersion: row.statusVersion + 1,
+      ...(isEnd && row.endedAt === null ? { endedAt: at } : {}),
+      ...(requested.supersededBy === undefined ? {} : { supersededBy: requested.supersededBy }),
+      ...(failure === undefined ? {} : failureColumns(failure)),
+      // Clear any failure from an earlier restart attempt.
+      ...(to === "ready" ? { failureCode: null, failureMessage: null, failureLines: null } : {}),
+    })
+    .where("id", "=", deployment)
+    .where("statusVersion", "=", row.statusVersion)
+    .executeTakeFirst();
+  if (numUpdatedRows === 0n) return false;
+  await appendEvent(change, {
+    at,
+    projectId: row.projectId,
+    environmentId: row.environmentId,
+    deploymentId: deployment,
+    kind: "status",
+    detail: { from: row.status, to, ...(failure === undefined ? {} : { code: failure.code }) },
+  });
+  return true;
+}
+
+/**
+ * Allows incoming traffic to restart a stopped deployment again. Traffic triggers only one restart per status version, so
+ * the version must be incremented if a restart ends without changing the status.
+ */
+export async function allowWake(change: DbTransaction, deployment: string): Promise<void> {
+  await change
+    .updateTable("deployment")
+    .set((row) => ({ statusVersion: row("statusVersion", "+", 1) }))
+    .where("id", "=", deployment)
+    .where("status", "=", "stopped")
+    .execute();
+}
+
+/** Whether the deployment's release command has succeeded. */
+export async function hasReleased(reader: DbReader, deployment: string): Promise<boolean> {
+  const step = await reader
+    .selectFrom("step")
+    .select("attempt")
+    .where("deploymentId", "=", deployment)
+    .where("name", "=", "release")
+    .where("status", "=", "done")
+    .executeTakeFirst();
+  return step !== undefined;
+}
+
+/** Returns the newest deployment of the same environment that is newer than `deployment` and has started its release command. */
+export async function newerRelease(reader: DbReader, deployment: string): Promise<string | undefined> {
+  const row = await reader
+    .selectFrom("deployment as own")
+    .innerJoin("deployment as newer", "newer.environmentId", "own.environmentId")
+    .innerJoin("step", "step.deploymentId", "newer.id")
+    .select("newer.id")
+    .where("own.id", "=", deployment)
+    .whereRef("newer.number", ">", "own.number")
+    .where("step.name", "=", "release")
+    .orderBy("newer.number", "desc")
+    .limit(1)
+    .executeTakeFirst();
+  return row?.id;
+}
+
+function replacedBy(newer: string): DeploymentFailure {
+  return { code: "superseded_by_newer", message: `Replaced by the newer deployment ${newer}.` };
+}
+
+/** Adds a note that the release command has run, because its effects, such as a migration, cannot be undone. */
+function afterRelease(failure: DeploymentFailure | undefined): DeploymentFailure | undefined {
+  if (failure === undefined) return undefined;
+  const more = "Its release command had already run, and those changes were not reverted.";
+  return { ...failure, message: `${failure.message} ${more}` };
+}
+
+function failureColumns({ code, message, lines = [] }: DeploymentFailure) {
+  return {
+    failureCode: code,
+    failureMessage: message,
+    failureLines: lines.length === 0 ? null : JSON.stringify(lines),
+  };
+}

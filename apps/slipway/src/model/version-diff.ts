@@ -1,0 +1,96 @@
+/** Describes how two versions differ, to help a user decide whether one should go live. */
+
+import { hash } from "node:crypto";
+
+import { formatCanarySteps } from "./canary-settings.ts";
+import { originalCommand, type RunPlan } from "./run-plan.ts";
+
+export interface ComparedVersion {
+  readonly sourceDigest: string | null;
+  /** Undefined until the version is built. */
+  readonly plan: RunPlan | undefined;
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+export interface VersionDifference {
+  readonly kind: "source" | "setting" | "variable";
+  /** The name of the setting or variable. */
+  readonly name?: string;
+  /** The previous value. Undefined if there was none, and for variables, whose values are never shown. */
+  readonly before?: string;
+  readonly after?: string;
+  readonly change: "added" | "changed" | "removed";
+}
+
+export function diffVersions(before: ComparedVersion, after: ComparedVersion): readonly VersionDifference[] {
+  const isOther = before.sourceDigest !== after.sourceDigest;
+  return [
+    ...(isOther ? [{ kind: "source", change: "changed" } as const] : []),
+    ...(before.plan === undefined || after.plan === undefined
+      ? []
+      : compare(planSettings(before.plan), planSettings(after.plan)).map(({ name, ...rest }) => ({
+          kind: "setting" as const,
+          name,
+          ...rest,
+        }))),
+    ...compare(before.variables, after.variables).map(({ name, change }) => ({
+      kind: "variable" as const,
+      name,
+      change,
+    })),
+  ];
+}
+
+/** Returns a plan's settings, keyed by their names in `slipway.json`. */
+function planSettings(plan: RunPlan): Readonly<Record<string, string>> {
+  const { start, folder, release, regions, settings, workers = [] } = plan;
+  const { instances, ready, health, protocol, keepWarmMs, idleStopMs, drainMs, keepsFiles } = settings;
+  const commands = { start: originalCommand(start), release: release && originalCommand(release) };
+  const all = { ...commands, folder, regions: regions.join(", "), instances, ready, health, keepsFiles };
+  const times = {
+    keepWarm: `${keepWarmMs / 1_000}s`,
+    idleStop: `${idleStopMs / 1_000}s`,
+    drain: `${drainMs / 1_000}s`,
+  };
+  const { graceMs, memoryBytes, cpus, port, balance } = settings;
+  const grace = graceMs === undefined ? undefined : `${graceMs / 1_000}s`;
+  const terms = {
+    grace,
+    memory: memoryBytes && `${Math.round(memoryBytes / 2 ** 20)}MB`,
+    cpus,
+    port,
+    balance,
+  };
+  // Show only a hash, because a patch is long and may contain variable values.
+  const kubernetes =
+    settings.kubernetes && `patch ${hash("sha256", JSON.stringify(settings.kubernetes)).slice(0, 8)}`;
+  const canary = settings.canary && formatCanarySteps(settings.canary);
+  const processes = Object.fromEntries(
+    workers.map((each) => [`processes.${each.name}`, `${each.count} × ${originalCommand(each.start)}`]),
+  );
+  return Object.fromEntries(
+    Object.entries({ ...all, protocol, ...times, ...terms, canary, kubernetes, ...processes }).flatMap(
+      ([name, value]) => (value === undefined ? [] : [[name, String(value)]]),
+    ),
+  );
+}
+
+type Named = Omit<VersionDifference, "kind"> & { readonly name: string };
+
+function compare(
+  before: Readonly<Record<string, string>>,
+  after: Readonly<Record<string, string>>,
+): readonly Named[] {
+  const names = [...new Set([...Object.keys(before), ...Object.keys(after)])].toSorted();
+  return names.flatMap((name): readonly Named[] => {
+    const [old, now] = [before[name], after[name]];
+    if (old === now) return [];
+    if (now === undefined)
+      return [{ name, change: "removed", ...(old === undefined ? {} : { before: old }) }];
+    return [
+      old === undefined
+        ? { name, change: "added", after: now }
+        : { name, change: "changed", before: old, after: now },
+    ];
+  });
+}

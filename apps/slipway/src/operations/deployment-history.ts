@@ -1,0 +1,93 @@
+import type { DbReader } from "../database/database.ts";
+import { readState } from "../database/environment-state.ts";
+import { requestsToStart } from "../database/requests.ts";
+import { rollbackChain } from "../model/activation.ts";
+import type { ActionContext } from "../model/allowed-actions.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { plannedCanary } from "../model/environment-plan.ts";
+
+const HISTORY_LIMIT = 50;
+
+/** Returns the facts that `model/allowed-actions.ts` needs about a deployment, or undefined if it does not exist. */
+export async function readActionContext(
+  reader: DbReader,
+  deployment: string,
+): Promise<(ActionContext & { readonly environmentId: string }) | undefined> {
+  const row = await reader
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .innerJoin("project", "project.id", "environment.projectId")
+    .select(["deployment.status", "deployment.liveAt", "deployment.environmentId"])
+    .select(["environment.liveId", "environment.heldUpTo", "project.deletionId"])
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirst();
+  if (row === undefined) return undefined;
+  const isLive = row.liveId === deployment;
+  return {
+    environmentId: row.environmentId,
+    status: row.status,
+    wasLive: row.liveAt !== null,
+    isLive,
+    isHeld: row.heldUpTo !== null,
+    hasEarlier:
+      isLive &&
+      ((await findRollbackTarget(reader, row.environmentId)) ??
+        plannedCanary(await readState(reader, row.environmentId))) !== undefined,
+    isRequested: (await requestsToStart(reader, deployment)).length > 0,
+    isProjectDeleted: row.deletionId !== null,
+  };
+}
+
+/** Returns an environment's latest switches, newest first. */
+export function readSwitchHistory(reader: DbReader, environmentId: string) {
+  return reader
+    .selectFrom("activation")
+    .selectAll()
+    .where("environmentId", "=", environmentId)
+    .orderBy("routeVersion", "desc")
+    .limit(HISTORY_LIMIT)
+    .execute();
+}
+
+/** Returns the deployment that a rollback would switch to if no canary is in flight. */
+export async function findRollbackTarget(
+  reader: DbReader,
+  environmentId: string,
+): Promise<string | undefined> {
+  return (await earlierVersions(reader, environmentId)).way[0];
+}
+
+/**
+ * Returns the versions to offer for a rollback. The list starts with the versions that repeated rollbacks would reach, in
+ * that order, and continues with the other versions that are older than the live one. During a canary, the first version is
+ * the live one.
+ */
+export async function listRollbackTargets(
+  reader: DbReader,
+  environmentId: string,
+): Promise<readonly string[]> {
+  const { way, older } = await earlierVersions(reader, environmentId);
+  const state = await readState(reader, environmentId);
+  const live = plannedCanary(state) === undefined ? [] : [state.live ?? []].flat();
+  return [...new Set([...live, ...way, ...older])];
+}
+
+async function earlierVersions(reader: DbReader, environmentId: string) {
+  const startable = await reader
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .innerJoin("deployment as live", "live.id", "environment.liveId")
+    .select(["deployment.id", "deployment.number", "live.number as liveNumber"])
+    .where("deployment.environmentId", "=", environmentId)
+    .whereRef("deployment.id", "!=", "environment.liveId")
+    .where("deployment.liveAt", "is not", null)
+    // Include a deployment that another rollback is currently starting.
+    .where("deployment.status", "in", ["ready", "stopped", ...IN_FLIGHT_STATUSES])
+    .orderBy("deployment.number", "desc")
+    .execute();
+  const ids = startable.map(({ id }) => id);
+  return {
+    way: rollbackChain(await readSwitchHistory(reader, environmentId), ids),
+    older: startable.filter(({ number, liveNumber }) => number < liveNumber).map(({ id }) => id),
+  };
+}

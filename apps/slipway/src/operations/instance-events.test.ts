@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import type { Instance } from "../model/interfaces/region.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
+import { InstanceEvents } from "./instance-events.ts";
+
+it("an instance change produces one event per affected deployment", async () => {
+  await using world = await TestSlipway.open();
+  const id = await world.deploy();
+  const { database, clock } = world.machine;
+  const instance = {
+    deployment: id,
+    index: 0,
+    restarts: 0,
+    startedAt: 0,
+    address: undefined,
+    lastExit: undefined,
+  };
+  let instances: readonly Instance[] = [{ ...instance, status: "healthy" }];
+  let changed = (): void => assert.fail("nobody listens");
+  const region = Object.assign(Object.create(world.machine.regions[0]) as (typeof world.machine.regions)[0], {
+    list: () => instances,
+    onChange: (listener: () => void) => {
+      changed = listener;
+      return () => undefined;
+    },
+  });
+  const news = new InstanceEvents({ database, clock, regions: [region] }, (message) => assert.fail(message));
+  const noted = Promise.withResolvers<void>();
+  const stop = database.onChange(noted.resolve);
+  instances = [{ ...instance, status: "restarting", restarts: 1 }];
+  changed();
+  changed();
+  await noted.promise;
+  await news.close();
+  stop();
+  const events = await database.read
+    .selectFrom("event")
+    .select("deploymentId")
+    .where("kind", "=", "instances")
+    .execute();
+  assert.deepEqual(events, [{ deploymentId: id }]);
+});

@@ -1,0 +1,206 @@
+import { dispatch } from "../database/environment-state.ts";
+import { imagesToKeep } from "../database/images-to-keep.ts";
+import { pendingRequests, requestsToStart } from "../database/requests.ts";
+import { isFinalStatus, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { PRODUCTION } from "../model/environment-names.ts";
+import { parsePlan } from "../model/run-plan.ts";
+import { failDeployment } from "../workflows/fail-deployment.ts";
+import { commandExits } from "../workflows/regions.ts";
+import type { OperationDeps } from "./dependencies.ts";
+import { Deployments } from "./deployments.ts";
+import { restartIncompatible } from "./incompatible-workflows.ts";
+import { ProductionRestarter } from "./production-restarter.ts";
+import { recoverRequests } from "./requests.ts";
+import { pruneDeployments } from "./retention.ts";
+
+const INTERVAL_MS = 10_000;
+/**
+ * The delay before the first check. The delay must be long enough for the engine to replay the in-flight journals. It is
+ * kept short because HTTP requests might be held until a workflow is restarted.
+ */
+const AFTER_START_MS = 1_000;
+/** If a deletion is overdue by this much, its delayed call is assumed to be lost. */
+const LATE_MS = 60_000;
+const RETENTION_INTERVAL_MS = 3_600_000;
+
+/**
+ * Periodically checks for abandoned work, such as workflows that an operator killed and calls that were lost. Restarts that
+ * work or marks it as failed. Every action is idempotent and safe to run concurrently with other work.
+ */
+export class MaintenanceLoop {
+  readonly #core: OperationDeps;
+  readonly #timers: readonly NodeJS.Timeout[];
+  readonly #stopped: ProductionRestarter;
+  #lock: Promise<void> = Promise.resolve();
+  /** The time of the next check for old deployments. */
+  #nextRetention = 0;
+
+  constructor(core: OperationDeps, onWarning: (message: string) => void) {
+    this.#core = core;
+    this.#stopped = new ProductionRestarter(core);
+    const enqueue = (work: () => Promise<void>): void => {
+      this.#lock = this.#lock
+        .then(work)
+        .catch((error: unknown) => onWarning(`Background cleanup failed: ${String(error)}`));
+    };
+    this.#timers = [
+      setTimeout(() => enqueue(() => restartIncompatible(core)), AFTER_START_MS).unref(),
+      setInterval(() => enqueue(() => this.look()), INTERVAL_MS).unref(),
+    ];
+  }
+
+  /** Stops the checks. Resolves when the check in progress has finished. */
+  async close(): Promise<void> {
+    for (const timer of this.#timers) clearTimeout(timer);
+    await this.#lock;
+  }
+
+  async look(): Promise<void> {
+    await restartIncompatible(this.#core);
+    await this.#startOrphaned();
+    await reconcileAbandoned(this.#core);
+    await recoverRequests(this.#core);
+    await this.#settleInterrupted();
+    await this.#deleteOverdue();
+    await this.#stopIdle();
+    await this.#stopped.restart();
+    // All regions on this machine share one container engine.
+    const local = this.#core.regions.find(({ takes }) => takes !== "images");
+    await local?.pruneImages?.(() => imagesToKeep(this.#core.database.read));
+    const now = this.#core.clock.now();
+    if (now < this.#nextRetention) return;
+    this.#nextRetention = now + RETENTION_INTERVAL_MS;
+    await pruneDeployments(this.#core);
+    await this.#core.caches.limit();
+    await this.#core.images.collect();
+  }
+
+  /** Starts deployments that were recorded just before a crash and never started. */
+  async #startOrphaned(): Promise<void> {
+    const { database, clock } = this.#core;
+    const rows = await database.read
+      .selectFrom("deployment")
+      .select("id")
+      .where("status", "in", IN_FLIGHT_STATUSES)
+      .where("liveAt", "is", null)
+      .where("invocationId", "is", null)
+      .where("createdAt", "<", clock.now() - INTERVAL_MS)
+      .execute();
+    for (const { id } of rows)
+      if ((await requestsToStart(database.read, id)).length === 0)
+        await new Deployments(this.#core).begin(id);
+  }
+
+  /**
+   * Sends `settle` to each environment that has an unfinished traffic switch. The call is queued until the environment's
+   * exclusive handler is free. The idempotency key ensures one call per environment state.
+   */
+  async #settleInterrupted(): Promise<void> {
+    const { database, engine, services } = this.#core;
+    const rows = await database.read
+      .selectFrom("environment")
+      .leftJoin("deployment", (join) =>
+        join
+          .onRef("deployment.environmentId", "=", "environment.id")
+          .on("deployment.liveAt", "is not", null)
+          .on("deployment.status", "in", ["deploying", "verifying"]),
+      )
+      .leftJoin("deployment as next", "next.id", "environment.replacingId")
+      .select(["environment.id", "environment.routeVersion", "deployment.statusVersion"])
+      .select(["next.status as nextStatus", "next.liveAt as nextLiveAt"])
+      .where((where) =>
+        where.or([
+          where("replacingId", "is not", null),
+          where("isHandingOver", "=", 1),
+          where("deployment.id", "is not", null),
+        ]),
+      )
+      .execute();
+    for (const { id, routeVersion, statusVersion, nextStatus, nextLiveAt } of rows) {
+      // Skip the environment if the replacing deployment is still in flight. After an upgrade, its restarted workflow
+      // resumes the switch. Until then, the live version must not start, because its files might be half migrated.
+      if (nextStatus !== null && nextLiveAt === null && IN_FLIGHT_STATUSES.includes(nextStatus)) continue;
+      const idempotencyKey = `settle:${id}:${routeVersion}:${statusVersion ?? 0}`;
+      await engine.send(services.environment.settle, id, undefined, { idempotencyKey });
+    }
+  }
+
+  async #deleteOverdue(): Promise<void> {
+    const { database, engine, services, clock } = this.#core;
+    const rows = await database.read
+      .selectFrom("deletion")
+      .select(["id", "projectId", "dueAt"])
+      .where("state", "in", ["scheduled", "purging"])
+      .where("dueAt", "<", clock.now() - LATE_MS)
+      .execute();
+    for (const { id, projectId, dueAt } of rows)
+      await engine.send(services.project.purge, projectId, id, { idempotencyKey: `late:${id}:${dueAt}` });
+  }
+
+  /** Stops previews that have no traffic and no running commands. The next request restarts them. */
+  async #stopIdle(): Promise<void> {
+    const { database, engine, services, clock, edge, regions, baseDomain, publicDomains } = this.#core;
+    const domains = await database.read.selectFrom("domain").selectAll().execute();
+    const rows = await database.read
+      .selectFrom("environment")
+      .innerJoin("deployment", "deployment.id", "environment.liveId")
+      .select(["environment.id", "environment.label", "deployment.plan", "deployment.liveAt"])
+      .select("deployment.id as live")
+      .where("environment.name", "!=", PRODUCTION)
+      .where("deployment.status", "=", "ready")
+      .execute();
+    for (const { id, label, plan, liveAt, live } of rows) {
+      if (commandExits(regions, live).length > 0 || (await pendingRequests(database.read, id)).length > 0)
+        continue;
+      const { settings, regions: names = [] } = parsePlan(plan) ?? {};
+      // A replica that does not respond may be serving the preview.
+      if (regions.some((region) => names.includes(region.name) && region.edge?.isFullyResponsive === false))
+        continue;
+      const idleMs = settings?.idleStopMs ?? Number.POSITIVE_INFINITY;
+      const hosts = [
+        ...[baseDomain, ...publicDomains].map((domain) => `${label}.${domain}`),
+        ...domains.filter(({ environmentId }) => environmentId === id).map(({ host }) => host),
+      ];
+      const latest = Math.max(liveAt ?? 0, ...hosts.map((host) => edge.lastVisit(host) ?? 0));
+      if (clock.now() - latest < idleMs) continue;
+      await engine.call(services.environment.stop, id, "idle");
+    }
+  }
+}
+
+/**
+ * Reconciles deployments with their workflows. Fails in-flight deployments whose workflows have already completed, and
+ * cancels workflows whose deployments have ended.
+ */
+export async function reconcileAbandoned(core: OperationDeps): Promise<void> {
+  const { database, engine } = core;
+  const rows = await database.read
+    .selectFrom("deployment")
+    .select(["id", "status", "liveAt", "invocationId", "environmentId"])
+    .where("invocationId", "is not", null)
+    .execute();
+  for (const { id, status, liveAt, invocationId, environmentId } of rows) {
+    const row = engine.describe(invocationId ?? "");
+    const isOver = row === undefined || row.result !== undefined;
+    if (!isOver) {
+      // Do not cancel the workflow if its deployment has failed or if cancellation was already requested. Such a workflow
+      // might be restarting the previously live version, and it completes on its own.
+      const isUnaware = status !== "failed" && row.cancelRequested !== true;
+      if (isFinalStatus(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
+      continue;
+    }
+    // Do not fail the deployment if a promotion is starting it. That can happen to a deployment that a rollback held back.
+    if (
+      liveAt === null &&
+      IN_FLIGHT_STATUSES.includes(status) &&
+      (await requestsToStart(database.read, id)).length === 0
+    ) {
+      const message = "The deployment's workflow was terminated externally, for example by an operator.";
+      await failDeployment(core, id, { code: "engine_killed", message });
+    }
+    await database.change(async (change) => {
+      await change.updateTable("deployment").set({ invocationId: null }).where("id", "=", id).execute();
+      await dispatch(change, environmentId, "finish", { id }, core.clock.now());
+    });
+  }
+}

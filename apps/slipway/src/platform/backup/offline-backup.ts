@@ -1,0 +1,44 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { backup as copyRows } from "node:sqlite";
+
+import { backUpDirectory as backUpEngine, type PackedBackup } from "@holdfast/server";
+
+import { copyRowsToFile } from "../../database/copy-rows.ts";
+import type { Config } from "../config.ts";
+import { lockData } from "../data-lock.ts";
+import { locateDatabase, SQLITE_FILE } from "../database/database-location.ts";
+import { openDatabase } from "../database/open-database.ts";
+import { openBlobs } from "../open-store.ts";
+import { BackupError } from "./backup-error.ts";
+import { ENGINE_BACKUP_FILE, makeBackup } from "./make-backup.ts";
+import { rejectPartialRestore } from "./restore-markers.ts";
+import { openReadSnapshot } from "./sqlite-copy.ts";
+
+/** Backs up a data directory while Slipway is not running. Slipway cannot start on it until the backup is disposed. */
+export async function backUpDirectory(config: Config): Promise<PackedBackup> {
+  const { dataDirectory } = config;
+  rejectPartialRestore(dataDirectory);
+  if (locateDatabase(dataDirectory).kind === "nowhere")
+    throw new BackupError("backup_failed", `${dataDirectory} contains no Slipway data.`);
+  await using stack = new AsyncDisposableStack();
+  const lock = lockData(dataDirectory, { pid: process.pid, startedAt: new Date().toISOString() });
+  stack.defer(() => lock.release());
+  const { blobs } = await openBlobs(config);
+  const cut = async (scratch: string): Promise<void> => {
+    if (locateDatabase(dataDirectory).kind === "mysql") {
+      await using database = await openDatabase(config);
+      await copyRowsToFile(database.read, join(scratch, SQLITE_FILE));
+    } else {
+      using rows = openReadSnapshot(join(dataDirectory, SQLITE_FILE));
+      await copyRows(rows, join(scratch, SQLITE_FILE));
+    }
+    await using packed = await backUpEngine(join(dataDirectory, "engine"));
+    await writeFile(join(scratch, ENGINE_BACKUP_FILE), packed.contents);
+  };
+  const { bytes, contents } = stack.use(
+    await makeBackup({ dataDirectory, blobs, cut, whileInPlace: (_, work) => work(() => false) }),
+  );
+  const kept = stack.move();
+  return { bytes, contents, [Symbol.asyncDispose]: () => kept.disposeAsync() };
+}

@@ -1,0 +1,141 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { backup as copyRows } from "node:sqlite";
+
+import type { Holdfast } from "@holdfast/server";
+
+import { recordAudit } from "../../database/audit.ts";
+import { copyRowsToFile } from "../../database/copy-rows.ts";
+import { errorReason } from "../../model/error-reason.ts";
+import { RefusedError } from "../../operations/dependencies.ts";
+import { locateDatabase, SQLITE_FILE } from "../database/database-location.ts";
+import type { LocalMachine } from "../local-machine.ts";
+import { ENGINE_BACKUP_FILE, makeBackup, liveEnvironments, type Backup } from "./make-backup.ts";
+import { openReadSnapshot } from "./sqlite-copy.ts";
+
+/**
+ * A client that reads nothing for this long is treated as disconnected. Without this timeout, a stalled client would block
+ * all other backups.
+ */
+const READER_MS_MAX = 10 * 60_000;
+const TRIES_MAX = 3;
+
+export interface BackupStream {
+  /** The approximate size of the backup. */
+  readonly bytes: number;
+  readonly contents: ReadableStream<Uint8Array>;
+}
+
+/** Creates backups of the Slipway in this process, one at a time. */
+export class OnlineBackups {
+  readonly #machine: LocalMachine;
+  readonly #engine: Holdfast;
+  readonly #onWarning: (message: string) => void;
+  #isMaking = false;
+
+  constructor(machine: LocalMachine, engine: Holdfast, onWarning: (message: string) => void) {
+    this.#machine = machine;
+    this.#engine = engine;
+    this.#onWarning = onWarning;
+  }
+
+  /** Creates a backup. `signal` aborts when the client no longer wants it. */
+  async make(actor: string, signal: AbortSignal): Promise<BackupStream> {
+    const backup = await this.open(actor, signal);
+    return { bytes: backup.bytes, contents: this.#send(backup, signal) };
+  }
+
+  /** Creates a backup whose contents throw if they cannot be read. No other backup can start until it is disposed. */
+  async open(actor: string, signal: AbortSignal): Promise<Backup> {
+    if (this.#isMaking) throw new RefusedError("conflict", "Another backup is in progress.");
+    this.#isMaking = true;
+    await using stack = new AsyncDisposableStack();
+    stack.defer(() => void (this.#isMaking = false));
+    const backup = stack.use(
+      await this.#takeSnapshots(signal).catch((error: unknown) => {
+        throw signal.aborted ? disconnectedError() : error;
+      }),
+    );
+    const { database, clock } = this.#machine;
+    const entry = { at: clock.now(), actor, action: "backup", target: "all data" };
+    await database.change((change) => recordAudit(change, entry));
+    if (signal.aborted) throw disconnectedError();
+    stack.defer(async () => void (await backup.contents.return()));
+    const held = stack.move();
+    return { ...backup, [Symbol.asyncDispose]: () => held.disposeAsync() };
+  }
+
+  /**
+   * Takes the snapshots. Starts over if an environment's files may have been deleted between the row snapshot and the file
+   * snapshot.
+   */
+  async #takeSnapshots(signal: AbortSignal): Promise<Backup> {
+    const { dataDirectory, database, folders, blobs } = this.#machine;
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      const backup = await makeBackup({
+        dataDirectory,
+        blobs,
+        signal,
+        cut: (scratch) => this.#snapshotStores(scratch),
+        whileInPlace: (files, work) => folders.whileInPlace(files, work),
+      });
+      const served = new Set(await liveEnvironments(database.read));
+      if (backup.served.every((environment) => served.has(environment))) return backup;
+      await backup[Symbol.asyncDispose]();
+    }
+    throw new RefusedError("conflict", "Environments were deleted during every backup attempt. Try again.");
+  }
+
+  /**
+   * Snapshots the engine and the database inside one transaction, which blocks other transactions. To keep it short, the
+   * transaction only pins the two snapshots, and they are written to disk afterward. With MySQL, however, the rows are
+   * copied inside the transaction.
+   */
+  async #snapshotStores(scratch: string): Promise<void> {
+    const { dataDirectory, database } = this.#machine;
+    const engine = this.#engine;
+    await using stack = new AsyncDisposableStack();
+    await engine.checkpoint(); // Checkpointing now shortens the transaction below.
+    const { packed, rows } = await database.change(async (change) => {
+      const copy = stack.use(await engine.backup());
+      if (locateDatabase(dataDirectory).kind === "sqlite")
+        return { packed: copy, rows: stack.use(openReadSnapshot(join(dataDirectory, SQLITE_FILE))) };
+      await copyRowsToFile(change, join(scratch, SQLITE_FILE));
+      return { packed: copy };
+    });
+    if (rows !== undefined) await copyRows(rows, join(scratch, SQLITE_FILE));
+    await writeFile(join(scratch, ENGINE_BACKUP_FILE), packed.contents);
+  }
+
+  #send(backup: Backup, signal: AbortSignal): ReadableStream<Uint8Array> {
+    const { contents } = backup;
+    const warn = (error: unknown): void => this.#onWarning(`A backup failed: ${errorReason(error)}`);
+    let ended: Promise<void> | undefined;
+    const end = (): Promise<void> => {
+      clearTimeout(idle);
+      return (ended ??= Promise.resolve(backup[Symbol.asyncDispose]()).catch(warn));
+    };
+    const idle = setTimeout(() => void end(), READER_MS_MAX).unref();
+    signal.addEventListener("abort", () => void end());
+    return new ReadableStream({
+      pull: async (controller) => {
+        idle.refresh();
+        const next = await contents.next().catch((error: unknown) => warn(error));
+        if (next?.done === false) return controller.enqueue(next.value);
+        // Clean up before the response ends, because the client may then request the next backup. A failed backup ends
+        // without its hash.
+        await end();
+        controller.close();
+      },
+      cancel: end,
+    });
+  }
+}
+
+/**
+ * Returns the error for a backup whose client has disconnected. It is a `RefusedError`, so that it is not reported as an
+ * internal error.
+ */
+function disconnectedError(): RefusedError {
+  return new RefusedError("conflict", "The backup was cancelled.");
+}

@@ -1,0 +1,108 @@
+/**
+ * Moves a data directory's rows from its SQLite file to MySQL, or back.
+ *
+ * Crash argument: the source is only read, and the target is refilled on each attempt. After every value has been compared,
+ * a single rename in the data directory makes the target authoritative.
+ */
+
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+
+import { sql } from "kysely";
+
+import { copyRows, copyRowsToFile, findDifference } from "../../database/copy-rows.ts";
+import { DatabaseError, rejectionError } from "../../database/database-error.ts";
+import { Database, sqliteDialect } from "../../database/database.ts";
+import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
+import { NO_OWNER, OWNER_TABLE } from "../../database/mysql/ownership.ts";
+import { rejectPartialRestore } from "../backup/restore-markers.ts";
+import type { DatabaseConfig } from "../config.ts";
+import { lockData } from "../data-lock.ts";
+import {
+  prepareClaim,
+  locateDatabase,
+  switchToMysql,
+  switchToSqlite,
+  SQLITE_FILE,
+} from "./database-location.ts";
+import { openMysql, openDatabase } from "./open-database.ts";
+
+/**
+ * Returns the number of rows moved, or undefined if they are already at the target. Throws `DatabaseError` or
+ * `DataLockedError`.
+ */
+export async function moveRows(config: DatabaseConfig, to: "mysql" | "sqlite"): Promise<number | undefined> {
+  const { dataDirectory: directory, database: address } = config;
+  rejectPartialRestore(directory);
+  if (locateDatabase(directory).kind === "nowhere") {
+    const help =
+      "A new data directory has nothing to move. It uses the database that is configured at its first start.";
+    throw rejectionError(`${directory} has no database.`, help);
+  }
+  const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
+  try {
+    const { kind } = locateDatabase(directory);
+    if (to === "sqlite" && kind === "sqlite") return undefined;
+    if (address === undefined)
+      throw rejectionError(
+        'Specify the database with --database, SLIPWAY_DATABASE, or "database" in config.json.',
+      );
+    if (to === "sqlite") return await moveToSqlite(config);
+    const count = kind === "sqlite" ? await moveToMysql(directory, address) : undefined;
+    // Open the database as startup would. This verifies that it is the right one, and records its transaction count in the
+    // directory.
+    await (await openDatabase(config)).close();
+    return count;
+  } catch (error) {
+    if (error instanceof DatabaseError || !(error instanceof Error && "code" in error)) throw error;
+    throw rejectionError(`The rows were not moved: ${error.message}`);
+  } finally {
+    lock.release();
+  }
+}
+
+async function moveToMysql(directory: string, address: MysqlAddress): Promise<number> {
+  await using target = await openMysql({ address, owner: prepareClaim(directory) });
+  const path = join(directory, SQLITE_FILE);
+  await using source = await Database.open(sqliteDialect(path));
+  const count = await copyRows(source.read, target.read);
+  await requireEqual(source, target);
+  await source.close();
+  switchToMysql(directory, formatMysqlAddress(address));
+  removeCompanions(path);
+  return count;
+}
+
+async function moveToSqlite(config: DatabaseConfig): Promise<number> {
+  const { dataDirectory: directory } = config;
+  await using source = await openDatabase(config);
+  const path = join(directory, `${SQLITE_FILE}.back`);
+  rmSync(path, { force: true });
+  for (const each of [path, join(directory, SQLITE_FILE)]) removeCompanions(each);
+  const count = await copyRowsToFile(source.read, path);
+  {
+    await using target = await Database.open(sqliteDialect(path));
+    await requireEqual(source, target);
+  }
+  switchToSqlite(directory, path);
+  // Release the MySQL database. Ignore errors, because the rows have already been moved back. After an error, the database
+  // must be emptied manually before it can be used again.
+  await sql`update ${sql.table(OWNER_TABLE)} set id = ${NO_OWNER}`
+    .execute(source.read)
+    .catch(() => undefined);
+  return count;
+}
+
+async function requireEqual(source: Database, target: Database): Promise<void> {
+  const table = await findDifference(source.read, target.read);
+  if (table !== undefined)
+    throw rejectionError(`The rows were not moved: the copy of table ${table} differs from the original.`);
+}
+
+/**
+ * Removes the WAL and shared-memory files. SQLite leaves them if another program has the file open, and would apply them to
+ * the next file with that name.
+ */
+function removeCompanions(path: string): void {
+  for (const ending of ["-wal", "-shm"]) rmSync(`${path}${ending}`, { force: true });
+}

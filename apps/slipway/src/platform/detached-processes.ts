@@ -1,0 +1,79 @@
+/** Manages the edge proxy and instances that keep running after a data directory's Slipway process has exited. */
+
+import { globSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+
+import { reconnectDetached, isDetachedRunning } from "../processes/lifeline.ts";
+import { findOwnedProcesses, killOrphans } from "../processes/orphans.ts";
+import { sendMessage } from "../proxy/control-messages.ts";
+import { edgeLifelinePath } from "../proxy/edge-process.ts";
+import { ENGINE_SOCKET_FILE, removeOrphans } from "../runtimes/containers/orphan-containers.ts";
+import { STOP_GRACE_MS } from "../runtimes/local/open-regions.ts";
+import { readIfExists } from "../runtimes/local/version-folder.ts";
+import { SupervisedProcess, LIFELINE_FILE } from "../runtimes/supervisor/supervised-process.ts";
+import { resumeProcesses } from "./backup/pause-processes.ts";
+
+/** Returns whether the data directory's edge proxy is running. */
+export function isEdgeRunning(dataDirectory: string): Promise<boolean> {
+  return isDetachedRunning(edgeLifelinePath(dataDirectory));
+}
+
+/**
+ * Stops the edge proxy and instances gracefully, and returns what was running. The caller must hold the data directory's
+ * lock.
+ */
+export async function stopDetached(
+  dataDirectory: string,
+): Promise<{ readonly edge: boolean; readonly instances: number }> {
+  resumePaused(dataDirectory);
+  const edge = await reconnectDetached(edgeLifelinePath(dataDirectory));
+  const held = await Promise.all(
+    instanceLifelines(dataDirectory).map((file) => SupervisedProcess.takeOver(dirname(file))),
+  );
+  const instances = held.filter((instance) => instance !== undefined);
+  disownProcesses(dataDirectory);
+  if (edge !== undefined) {
+    sendMessage(edge, { kind: "close" });
+    await new Promise((resolve) =>
+      edge.destroyed ? resolve(undefined) : edge.resume().once("close", resolve),
+    );
+  }
+  for (const instance of instances) instance.stop(instance.graceMs ?? STOP_GRACE_MS);
+  await Promise.all(instances.map(({ exited }) => exited));
+  killOrphans(dataDirectory);
+  await removeContainers(dataDirectory);
+  return { edge: edge !== undefined, instances: instances.length };
+}
+
+/** Removes the containers whose supervisors were killed. */
+async function removeContainers(dataDirectory: string): Promise<void> {
+  const socket = readIfExists(join(dataDirectory, ENGINE_SOCKET_FILE));
+  if (socket === undefined) return;
+  const { ContainerEngine } = await import("../runtimes/containers/container-engine.ts");
+  // If the engine is unavailable, the next Slipway run removes them.
+  await removeOrphans(new ContainerEngine(socket), dataDirectory, () => true).catch(() => undefined);
+}
+
+/**
+ * Resumes application processes that an interrupted backup left suspended. This happens if the backup process and all of its
+ * children are killed. The caller must hold the data directory's lock.
+ */
+export function resumePaused(dataDirectory: string): void {
+  resumeProcesses(findOwnedProcesses(join(dataDirectory, "apps")));
+}
+
+/**
+ * Deletes the lifeline files of the edge proxy and the instances. Call this before stopping those processes, so that they
+ * exit on their own if the caller is killed partway through.
+ */
+export function disownProcesses(dataDirectory: string): void {
+  for (const file of [edgeLifelinePath(dataDirectory), ...instanceLifelines(dataDirectory)])
+    rmSync(file, { force: true });
+}
+
+function instanceLifelines(dataDirectory: string): readonly string[] {
+  const apps = join(dataDirectory, "apps");
+  // Skip the `app` directories, which contain the applications' own files.
+  const files = globSync(`*/*/${LIFELINE_FILE}`, { cwd: apps, exclude: ["*/app/*"] });
+  return files.map((file) => join(apps, file));
+}

@@ -1,0 +1,52 @@
+import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
+import type { TrafficSample } from "../model/traffic-counts.ts";
+import type { Certificate } from "./certificate.ts";
+import type { RoutingSnapshot } from "./routing-snapshot.ts";
+
+export interface ListenerSettings {
+  /** The address to listen on. "127.0.0.1" and "0.0.0.0" also include their IPv6 equivalents. */
+  readonly host: string;
+  /** The HTTP port. If it is in use, one of the following ports is used. 0 selects any port. */
+  readonly port: number;
+  /** The TLS port, chosen in the same way. Undefined disables TLS. */
+  readonly tlsPort: number | undefined;
+  /** The proxies whose forwarding headers are trusted, as addresses or networks such as 10.0.0.0/8. */
+  readonly trustedProxies: readonly string[];
+  /** The lowercase names of the headers that are forwarded from trusted proxies, and removed from all other requests. */
+  readonly trustedHeaders: readonly string[];
+  /** How long a request can wait for a held route to open or for an instance to become available, in milliseconds. */
+  readonly heldMsMax: number;
+}
+
+export const LISTENER_DEFAULTS: ListenerSettings = {
+  host: "127.0.0.1",
+  port: 0,
+  tlsPort: undefined,
+  trustedProxies: ["127.0.0.0/8", "::1"],
+  trustedHeaders: [],
+  heldMsMax: 30_000,
+};
+
+/** The ports that the edge proxy listens on. */
+export interface EdgePorts {
+  readonly port: number;
+  readonly tlsPort: number | undefined;
+}
+
+/** The client-facing part of the edge proxy. It runs in this process, or in a separate process that outlives this one. */
+export interface EdgeListener {
+  /** Starts listening. May be called again with different settings, which leaves open connections intact. */
+  listen(settings: ListenerSettings): Promise<EdgePorts>;
+  take(snapshot: RoutingSnapshot): void;
+  certificates(all: readonly Certificate[]): void;
+  whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void>;
+  onWanted(listener: (host: string, deployment: string) => void): void;
+  lastVisit(host: string): number | undefined;
+  traffic(): readonly HostTraffic[];
+  takeSamples(): readonly TrafficSample[];
+  /**
+   * Stops listening, and waits up to 30 s for in-flight requests. With `keep`, continues to serve traffic if that is
+   * possible without this process.
+   */
+  close(options?: { readonly keep?: boolean }): Promise<void>;
+}

@@ -1,0 +1,63 @@
+import { ClusterAccessSource } from "./cluster-access.ts";
+import { ClusterApi } from "./cluster-api.ts";
+import type { ClusterSettings } from "./cluster-settings.ts";
+import { checkEdgeReplicas } from "./edge/check-replicas.ts";
+import { GRANTED_KINDS, RESOURCE_KINDS } from "./resource-kinds.ts";
+
+type Permission = readonly [version: string, resource: string, verb: string];
+
+/** The permissions that a region needs in its namespace. */
+const RIGHTS: readonly Permission[] = [
+  ...Object.values(RESOURCE_KINDS).flatMap((kind) =>
+    ["list", "watch", "create", "patch", "delete"].map((verb): Permission => [...kind, verb]),
+  ),
+  ...Object.values(GRANTED_KINDS).map((kind): Permission => [...kind, "get"]),
+  ["v1", "pods/log", "get"],
+  ["v1", "pods/attach", "get"],
+  ["v1", "pods/attach", "create"],
+];
+
+/** The additional permissions of a region with edge replicas. */
+const EDGE_RIGHTS: readonly Permission[] = Object.entries({
+  configmaps: ["list", "watch", "create", "patch"],
+  services: ["list", "watch", "create", "patch", "delete"],
+  "pods/proxy": ["get", "create"],
+}).flatMap(([resource, verbs]) => verbs.map((verb): Permission => ["v1", resource, verb]));
+
+/**
+ * Asks the API server whether Slipway has the permissions that it needs, without changing anything. Throws an error that
+ * lists the missing ones. Also checks the region's edge replicas.
+ */
+export async function checkCluster(
+  settings: ClusterSettings,
+  environment: Readonly<Record<string, string | undefined>>,
+): Promise<string> {
+  const { namespace, edge } = settings;
+  const warnings: string[] = [];
+  const source = new ClusterAccessSource(settings, environment, (warning) => warnings.push(warning));
+  const api = new ClusterApi(source, new AbortController().signal);
+  const { gitVersion } = await api.call<{ readonly gitVersion: string }>("/version");
+  const missing = new Map<string, readonly string[]>();
+  for (const [version, name, verb] of edge === undefined ? RIGHTS : [...RIGHTS, ...EDGE_RIGHTS]) {
+    const [resource, subresource] = name.split("/");
+    const resourceAttributes = {
+      namespace,
+      verb,
+      group: version.replace(/\/?v\d+$/, ""),
+      resource,
+      subresource,
+    };
+    const { status } = await api.call<{ readonly status: { readonly allowed: boolean } }>(
+      "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
+      { method: "POST", body: { spec: { resourceAttributes } } },
+    );
+    if (!status.allowed) missing.set(name, [...(missing.get(name) ?? []), verb]);
+  }
+  if (missing.size === 0) {
+    const replicas = edge === undefined ? "" : `. ${await checkEdgeReplicas(api, namespace, settings.name)}`;
+    const summary = `Kubernetes ${gitVersion}, with all required permissions in ${namespace}${replicas}`;
+    return [summary, ...warnings].join(". Warning: ");
+  }
+  const lacks = [...missing].map(([name, verbs]) => `${name} (${verbs.join(", ")})`);
+  throw new Error(`In ${namespace}, Slipway lacks permissions for ${lacks.join(", ")}`);
+}

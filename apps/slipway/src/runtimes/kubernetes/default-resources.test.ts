@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { clusterSpec, parsePlan } from "../../model/run-plan.ts";
+import { TestSlipway } from "../../testing/test-slipway.ts";
+import { readClusters } from "./cluster-settings.ts";
+import { defaultResources } from "./default-resources.ts";
+import { buildObjects, toWorkload } from "./desired-objects.ts";
+import { NamespaceCache } from "./namespace-cache.ts";
+
+const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
+const REQUESTS = { cpu: "10m", memory: "32Mi" };
+
+function resourcesOf({ patch, defaultRequests = { eu: REQUESTS }, ...settings }) {
+  const plan = { image: "shop", patchWarnings: [], defaultRequests, settings: { kubernetes: patch } };
+  const spec = { deployment: "shop-1", start: "", ...settings, ...clusterSpec(plan, {}) };
+  const objects = buildObjects(SITE, toWorkload(SITE, spec, "web"), { reference: "shop" });
+  return objects.find(({ kind }) => kind === "Deployment").spec.template.spec.containers[0].resources;
+}
+
+describe("the default resource requests", () => {
+  it("apply only to resources without a request or a limit", () => {
+    assert.deepEqual(resourcesOf({}), { requests: REQUESTS });
+    assert.deepEqual(resourcesOf({ memoryBytes: 9 }), { limits: { memory: "9" }, requests: { cpu: "10m" } });
+    const containers = [{ name: "app", resources: { requests: { cpu: "2" }, limits: { memory: "1Gi" } } }];
+    const patch = [{ kind: "Deployment", spec: { template: { spec: { containers } } } }];
+    assert.deepEqual(resourcesOf({ patch }), containers[0].resources);
+  });
+
+  it("do not apply to an autoscaled application, or to a version that was planned without them", () => {
+    assert.equal(
+      resourcesOf({ patch: [{ kind: "HorizontalPodAutoscaler", spec: { maxReplicas: 3 } }] }),
+      undefined,
+    );
+    for (const defaultRequests of [null, { us: REQUESTS }])
+      assert.equal(resourcesOf({ defaultRequests }), undefined);
+  });
+
+  it("are fixed when a deployment is planned", async () => {
+    await using world = await TestSlipway.open();
+    await world.deploy();
+    world.machine.regions[0].defaultRequests = () => Promise.resolve(REQUESTS);
+    await world.deploy();
+    const rows = await world.machine.database.read
+      .selectFrom("deployment")
+      .select("plan")
+      .orderBy("number")
+      .execute();
+    assert.deepEqual(
+      rows.map(({ plan }) => parsePlan(plan).defaultRequests),
+      [undefined, { fra: REQUESTS }],
+    );
+  });
+
+  it("are omitted if the namespace may have a LimitRange", async () => {
+    const requestsWith = (call) =>
+      defaultResources(new NamespaceCache({ api: { call }, name: "apps", kinds: [] }));
+    const listing = (items) => (path) =>
+      Promise.resolve(path === "/api/v1/namespaces/apps/limitranges" && { items });
+    assert.deepEqual(await requestsWith(listing([])), REQUESTS);
+    assert.deepEqual(await requestsWith(listing([{}])), {});
+    assert.deepEqual(await requestsWith(() => Promise.reject(new Error("Forbidden"))), {});
+  });
+
+  it("can be replaced in the region's settings", () => {
+    const read = (requests) => readClusters({ eu: { namespace: "apps", requests } }, "/")[0].requests;
+    for (const valid of [{}, REQUESTS, { cpu: "0.5" }]) assert.deepEqual(read(valid), valid);
+    for (const invalid of ["10m", { memory: "128m" }, { memory: "128MB" }, { cpus: "1" }, { cpu: -1 }])
+      assert.throws(() => read(invalid), /"requests" must have the form/);
+  });
+});

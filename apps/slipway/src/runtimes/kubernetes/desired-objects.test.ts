@@ -1,0 +1,195 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { readImageSettings } from "../../builders/image-settings.ts";
+import { parseSettings } from "../../model/app-settings.ts";
+import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import { readPatch } from "../../model/patch/read-patch.ts";
+import { patchReferences } from "../../model/patch/references.ts";
+import { createRunPlan } from "../../model/run-plan.ts";
+import { buildObjects, toWorkload } from "./desired-objects.ts";
+import { isGranted } from "./grants.ts";
+
+const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
+const PULL = { reference: "registry.example/shop@sha256:" + "0".repeat(64) };
+const SPEC = { deployment: "shop-1", host: "shop.localhost", artifact: "", image: PULL.reference, start: "" };
+const APPARMOR = "container.apparmor.security.beta.kubernetes.io/app";
+const PAGE = join(import.meta.dirname, "../../../../../docs/slipway/kubernetes-manifests.md");
+
+const made = (spec, role = "web", pull = PULL) =>
+  Object.fromEntries(
+    buildObjects(SITE, toWorkload(SITE, { ...SPEC, ...spec }, role), pull).map((each) => [each.kind, each]),
+  );
+const ofPods = (spec) => [{ kind: "Deployment", spec: { template: { spec } } }];
+
+function patchIn(yaml) {
+  const folder = new TemporaryDirectory().path;
+  writeFileSync(join(folder, PATCH_FILE), yaml);
+  return parseSettings(JSON.stringify(readImageSettings(folder))).app.kubernetes;
+}
+
+describe("the objects of a program", () => {
+  it("have valid Kubernetes names that differ between programs", () => {
+    const deployment = `${"a".repeat(58)}-1`;
+    const names = [{ worker: "a_" }, { worker: "a-" }, { worker: "web" }, {}].map(
+      (each) => toWorkload(SITE, { ...SPEC, deployment, ...each }, each.worker ? "worker" : "web").name,
+    );
+    names.push(toWorkload({ ...SITE, region: "us" }, { ...SPEC, deployment }, "web").name);
+    assert.equal(new Set(names).size, 5);
+    for (const name of names) assert.match(name, /^[a-z0-9][a-z0-9-]{0,51}[a-z0-9]$/);
+  });
+
+  it("contain the command verbatim, and the image's port and user", () => {
+    const { spec } = made({ start: "run $(date) $$", cpus: 0.25, cluster: { port: 80, user: "1000:1000" } })
+      .Deployment.spec.template;
+    assert.partialDeepStrictEqual(spec.containers[0], {
+      command: ["/bin/sh", "-c", "run $$(date) $$$$"],
+      ports: [{ containerPort: 80 }],
+      resources: { limits: { cpu: "250m" } },
+    });
+    assert.deepEqual([spec.securityContext.runAsUser, spec.securityContext.sysctls.length], [undefined, 1]);
+    assert.equal(
+      made({ cluster: { user: "0:0" } }).Deployment.spec.template.spec.securityContext.runAsUser,
+      65_532,
+    );
+  });
+
+  it("do not restart pods when the registry password changes", () => {
+    const [one, other] = ["a", "b"].map((password) =>
+      made({}, "web", { ...PULL, credentials: { username: "u", password } }),
+    );
+    assert.deepEqual(one.Deployment, other.Deployment);
+    assert.deepEqual(JSON.parse(atob(other.Secret.data[".dockerconfigjson"])), {
+      auths: { "registry.example": { auth: btoa("u:b") } },
+    });
+  });
+});
+
+describe("a patch", () => {
+  it("behaves as its documentation describes", () => {
+    const patch = patchIn(/```yaml\n(.*?)```/s.exec(readFileSync(PAGE, "utf8"))[1]);
+    const spec = { cluster: { patch }, count: 2, cpus: 1 };
+    const [web, mail, release] = [
+      made(spec),
+      made({ ...spec, worker: "mail" }, "worker"),
+      made(spec, "release"),
+    ];
+    for (const {
+      spec: { template },
+    } of [web.Deployment, mail.Deployment, release.Job]) {
+      assert.partialDeepStrictEqual(template.spec, {
+        serviceAccountName: "shop",
+        nodeSelector: { pool: "apps" },
+      });
+      assert.equal(template.spec.automountServiceAccountToken, undefined);
+      assert.equal(template.spec.containers[0].envFrom.length, 2);
+    }
+    const limits = [web, mail].map(
+      (each) => each.Deployment.spec.template.spec.containers[0].resources.limits,
+    );
+    assert.deepEqual(limits, [{ cpu: "1000m" }, { cpu: "1000m", memory: "2Gi" }]);
+    const { name } = web.Deployment.metadata;
+    assert.partialDeepStrictEqual(web.HorizontalPodAutoscaler.spec, {
+      minReplicas: 2,
+      maxReplicas: 10,
+      scaleTargetRef: { name },
+    });
+    assert.deepEqual(web.PodDisruptionBudget.spec.selector, web.Deployment.spec.selector);
+    assert.deepEqual(Object.keys(mail), ["Secret", "Deployment"]);
+  });
+
+  it("adds no probes to a command, and no capabilities to its own containers", () => {
+    const livenessProbe = { httpGet: { port: "web" } };
+    const containers = [
+      { name: "app", livenessProbe },
+      { name: "proxy", securityContext: { capabilities: { drop: null } } },
+    ];
+    const pod = made({ cluster: { patch: readPatch(ofPods({ containers })) } }, "release").Job.spec.template
+      .spec;
+    const [[app], [proxy]] = [pod.containers, pod.initContainers];
+    assert.equal(app.livenessProbe, undefined);
+    assert.deepEqual(proxy.securityContext, {
+      allowPrivilegeEscalation: false,
+      capabilities: { drop: ["ALL"] },
+    });
+  });
+
+  it("is rejected, naming the field, if it would gain access to the node or to other owners' objects", () => {
+    const inApp = (fields) => ofPods({ containers: [{ name: "app", ...fields }] });
+    for (const [patch, message] of [
+      [ofPods({ hostNetwork: true }), /spec\.template\.spec\.hostNetwork is not allowed/],
+      [ofPods({ nodeName: "a" }), /nodeName is not allowed/],
+      [
+        ofPods({ volumes: [{ name: "a", hostPath: { path: "/" } }] }),
+        /volumes\[0\]\.hostPath is not allowed/,
+      ],
+      [ofPods({ securityContext: { runAsUser: 0 } }), /would run the container as root/],
+      [ofPods({ securityContext: null }), /securityContext/],
+      [ofPods({ automountServiceAccountToken: null }), /automount/],
+      [inApp({ securityContext: { privileged: true } }), /full access to the node/],
+      [inApp({ securityContext: { capabilities: { add: ["SYS_ADMIN"] } } }), /privileges on the node/],
+      [inApp({ ports: [{ containerPort: 1, hostPort: 1 }] }), /hostPort/],
+      [inApp({ livenessProbe: { httpGet: { host: "other.example" } } }), /another host/],
+      [
+        [{ kind: "Deployment", metadata: { labels: { "slipway/owner": "x" } } }],
+        /do not begin with "slipway\/"/,
+      ],
+      [[{ kind: "Deployment", sharedWith: [] }], /sharedWith is not allowed/],
+      [[{ kind: "Job", metadata: { name: "release" } }], /metadata\.name is not allowed/],
+      [
+        [{ kind: "Job", spec: { template: { metadata: { annotations: { [APPARMOR]: "unconfined" } } } } }],
+        /AppArmor/,
+      ],
+      [[{ kind: "RoleBinding" }], /kind: must be one of Deployment, /],
+    ])
+      assert.throws(() => readPatch(patch), { code: "settings_invalid", message });
+    assert.throws(() => patchIn("kind: Job\n\tpassword: hunter2"), {
+      message: /^slipway\.kubernetes\.yaml: line \d is not valid YAML \(\w+\)\.$/,
+    });
+    assert.deepEqual(patchIn("# nothing yet\n---\n"), []);
+  });
+
+  it("is rejected if it targets a process that does not exist", () => {
+    const planWith = (name) => {
+      const settings = { kubernetes: [{ kind: "Deployment" }, { kind: "Deployment", metadata: { name } }] };
+      const built = { artifact: {}, image: SPEC.image, workers: [{ name: "mail" }], settings };
+      return createRunPlan(built, [{ name: "eu", takes: "images" }]);
+    };
+    for (const name of ["web", "mail"]) assert.deepEqual(planWith(name).regions, ["eu"]);
+    assert.throws(() => planWith("shop"), {
+      code: "settings_invalid",
+      message: /Deployment shop: .* \(web, mail\)/,
+    });
+  });
+
+  it("needs a grant for every object that it refers to", () => {
+    const valueFrom = { secretKeyRef: { name: "a", key: "k" } };
+    const sources = [{ secret: { name: "e" } }, { serviceAccountToken: { path: "t" } }];
+    const patch = ofPods({
+      initContainers: [
+        { name: "x", env: [{ name: "A", valueFrom }], envFrom: [{ configMapRef: { name: "b" } }] },
+      ],
+      volumes: [
+        { secret: { secretName: "c" } },
+        { persistentVolumeClaim: { claimName: "d" } },
+        { projected: { sources } },
+      ],
+      imagePullSecrets: [{ name: "f" }],
+    });
+    assert.equal(
+      patchReferences(readPatch(patch))
+        .map(({ kind, name }) => `${kind} ${name}`)
+        .join(),
+      "ServiceAccount default,Secret a,ConfigMap b,Secret c,PersistentVolumeClaim d,Secret e,Secret f",
+    );
+    const grants = ["shop", "blog, shop/test", "*", "shop/production", "shop-api", "", undefined];
+    assert.deepEqual(
+      grants.map((grant) => isGranted(grant, "shop/test")),
+      [true, true, true, false, false, false, false],
+    );
+  });
+});

@@ -1,0 +1,158 @@
+import { randomUUID } from "node:crypto";
+
+import { errorReason } from "../../../model/error-reason.ts";
+import type { HostTraffic } from "../../../model/interfaces/edge.ts";
+import type { TrafficSample } from "../../../model/traffic-counts.ts";
+import type { ClusterRequest } from "../cluster-api.ts";
+import type { Informer } from "../informer.ts";
+import { hasPodEnded, type NamespaceCache } from "../namespace-cache.ts";
+import type { ClusterObject } from "../resource-kinds.ts";
+import {
+  podAdminPath,
+  isPodReady,
+  ADMIN_TOKEN_HEADER,
+  replicasInformer,
+  type DrainRequest,
+  type ReplicaReport,
+  type SyncRequest,
+} from "./admin-protocol.ts";
+
+/** The interval between requests to a replica, in milliseconds. */
+const POLL_MS = 500;
+/** The interval while Slipway is waiting for the replicas. */
+const FAST_POLL_MS = 100;
+const POLL_MS_MAX = 5_000;
+/** Slipway stops waiting for a replica that is not ready and has not responded for this many milliseconds. */
+const ABSENT_MS = 10_000;
+
+export interface Replica {
+  pod: ClusterObject;
+  /** The last report. It is kept when a later request fails. */
+  report?: ReplicaReport;
+  /** The reason the last request failed, if it did. */
+  failure?: string | undefined;
+  /** The start of the current series of failed requests, from `performance.now()`. */
+  failingSince?: number | undefined;
+  /** The time at which the last request ended. Infinity while a request is in flight. */
+  polledAt: number;
+  /** See `SyncRequest.received`. */
+  received?: string;
+}
+
+/** Finds the edge replicas of a region, and polls each one through the API server. */
+export class ReplicaPoller {
+  readonly mirror: Informer;
+  readonly drains = new Set<DrainRequest>();
+  /** The samples that have been received and not taken. */
+  readonly samples: TrafficSample[] = [];
+  onWanted: (host: string, deployment: string) => void = () => undefined;
+  readonly #namespace: NamespaceCache;
+  readonly #pass: string;
+  readonly #session = randomUUID();
+  readonly #lastVisits = new Map<string, number>();
+  /** Replicas by pod UID. */
+  #replicas = new Map<string, Replica>();
+
+  constructor(namespace: NamespaceCache, region: string, pass: string) {
+    this.#namespace = namespace;
+    this.#pass = pass;
+    this.mirror = replicasInformer(namespace, region);
+  }
+
+  /**
+   * Returns the replicas that might be serving requests. A replica that is starting or terminating is not ready, but it can
+   * become ready or have requests in flight, so it is included for as long as it responds.
+   */
+  active(): readonly Replica[] {
+    this.#follow();
+    return [...this.#replicas.values()].filter(
+      ({ pod, failingSince = Infinity }) =>
+        isRunning(pod) && (isPodReady(pod) || performance.now() - failingSince < ABSENT_MS),
+    );
+  }
+
+  /** Returns the replicas that respond, and whose health checks and routes can be relied on. */
+  current(): readonly Replica[] {
+    return this.active().filter(({ report, failure }) => failure === undefined && report?.isCurrent === true);
+  }
+
+  /** Sends the requests that are due. */
+  poll(isUrgent: boolean): void {
+    this.#follow();
+    for (const replica of this.#replicas.values()) {
+      // An outage of the API server does not prove that a replica has exited.
+      if (!this.mirror.isCurrent) replica.failingSince = undefined;
+      const intervalMs = isUrgent && replica.failure === undefined ? FAST_POLL_MS : POLL_MS;
+      if (isRunning(replica.pod) && performance.now() - replica.polledAt >= intervalMs)
+        void this.#sync(replica);
+    }
+  }
+
+  call<Response>({ pod }: Replica, path: string, call: ClusterRequest): Promise<Response> {
+    const { api, name } = this.#namespace;
+    const headers = { [ADMIN_TOKEN_HEADER]: this.#pass };
+    return api.call(`${podAdminPath(name, pod)}${path}`, { ...call, method: "POST", headers });
+  }
+
+  /** Returns the time of the host name's last request at any replica, including replicas that have exited since. */
+  lastVisit(host: string): number | undefined {
+    return this.#lastVisits.get(host);
+  }
+
+  /** Returns one entry for each host name and replica. */
+  traffic(): readonly HostTraffic[] {
+    return [...this.#replicas.values()].flatMap(({ report }) => report?.traffic ?? []);
+  }
+
+  /** Discards the last visits of all other host names. */
+  keep(hosts: { has(host: string): boolean }): void {
+    for (const host of this.#lastVisits.keys()) if (!hosts.has(host)) this.#lastVisits.delete(host);
+  }
+
+  #follow(): void {
+    const next = new Map<string, Replica>();
+    for (const pod of this.mirror.objects.values()) {
+      const { uid = "" } = pod.metadata;
+      next.set(uid, Object.assign(this.#replicas.get(uid) ?? { polledAt: -Infinity }, { pod }));
+    }
+    this.#replicas = next;
+  }
+
+  /** Never rejects. */
+  async #sync(replica: Replica): Promise<void> {
+    replica.polledAt = Number.POSITIVE_INFINITY;
+    const body: SyncRequest = {
+      session: this.#session,
+      received: replica.received,
+      drains: [...this.drains],
+    };
+    try {
+      const signal = AbortSignal.timeout(POLL_MS_MAX);
+      const report = await this.call<ReplicaReport>(replica, "/sync", { body, signal }).catch(
+        (error: unknown) => Promise.reject(signal.aborted ? new Error("the request timed out") : error),
+      );
+      const { batch, traffic, wanted } = report;
+      if (batch !== undefined && batch.id !== replica.received) {
+        this.samples.push(...batch.samples);
+        replica.received = batch.id;
+      }
+      for (const { host, lastVisit } of traffic)
+        this.#lastVisits.set(host, Math.max(lastVisit, this.#lastVisits.get(host) ?? 0));
+      for (const [deployment, host] of wanted) this.onWanted(host, deployment);
+      Object.assign(replica, { report, failure: undefined, failingSince: undefined });
+    } catch (error) {
+      replica.failure = errorReason(error);
+      replica.failingSince ??= performance.now();
+    }
+    replica.polledAt = performance.now();
+  }
+}
+
+function isRunning(pod: ClusterObject): boolean {
+  const { podIP, containerStatuses = [] } = pod.status ?? {};
+  return (
+    podIP !== undefined &&
+    !hasPodEnded(pod) &&
+    containerStatuses.some(({ state }) => state?.running !== undefined)
+  );
+}

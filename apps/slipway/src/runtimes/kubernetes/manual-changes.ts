@@ -1,0 +1,90 @@
+/** Describes manual changes to Slipway's objects. The messages name fields but never include their values. */
+
+import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import type { DesiredObject } from "./desired-objects.ts";
+import {
+  getAnnotation,
+  FIELD_MANAGER,
+  isJsonObject,
+  type ClusterObject,
+  type JsonObject,
+} from "./resource-kinds.ts";
+
+const FIELDS_SHOWN = 4;
+/** Field managers whose changes are not manual: Slipway and the Kubernetes controllers, including the autoscaler. */
+const CONTROLLERS = new Set([FIELD_MANAGER, "kube-controller-manager", "k3s"]);
+
+/** Describes the manual changes to an object. The cluster records who set each field, but not who removed one. */
+export function findManualChanges(desired: DesiredObject, existing: ClusterObject): readonly string[] {
+  const { kind, metadata } = desired;
+  const say = (action: string, fields: readonly string[]): readonly string[] => {
+    if (fields.length === 0) return [];
+    const shown = [...fields.slice(0, FIELDS_SHOWN), ...(fields.length > FIELDS_SHOWN ? ["…"] : [])].join(
+      ", ",
+    );
+    const home = kind === "Secret" ? "its variables" : `slipway.json and ${PATCH_FILE}`;
+    const exception = fields.includes("spec.replicas") ? ", but it inherits the number of replicas" : "";
+    return [
+      `${action} ${shown} of the ${kind} ${metadata.name}. The change lasts until this version stops. The next version uses only ${home}${exception}`,
+    ];
+  };
+  const set = (existing.metadata.managedFields ?? []).flatMap(({ manager, subresource, fieldsV1 = {} }) =>
+    CONTROLLERS.has(manager) || subresource === "status"
+      ? []
+      : say(
+          `${manager} changed`,
+          fieldPaths({ "f:spec": fieldsV1["f:spec"], "f:data": fieldsV1["f:data"] }, ""),
+        ),
+  );
+  if (getAnnotation(desired, "digest") !== getAnnotation(existing, "digest")) return set;
+  const removed = [
+    ...missingPaths(existing.spec, desired.spec, "spec"),
+    ...missingPaths(existing.data, desired.data, "data"),
+  ];
+  return [...set, ...say("a manual change removed", removed)];
+}
+
+/**
+ * Returns the paths in `desired` that are missing from `existing`. Values are not compared, because the cluster normalizes many
+ * of them. Empty values are skipped, because the cluster omits them.
+ */
+export function missingPaths(existing: unknown, desired: unknown, path: string): readonly string[] {
+  if (isEmpty(desired)) return [];
+  if (existing === undefined) return [path];
+  if (isJsonObject(desired) && isJsonObject(existing))
+    return Object.entries(desired).flatMap(([name, value]) =>
+      missingPaths(existing[name], value, `${path}.${name}`),
+    );
+  if (!Array.isArray(desired) || !Array.isArray(existing)) return [];
+  const nameOf = (item: unknown): unknown => (isJsonObject(item) ? item["name"] : undefined);
+  const names = desired.map(nameOf);
+  if (names.includes(undefined) || new Set(names).size < names.length)
+    return existing.length < desired.length ? [`an item of ${path}`] : [];
+  return desired.flatMap((item) =>
+    missingPaths(
+      existing.find((each) => nameOf(each) === nameOf(item)),
+      item,
+      `${path}[${String(nameOf(item))}]`,
+    ),
+  );
+}
+
+function isEmpty(value: unknown): boolean {
+  return !value || (typeof value === "object" && Object.values(value).every(isEmpty));
+}
+
+/** Converts `fieldsV1` to paths. In that format, "f:NAME" is a field, and "k:{…}" is the list item with the given key fields. */
+function fieldPaths(fields: JsonObject, above: string): readonly string[] {
+  return Object.entries(fields).flatMap(([key, inner]) => {
+    if (inner === undefined || key === ".") return [];
+    const item = key.startsWith("k:")
+      ? Object.values(JSON.parse(key.slice(2)) as object).join(" ")
+      : undefined;
+    const path = item === undefined ? `${above}${above && "."}${key.slice(2)}` : `${above}[${item}]`;
+    const below =
+      Object.hasOwn(inner as JsonObject, ".") && item !== undefined
+        ? []
+        : fieldPaths(inner as JsonObject, path);
+    return below.length === 0 ? [path] : below;
+  });
+}

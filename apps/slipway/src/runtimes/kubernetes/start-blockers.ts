@@ -1,0 +1,169 @@
+/** Translates pod statuses into user-facing messages. */
+
+import { objectItems } from "../../model/cluster-patch.ts";
+import type { FailureCode } from "../../model/failure-codes.ts";
+import type { InstanceExit } from "../../model/interfaces/region.ts";
+import { INIT_CONTAINER_ADVICE } from "../../model/patch/warnings.ts";
+import { fileCapabilitiesAdvice } from "../local/file-capabilities.ts";
+import { pendingStartupProbe } from "./probes.ts";
+import {
+  getCondition,
+  appContainerStatus,
+  type ClusterObject,
+  type TerminatedState,
+} from "./resource-kinds.ts";
+
+const LINES_MAX = 20;
+const KILLED = 137;
+const PULLING = new Set(["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"]);
+/** Registry and runtime errors that a retry does not fix. */
+const NEVER_PULLED =
+  /not ?found|manifest unknown|no match for platform|HTTP response to HTTPS|couldn't parse image/i;
+const DENIED = /denied|authoriz|no basic auth/i;
+const PASSING = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
+const ON_ITS_WAY = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
+
+/** The reason a program is not running. */
+export interface StartBlocker {
+  readonly code: FailureCode;
+  /** A sentence without a final period. */
+  readonly reason: string;
+  /** True if waiting would not help. */
+  readonly isFinal?: boolean;
+  /** True if the pod is waiting for an init container. */
+  readonly isInitializing?: boolean;
+  readonly pull?: FailedPull;
+  /** The init container or sidecar whose output may explain the obstacle. */
+  readonly culprit?: PodContainer;
+}
+
+export interface PodContainer {
+  readonly pod: ClusterObject;
+  readonly name: string;
+}
+
+interface FailedPull {
+  /** The pod's UID and the container's name. */
+  readonly container: string;
+  /** True if the registry rejected the credentials, or the kubelet sent none. */
+  readonly isDenied: boolean;
+  /** True if the kubelet is backing off before its next attempt. */
+  readonly isBackingOff: boolean;
+}
+
+/** Returns the reason the application's container has not started, or undefined once it has. */
+export function podBlocker(pod: ClusterObject): StartBlocker | undefined {
+  const scheduled = getCondition(pod, "PodScheduled");
+  if (scheduled?.status === "False")
+    return {
+      code: "no_node",
+      reason: `it cannot be scheduled on any node: ${trimMessage(scheduled.message?.replace(/\.? (no new claims|preemption:).*/s, ""))}`,
+    };
+  const { containerStatuses = [], initContainerStatuses = [], phase, message } = pod.status ?? {};
+  for (const { name, state, lastState, restartCount } of [...initContainerStatuses, ...containerStatuses]) {
+    const { reason = "", message: said = reason } = state?.waiting ?? {};
+    if (PULLING.has(reason)) return pullBlocker(`${pod.metadata.uid} ${name}`, reason, said);
+    const ended = state?.terminated ?? (state?.waiting && lastState?.terminated);
+    if (name !== appContainerStatus(pod)?.name && ended !== undefined && ended.exitCode !== 0)
+      return {
+        code: "region_unhealthy",
+        reason: `in its container "${name}", ${exitReason(ended)}`,
+        isFinal: restartCount >= 2 || phase === "Failed",
+        culprit: { pod, name },
+      };
+    if (reason !== "" && !ON_ITS_WAY.has(reason) && lastState?.terminated === undefined)
+      return {
+        code: "region_unhealthy",
+        reason: `its container "${name}" cannot be created: ${trimMessage(said)}`,
+      };
+  }
+  const own = appContainerStatus(pod);
+  if ((own?.state?.running ?? own?.state?.terminated ?? own?.lastState?.terminated) !== undefined)
+    return undefined;
+  if (phase === "Failed")
+    return { code: "no_node", reason: `its pod failed on its node: ${trimMessage(message)}` };
+  // Init containers start in order, so the pod is waiting for the last one that is running.
+  const init = initContainerStatuses.findLast(({ state }) => state?.running !== undefined);
+  if (init !== undefined && getCondition(pod, "Initialized")?.status !== "True") {
+    const reason = pendingStartupProbe(pod) ?? `its init container "${init.name}" has not finished`;
+    return { code: "region_unhealthy", reason, isInitializing: true, culprit: { pod, name: init.name } };
+  }
+  const reason =
+    scheduled === undefined
+      ? "it has not been scheduled on a node yet"
+      : "its node is pulling the image and mounting volumes";
+  return { code: "region_unhealthy", reason };
+}
+
+/** Explains why a release command has not started, with a suggested fix if an init container is the cause. */
+export function releaseWaitReason({ reason, culprit }: StartBlocker): string {
+  const isInit = objectItems(culprit?.pod.spec?.["initContainers"]).some(
+    ({ name, restartPolicy }) => name === culprit?.name && restartPolicy !== "Always",
+  );
+  return isInit ? `${reason}. ${INIT_CONTAINER_ADVICE}` : reason;
+}
+
+function pullBlocker(container: string, reason: string, message: string): StartBlocker {
+  const [isDenied, isMissing, isPassing] = [
+    DENIED.test(message),
+    NEVER_PULLED.test(message),
+    PASSING.test(message),
+  ];
+  const isLocal = /"(localhost|127\.[\d.]+|\[::1\])[:/]/.test(message);
+  const hint =
+    isLocal && !isDenied && !isMissing
+      ? ". Nodes cannot reach a registry on Slipway's loopback address. Specify another registry with --registry"
+      : "";
+  return {
+    code: "image_pull_failed",
+    reason: `its image cannot be pulled: ${trimMessage(message)}${hint}`,
+    isFinal: isMissing && !isDenied && !isPassing,
+    pull: { container, isDenied: isDenied && !isPassing, isBackingOff: reason === "ImagePullBackOff" },
+  };
+}
+
+/** Explains why a Deployment has too few pods: a quota or a cluster policy. */
+export function deploymentBlocker(deployment: ClusterObject | undefined): StartBlocker | undefined {
+  const { status, message = "" } = getCondition(deployment, "ReplicaFailure") ?? {};
+  if (status !== "True") return undefined;
+  const isFinal = /violates PodSecurity|denied the request|must specify/.test(message);
+  return {
+    code: "cluster_refused",
+    reason: `the cluster rejected its pods: ${trimMessage(message)}`,
+    isFinal,
+  };
+}
+
+export function exitReason({ exitCode, reason, message }: TerminatedState, memoryBytes?: number): string {
+  // The runtime may fail to detect that the kernel killed a program for lack of memory.
+  if (reason === "OOMKilled" || (exitCode === KILLED && reason === "Error" && memoryBytes !== undefined)) {
+    const limit = memoryBytes === undefined ? "" : ` of ${Math.round(memoryBytes / 2 ** 20)} MB`;
+    return `it was killed${reason === "Error" ? ", most likely" : ""} for exceeding its memory limit${limit}. Raise "memory" in slipway.json`;
+  }
+  const advice = exitCode === 0 ? "" : fileCapabilitiesAdvice(message ?? "", "cluster");
+  if (reason === "StartError" || reason === "ContainerCannotRun") {
+    const hint = message?.includes('"/bin/sh"')
+      ? ". A command with variables, && or | needs a shell in the image"
+      : advice;
+    return `its command could not be started: ${trimMessage(message)}${hint}`;
+  }
+  if (reason === "ContainerStatusUnknown") return "its node no longer reports the container's status";
+  return `its process exited with code ${exitCode}${advice}`;
+}
+
+/** Returns the most recent exit of the application's container. */
+export function lastAppExit(pod: ClusterObject, memoryBytes?: number): InstanceExit | undefined {
+  const { state, lastState } = appContainerStatus(pod) ?? {};
+  const ended = state?.terminated ?? lastState?.terminated;
+  if (ended === undefined) return undefined;
+  const log = ended.reason === "StartError" ? "" : (ended.message ?? "").trimEnd();
+  return {
+    at: Date.parse(ended.finishedAt ?? "") || 0,
+    reason: exitReason(ended, memoryBytes),
+    lastLines: log === "" ? [] : log.split("\n").slice(-LINES_MAX),
+  };
+}
+
+export function trimMessage(message: string | undefined): string {
+  return (message ?? "no reason given").replaceAll(/\s+/g, " ").replace(/[. ]+$/, "");
+}

@@ -1,0 +1,182 @@
+import { createHash, randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { StoreUnavailableError, type BlobStore } from "../model/interfaces/blobs.ts";
+import type { ExcludeFilter, PutTreeOptions, FileTree, TreeStore } from "../model/interfaces/tree-store.ts";
+import { DIGEST_ALGORITHM, archiveDigest, packArchive, unpackArchive } from "./archive-file.ts";
+import { DS_STORE } from "./ds-store.ts";
+import { FolderBlobs } from "./folder-blobs.ts";
+import { diskFullError, isDiskFull } from "./free-space.ts";
+import { renameWithRetry } from "./rename-with-retry.ts";
+import { packTree } from "./tar-writer.ts";
+
+const SHOWN_DIGITS = 12;
+
+/**
+ * Stores trees as blobs. A directory tracks each tree's holders, which are the references that keep the tree from being
+ * deleted:
+ *
+ * - `incoming/`: trees that are being written. Leftovers from a crash are deleted at the next start.
+ * - `trees/<hex>.tar`: the key of a complete tree.
+ * - `holders/<hex>/<holder>`: an empty file for each holder of a tree.
+ */
+export class BlobTreeStore implements TreeStore {
+  readonly #directory: string;
+  readonly #blobs: BlobStore;
+  /** Serializes adding and removing holders. Packing runs concurrently. */
+  #lock: Promise<unknown> = Promise.resolve();
+
+  private constructor(directory: string, blobs: BlobStore) {
+    this.#blobs = blobs;
+    this.#directory = directory;
+  }
+
+  /** Opens the store and deletes leftovers from a crash. The caller must hold the lock on the enclosing directory. */
+  static async open(directory: string, blobs?: BlobStore): Promise<BlobTreeStore> {
+    const folder = blobs === undefined ? await FolderBlobs.open(directory) : new FolderBlobs(directory);
+    const store = new BlobTreeStore(directory, blobs ?? folder);
+    for (const name of ["incoming", "trees", "holders"]) await mkdir(store.#path(name), { recursive: true });
+    await store.deleteUnheld(folder);
+    return store;
+  }
+
+  /** Deletes the trees that have no holder, for example trees that were released while their bucket was not configured. */
+  async deleteUnheld(blobs = this.#blobs): Promise<void> {
+    for (const key of await blobs.list("trees/")) {
+      const hex = /^trees\/([0-9a-f]{64})\.tar$/.exec(key)?.[1];
+      if (hex !== undefined) await this.#withLock(() => this.#deleteIfUnheld(hex, blobs));
+    }
+  }
+
+  async put(
+    directory: string,
+    holder: string,
+    leaveOut: ExcludeFilter,
+    options: PutTreeOptions = {},
+  ): Promise<FileTree> {
+    const incoming = this.#path("incoming", randomBytes(8).toString("hex"));
+    try {
+      const { hex, files, bytes } = await packArchive(incoming, directory, { ...options, leaveOut });
+      // Record the holder first, so that every complete tree has one.
+      await this.#addHolder(hex, holder);
+      await this.#blobs.moveIn(blobKey(hex), incoming);
+      return { digest: `${DIGEST_ALGORITHM}:${hex}`, files, bytes };
+    } catch (error) {
+      throw isDiskFull(error) ? diskFullError(`The disk that contains ${this.#directory} is full.`) : error;
+    } finally {
+      await rm(incoming, { force: true });
+    }
+  }
+
+  async digestOf(directory: string, leaveOut: ExcludeFilter): Promise<string> {
+    const hash = createHash(DIGEST_ALGORITHM);
+    for await (const chunk of packTree(directory, { leaveOut })) hash.update(chunk);
+    return `${DIGEST_ALGORITHM}:${hash.digest("hex")}`;
+  }
+
+  async hold(digest: string, holder: string): Promise<boolean> {
+    const hex = digestHex(digest);
+    await this.#addHolder(hex, holder);
+    return (await this.#blobs.sizeOf(blobKey(hex))) !== undefined;
+  }
+
+  #addHolder(hex: string, holder: string): Promise<void> {
+    return this.#withLock(async () => {
+      await mkdir(this.#path("holders", hex), { recursive: true });
+      await writeFile(this.#path("holders", hex, holder), "");
+    });
+  }
+
+  async unpack(digest: string, directory: string): Promise<void> {
+    const hex = digestHex(digest);
+    // Unpack under a temporary name, so that a directory with the final name is always complete.
+    const aside = `${directory}.${randomBytes(4).toString("hex")}`;
+    await mkdir(aside, { recursive: true });
+    try {
+      const actual = await unpackArchive(await this.#read(hex), aside, undefined, directory);
+      if (actual !== hex) throw new Error(`The actual digest is ${actual}.`);
+      await mkdir(dirname(directory), { recursive: true });
+      await renameWithRetry(aside, directory);
+    } catch (error) {
+      await rm(aside, { recursive: true, force: true });
+      const isDamaged = !isStoreError(error) && (await this.#isDamaged(hex));
+      throw isDamaged ? new Error(`The stored archive ${digest} is corrupt.`, { cause: error }) : error;
+    }
+  }
+
+  async #read(hex: string): Promise<AsyncIterable<Uint8Array>> {
+    const packed = await this.#blobs.get(blobKey(hex));
+    if (packed !== undefined) return packed;
+    throw new TerminalError(
+      `The archive ${DIGEST_ALGORITHM}:${hex.slice(0, SHOWN_DIGITS)} is not in the store.`,
+      {
+        code: "not_stored",
+        status: 410,
+      },
+    );
+  }
+
+  async #isDamaged(hex: string): Promise<boolean> {
+    const packed = await this.#blobs.get(blobKey(hex));
+    if (packed === undefined) return false;
+    return archiveDigest(packed).then(
+      (actual) => actual !== hex,
+      (error: unknown) => !(error instanceof StoreUnavailableError),
+    );
+  }
+
+  async release(holder: string): Promise<void> {
+    await this.#withLock(async () => {
+      const all = await listNames(this.#path("holders"));
+      for (const hex of all) await rm(this.#path("holders", hex, holder), { force: true });
+      try {
+        for (const hex of all) await this.#deleteIfUnheld(hex, this.#blobs);
+      } catch (error) {
+        // The tree's empty holders directory remains, so the next call to `release` deletes the tree.
+        if (!(error instanceof StoreUnavailableError)) throw error;
+      }
+    });
+  }
+
+  async #deleteIfUnheld(hex: string, blobs: BlobStore): Promise<void> {
+    const holders = this.#path("holders", hex);
+    if (existsSync(holders) && (await listNames(holders)).length > 0) return;
+    await blobs.delete(blobKey(hex));
+    await rm(holders, { recursive: true, force: true });
+  }
+
+  #withLock<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#lock.then(work);
+    this.#lock = result.catch(() => undefined);
+    return result;
+  }
+
+  #path(...parts: readonly string[]): string {
+    return join(this.#directory, ...parts);
+  }
+}
+
+/** Returns true if `unpack` failed with a store error. Such errors already include their own suggested fix. */
+export function isStoreError(error: unknown): boolean {
+  return (
+    error instanceof StoreUnavailableError || (error instanceof TerminalError && error.code === "not_stored")
+  );
+}
+
+async function listNames(directory: string): Promise<readonly string[]> {
+  return (await readdir(directory)).filter((name) => name !== DS_STORE);
+}
+
+function blobKey(hex: string): string {
+  return `trees/${hex}.tar`;
+}
+
+function digestHex(digest: string): string {
+  const match = /^sha256:([0-9a-f]{64})$/.exec(digest);
+  if (match?.[1] === undefined) throw new Error(`"${digest}" is not a valid archive digest.`);
+  return match[1];
+}

@@ -1,0 +1,116 @@
+/** Drives canary rollouts in a `TestSlipway`, with traffic that follows the routes of the fake edge proxy. */
+
+import assert from "node:assert/strict";
+
+import { TrafficHistory } from "../database/traffic-history.ts";
+import type { AppSettings } from "../model/app-settings.ts";
+import type { EdgeCanary } from "../model/interfaces/edge.ts";
+import { countRequest, emptyCounts, type TrafficSample } from "../model/traffic-counts.ts";
+import { Canaries } from "../operations/canaries.ts";
+import type { CanaryView } from "../operations/canary-view.ts";
+import { TrafficStats } from "../operations/traffic.ts";
+import { TestSlipway } from "./test-slipway.ts";
+
+const HOST = "shop.localhost";
+export const CANARY_STEPS = [
+  { percent: 5, durationMs: 20_000 },
+  { percent: 50, durationMs: 20_000 },
+];
+
+export interface CanaryLoad {
+  /** The number of requests to each version in each region. */
+  readonly requests?: number;
+  /** The canary's server errors, by region. */
+  readonly errors?: Readonly<Record<string, number>>;
+}
+
+export class CanaryHarness {
+  readonly world: TestSlipway;
+  #traffic: TrafficStats;
+
+  constructor(world: TestSlipway) {
+    this.world = world;
+    this.#traffic = this.#newTraffic();
+  }
+
+  /** The canary's part of the production route. */
+  get split(): EdgeCanary | undefined {
+    return this.world.machine.edge.routes.get(HOST)?.canary;
+  }
+
+  get live(): string | undefined {
+    return this.world.machine.edge.routes.get(HOST)?.deployment;
+  }
+
+  get canaries(): Canaries {
+    return new Canaries(this.world.core);
+  }
+
+  /** Deploys a version without a canary, and enables the canary for the following deployments. */
+  async deployFirst(): Promise<string> {
+    const id = await this.world.deploy();
+    const { builder } = this.world.machine;
+    builder.settings = { ...builder.settings, canary: { steps: CANARY_STEPS, limits: {} } };
+    return id;
+  }
+
+  async view(deployment: string): Promise<CanaryView> {
+    const canary = (await this.world.views.deployment(deployment))?.canary;
+    assert.ok(canary, `${deployment} has no canary`);
+    return canary;
+  }
+
+  /** Returns the samples that the edge proxy would report for the current route. */
+  samples({ requests = 500, errors = {} }: CanaryLoad = {}): readonly TrafficSample[] {
+    const { split, live = "" } = this;
+    if (split === undefined) return [];
+    return Object.keys(split.percent).flatMap((region) =>
+      [live, split.deployment].map((deployment) => {
+        const sample = {
+          environment: "",
+          at: 0,
+          canary: { step: split.step, region, deployment },
+          ...emptyCounts(),
+        };
+        const failures = deployment === live ? 0 : (errors[region] ?? 0);
+        for (let index = 0; index < requests; index++) countRequest(sample, index < failures ? 500 : 200, 20);
+        return sample;
+      }),
+    );
+  }
+
+  async report(samples: readonly TrafficSample[]): Promise<void> {
+    this.world.machine.edge.samples.push(...samples);
+    await this.#traffic.measureCanaries();
+  }
+
+  /** Reports traffic and then advances the clock by ten seconds, `times` times. A step of `CANARY_STEPS` needs three rounds. */
+  async serve(times: number, load?: CanaryLoad): Promise<void> {
+    for (let round = 0; round < times; round++) {
+      await this.report(this.samples(load));
+      await this.world.advance("10s");
+    }
+  }
+
+  /** Simulates a crash that also loses Slipway's memory. */
+  async crash(): Promise<void> {
+    await this.world.restart();
+    this.#traffic = this.#newTraffic();
+    await this.world.machine.desired.apply();
+  }
+
+  #newTraffic(): TrafficStats {
+    return new TrafficStats(this.world.machine, new TrafficHistory(undefined, assert.fail));
+  }
+}
+
+/** Starts a rollout that is at its first step. */
+export async function openRollout(settings: Partial<AppSettings> = {}) {
+  const world = await TestSlipway.open();
+  world.machine.builder.settings = settings;
+  const own = new CanaryHarness(world);
+  const live = await own.deployFirst();
+  const next = await world.deploy();
+  const [fra] = world.machine.regions;
+  return { world, own, live, next, fra, [Symbol.asyncDispose]: () => world[Symbol.asyncDispose]() };
+}

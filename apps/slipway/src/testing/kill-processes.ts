@@ -1,0 +1,25 @@
+import { readFileSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
+
+import { findOwnedProcesses, killByVariable, OWNER_VARIABLE } from "../processes/orphans.ts";
+
+/** Kills all processes that belong to a data directory, and removes the sockets that they leave behind. Linux only. */
+export function killProcesses(directory: string): void {
+  const pids = findOwnedProcesses(directory);
+  const sockets = pids.flatMap((pid) =>
+    wordsOf(pid, "cmdline").filter((word) => /slipway-\w+\/socket$/.test(word)),
+  );
+  const owners = pids.flatMap((pid) =>
+    wordsOf(pid, "environ").filter((variable) => variable.startsWith(`${OWNER_VARIABLE}=`)),
+  );
+  for (const owner of new Set(owners)) killByVariable(owner);
+  for (const socket of sockets) rmSync(dirname(socket), { recursive: true, force: true });
+}
+
+function wordsOf(pid: number, name: string): readonly string[] {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, "utf8").split("\0");
+  } catch {
+    return []; // The process has already exited.
+  }
+}

@@ -1,0 +1,157 @@
+/** An in-process Slipway: its durable services and operations on a test engine, with a fake machine that records calls. */
+
+import { parseDuration, type Servable } from "@holdfast/sdk";
+import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
+import type { Dialect } from "kysely";
+
+import { ProjectDeletions } from "../operations/deletions.ts";
+import type { OperationDeps } from "../operations/dependencies.ts";
+import { Deployments, type NewDeployment } from "../operations/deployments.ts";
+import { Environments } from "../operations/environments.ts";
+import { EventLog } from "../operations/events.ts";
+import { MaintenanceLoop } from "../operations/maintenance-loop.ts";
+import { Views } from "../operations/views.ts";
+import { defineServices, servablesOf } from "../workflows/services.ts";
+import { fakeMachine, type FakeMachine } from "./fake-machine.ts";
+
+export class TestSlipway implements AsyncDisposable {
+  readonly machine: FakeMachine;
+  engine: TestEngine;
+  readonly #services: OperationDeps["services"];
+  /** The number of statements sent to the database. Set only if the test supplies a database, which runs in real time. */
+  #statements: { count: number } | undefined = undefined;
+
+  private constructor(machine: FakeMachine, services: OperationDeps["services"], engine: TestEngine) {
+    this.machine = machine;
+    this.#services = services;
+    this.engine = engine;
+  }
+
+  /** Uses an in-memory database unless a dialect is given. */
+  static async open(dialect?: Dialect): Promise<TestSlipway> {
+    let now = (): number => 0;
+    const statements = { count: 0 };
+    const machine = await fakeMachine(
+      () => now(),
+      dialect && counting(dialect, statements),
+      (ms, wake) => engine.clock.after(ms, wake),
+    );
+    const services = defineServices(machine);
+    const engine: TestEngine = await createTestEngine({ services: servablesOf(services) });
+    now = () => engine.clock.now();
+    const world = new TestSlipway(machine, services, engine);
+    if (dialect !== undefined) world.#statements = statements;
+    return world;
+  }
+
+  get core(): OperationDeps {
+    return { ...this.machine, engine: this.engine, services: this.#services };
+  }
+
+  get deployments(): Deployments {
+    return new Deployments(this.core);
+  }
+
+  get environments(): Environments {
+    return new Environments(this.core);
+  }
+
+  get deletions(): ProjectDeletions {
+    return new ProjectDeletions(this.core);
+  }
+
+  get events(): EventLog {
+    return new EventLog(this.core);
+  }
+
+  get views(): Views {
+    return new Views(this.core);
+  }
+
+  /** Starts a deployment of "shop" whose source is already stored. Returns its id. */
+  async begin(requested: Partial<NewDeployment> = {}): Promise<string> {
+    const { id } = await this.deployments.create({
+      name: "shop",
+      origin: "/shop",
+      source: { kind: "directory", directory: "/shop" },
+      tree: { digest: "sha256:source" },
+      trigger: "test",
+      actor: "ada",
+      ...requested,
+    });
+    return id;
+  }
+
+  /** Deploys "shop" and waits until the deployment succeeds or fails. */
+  async deploy(requested: Partial<NewDeployment> = {}): Promise<string> {
+    const id = await this.begin(requested);
+    await this.advance("10s");
+    return id;
+  }
+
+  async advance(by: string): Promise<void> {
+    const statements = this.#statements;
+    if (statements === undefined) return this.engine.advance(by);
+    // The test engine waits only briefly for a step. Without this loop, the virtual clock would advance before a slow
+    // database responds.
+    const until = this.engine.clock.now() + (parseDuration(by) ?? 0);
+    do {
+      for (let seen = -1; seen !== statements.count;) {
+        seen = statements.count;
+        await this.machine.database.read.connection().execute(() => Promise.resolve());
+        await this.engine.settle();
+      }
+    } while (this.engine.clock.step(until));
+  }
+
+  async statusOf(id: string): Promise<string | undefined> {
+    return (await this.views.deployment(id))?.status;
+  }
+
+  /** Returns the production environment of "shop". */
+  async production() {
+    const projects = await this.views.projects();
+    const environment = projects
+      .find(({ name }) => name === "shop")
+      ?.environments.find(({ name }) => name === "production");
+    if (environment === undefined) throw new Error("There is no shop.");
+    return environment;
+  }
+
+  /** Runs one scan for leftover work, as a running Slipway does every ten seconds. */
+  async look(): Promise<void> {
+    const watch = new MaintenanceLoop(this.core, (message) => {
+      throw new Error(message);
+    });
+    await watch.look();
+    await watch.close();
+  }
+
+  /** Simulates a crash and a restart, optionally with different code. */
+  async restart(services?: readonly Servable[]): Promise<void> {
+    this.engine = await this.engine.restart(services);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.engine.close();
+    await this.machine.database.close();
+  }
+}
+
+/** Wraps a dialect to count its statements. */
+function counting(dialect: Dialect, statements: { count: number }): Dialect {
+  return {
+    createAdapter: () => dialect.createAdapter(),
+    createDriver: () => dialect.createDriver(),
+    createIntrospector: (db) => dialect.createIntrospector(db),
+    createQueryCompiler: () => {
+      const compiler = dialect.createQueryCompiler();
+      return {
+        compileQuery: (node, id) => {
+          statements.count += 1;
+          return compiler.compileQuery(node, id);
+        },
+      };
+    },
+  };
+}

@@ -1,0 +1,100 @@
+import { TerminalError } from "@holdfast/sdk";
+import { HoldfastError, InvocationFailedError } from "@holdfast/server";
+
+import { DatabaseError } from "../../database/database-error.ts";
+import { FAILURE_KINDS, isFailureCode } from "../../model/failure-codes.ts";
+import { describeFailure } from "../../model/failure.ts";
+import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
+import { RefusedError } from "../../operations/dependencies.ts";
+
+/** An error as the API reports it (RFC 9457). */
+export interface ProblemDetails {
+  readonly title: string;
+  readonly status: number;
+  /** A human-readable message. */
+  readonly detail: string;
+  /** A machine-readable code. Codes are never renamed. */
+  readonly code: string;
+  /** A suggested fix. */
+  readonly hint?: string;
+  /** The last lines of the relevant log. */
+  readonly lines?: readonly string[];
+}
+
+export interface ApiErrorOptions {
+  readonly hint?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** A rejection by the API layer itself. */
+export class ApiError extends Error {
+  override readonly name = "ApiError";
+  readonly status: number;
+  readonly code: string;
+  readonly hint: string | undefined;
+  readonly headers: Readonly<Record<string, string>>;
+
+  constructor(status: number, code: string, message: string, { hint, headers = {} }: ApiErrorOptions = {}) {
+    super(message);
+    this.status = status;
+    this.code = code;
+    this.hint = hint;
+    this.headers = headers;
+  }
+}
+
+const TITLES: Readonly<Record<number, string>> = {
+  400: "Bad request",
+  401: "Unauthorized",
+  403: "Forbidden",
+  404: "Not found",
+  408: "Request timeout",
+  409: "Conflict",
+  413: "Content too large",
+  415: "Unsupported media type",
+  421: "Misdirected request",
+  422: "Failed",
+  429: "Too many requests",
+  503: "Service unavailable",
+};
+
+const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
+  not_found: 404,
+  invalid: 400,
+  conflict: 409,
+  environment_changed: 409,
+  name_taken: 409,
+  project_denied: 403,
+};
+
+const WITHOUT_DATABASE =
+  "No changes were made. Applications are still serving traffic, and in-flight deployments resume automatically when the database is available.";
+
+export function toProblemDetails(error: unknown): ProblemDetails {
+  const { message: detail, lines } = describeFailure(error);
+  const { status, code, hint } = classifyError(error);
+  return {
+    title: TITLES[status] ?? "Internal server error",
+    status,
+    detail,
+    code,
+    ...(hint === undefined ? {} : { hint }),
+    ...(lines.length === 0 ? {} : { lines }),
+  };
+}
+
+function classifyError(
+  error: unknown,
+): Pick<ProblemDetails, "status" | "code"> & { readonly hint?: string | undefined } {
+  if (error instanceof ApiError || error instanceof HoldfastError) return error;
+  if (error instanceof DatabaseError) return { status: 503, code: error.code, hint: WITHOUT_DATABASE };
+  if (error instanceof StoreUnavailableError)
+    return { status: 503, code: "store_unavailable", hint: FAILURE_KINDS.store_unavailable.hint };
+  if (error instanceof RefusedError) return { status: REFUSALS[error.code], code: error.code };
+  if (!(error instanceof TerminalError || error instanceof InvocationFailedError))
+    return { status: 500, code: "internal", hint: FAILURE_KINDS.internal.hint };
+  const { status, code } = error;
+  return isFailureCode(code)
+    ? { status, code, hint: FAILURE_KINDS[code].hint }
+    : { status, code: String(code) };
+}

@@ -1,0 +1,49 @@
+/** Shows that a user action is in progress, or its outcome. */
+import { errorText, UserText, StatusIcon, type StatusIconName } from "@holdfast/ui";
+import type { ComponentChildren, JSX } from "preact";
+
+import type { TrackedAction, ActionOutcome } from "../frame/action-tracker.ts";
+
+/** The icon of each outcome, and the text that follows the action's label. */
+const OUTCOMES: Readonly<Record<ActionOutcome, readonly [StatusIconName, string]>> = {
+  succeeded: ["done", " succeeded."],
+  failed: ["fail", " failed: "],
+  cancelled: ["cancelled", " was cancelled."],
+  overtaken: ["warn", ": Another change took effect first."],
+  outdated: ["warn", " was rejected, because the environment changed before the request arrived."],
+  unknown: ["warn", ": The outcome is unknown, because the request was interrupted. Checking with Slipway…"],
+  "in progress": ["run", " is still in progress."],
+  "no effect": ["warn", " has not taken effect."],
+  unverified: [
+    "warn",
+    ": The outcome is unknown, because the request was interrupted. Check this page before you try again.",
+  ],
+};
+
+type ActionStatusProps = {
+  readonly deed: TrackedAction | undefined;
+  /** Describes the current state. It is shown after a known outcome. */
+  readonly children?: ComponentChildren;
+};
+
+export function ActionStatus({ deed, children }: ActionStatusProps): JSX.Element {
+  const outcome = deed?.outcome;
+  const [mark, text] = outcome === undefined ? (["run", "…"] as const) : OUTCOMES[outcome];
+  return (
+    <p class={outcome === "failed" ? "doing problem" : "doing"} role="status">
+      {deed !== undefined && (
+        <>
+          <StatusIcon mark={mark} /> {deed.words}
+          {text}
+          {outcome === "failed" && <UserText>{errorText(deed.problem)}</UserText>}
+          {outcome !== undefined && outcome !== "unknown" && children}
+          {outcome === "succeeded" && deed.note !== undefined && ` ${deed.note}`}
+        </>
+      )}
+    </p>
+  );
+}
+
+export function isBusy(action: TrackedAction | undefined): boolean {
+  return action !== undefined && action.outcome === undefined;
+}

@@ -1,0 +1,95 @@
+/**
+ * Guards the actions that change what is live or held. Each action sends the revision of the environment that the user saw,
+ * and asks for confirmation if it affects work in flight.
+ */
+import { UserText, ConfirmDialog } from "@holdfast/ui";
+import type { ComponentProps, JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import type { RevisionGuard } from "../../../operations/revision-guard.ts";
+import type { EnvironmentView } from "../../../operations/views.ts";
+import { actionWarnings, type ActionImpact } from "./action-warnings.ts";
+
+type GuardedDialogProps = Omit<ComponentProps<typeof ConfirmDialog>, "no" | "onYes"> & {
+  readonly no?: string | undefined;
+  /** The current state. */
+  readonly environment: EnvironmentView;
+  /** The revision at which the user began the action. The dialog cannot be confirmed at any other revision. */
+  readonly seen: string;
+  readonly impact: ActionImpact;
+  readonly onYes: (guard: RevisionGuard, reason: string | undefined) => void;
+};
+
+export function GuardedDialog(props: GuardedDialogProps): JSX.Element {
+  const { environment, seen, impact, no = "Cancel", isPossible = true, onYes, children, ...question } = props;
+  const [opened] = useState(environment);
+  const warnings = actionWarnings(environment, impact);
+  // The revision does not change when a deployment ends without going live, so also compare the work that the dialog names.
+  const isOutdated =
+    environment.revision !== seen || warnings.join() !== actionWarnings(opened, impact).join();
+  return (
+    <ConfirmDialog
+      {...question}
+      no={no}
+      isPossible={isPossible && !isOutdated}
+      onYes={(reason) => onYes({ ifRevision: seen }, reason)}
+    >
+      {isOutdated && (
+        <p class="notice stop" role="alert">
+          The environment has changed since you opened this dialog. Close the dialog and check the
+          deployments.
+        </p>
+      )}
+      {children}
+      {warnings.map((warning) => (
+        <p key={warning} class="notice retry">
+          <UserText>{warning}</UserText>
+        </p>
+      ))}
+    </ConfirmDialog>
+  );
+}
+
+export type GuardedAction = {
+  readonly title: string;
+  /** The label of the button that confirms the action. */
+  readonly yes: string;
+  readonly description: string;
+  /** The label of the button that closes the dialog. Default: "Cancel". */
+  readonly no?: string;
+  readonly impact: ActionImpact;
+  /** If true, the action needs confirmation even if nothing is in flight. */
+  readonly alwaysAsks?: boolean;
+  readonly run: (guard: RevisionGuard) => void;
+};
+
+type Guarded = {
+  /** Runs the action, or opens `dialog` if the action needs confirmation. */
+  readonly begin: (action: GuardedAction) => void;
+  readonly dialog: JSX.Element | undefined;
+};
+
+export function useGuardedAction(environment: EnvironmentView): Guarded {
+  const [requested, setAsked] = useState<GuardedAction & { readonly seen: string }>();
+  return {
+    begin: (action) => {
+      if (action.alwaysAsks === true || actionWarnings(environment, action.impact).length > 0)
+        setAsked({ ...action, seen: environment.revision });
+      else action.run({ ifRevision: environment.revision });
+    },
+    dialog: requested && (
+      <GuardedDialog
+        environment={environment}
+        seen={requested.seen}
+        title={requested.title}
+        yes={requested.yes}
+        no={requested.no}
+        impact={requested.impact}
+        onYes={requested.run}
+        onEnd={() => setAsked(undefined)}
+      >
+        <p>{requested.description}</p>
+      </GuardedDialog>
+    ),
+  };
+}

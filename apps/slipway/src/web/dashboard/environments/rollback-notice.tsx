@@ -1,0 +1,24 @@
+import { UserText } from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import type { DeploymentView } from "../../../operations/views.ts";
+import { Timestamp } from "../components/times.tsx";
+import { useSwitchHistory } from "../frame/session.ts";
+
+type RollbackNoticeProps = { readonly deployment: DeploymentView; readonly class: string };
+
+/** Says when and why a rollback took the traffic away from a deployment, unless the deployment has been live since. */
+export function RollbackNotice({
+  deployment: { id, project, environment },
+  class: look,
+}: RollbackNoticeProps): JSX.Element | null {
+  const { value: history } = useSwitchHistory(project, environment);
+  const last = history?.find(({ fromId, toId }) => fromId === id || toId === id);
+  if (last?.kind !== "rollback" || last.toId === id) return null;
+  return (
+    <span class={`rolled-back ${look}`}>
+      This version was rolled back at <Timestamp time={last.at} />
+      {last.reason === null ? "." : <UserText>{`: ${last.reason}`}</UserText>}
+    </span>
+  );
+}

@@ -1,0 +1,40 @@
+import { compactPercent, type BadgeState } from "@holdfast/ui";
+
+import { PRODUCTION } from "../../../model/environment-names.ts";
+import type { ProjectView } from "../../../operations/views.ts";
+import { urgentProblem } from "../components/urgent-problem.ts";
+import { usePolledQuery } from "../frame/session.ts";
+
+const EVERY_MS = 30_000;
+/** A project needs attention from this share of server errors in the last 15 minutes, given at least `ERRORS_MIN` errors. */
+const ERROR_SHARE_MIN = 0.05;
+const ERRORS_MIN = 10;
+
+/** Returns a function that describes a project's recent server errors in production, if they need attention. */
+export function useErrorAlarms(): (project: string) => BadgeState | undefined {
+  const { value: traffic } = usePolledQuery(
+    "recent traffic",
+    (api) => api.trafficOverview({ last: "15m", points: 16 }),
+    EVERY_MS,
+  );
+  return (project) => {
+    const { points = [] } =
+      traffic?.environments.find((each) => each.project === project && each.environment === PRODUCTION) ?? {};
+    const errors = points.reduce((sum, { serverErrors }) => sum + serverErrors, 0);
+    const share = errors / points.reduce((sum, { requests }) => sum + requests, 0);
+    if (errors < ERRORS_MIN || share < ERROR_SHARE_MIN) return undefined;
+    return { word: `${compactPercent(share)} of the requests in the last 15 minutes failed.`, mark: "fail" };
+  };
+}
+
+/** Returns a function that gives the most urgent problem of a project's production environment, if it has one. */
+export function useUrgentProblems(): (project: ProjectView) => BadgeState | undefined {
+  const alarmOf = useErrorAlarms();
+  return ({ name, environments, deletion }) => {
+    const production = environments.find((environment) => environment.name === PRODUCTION);
+    if (production === undefined || deletion !== undefined) return undefined;
+    const need = urgentProblem(production);
+    // A stopped environment responds with an offline page, which counts as a server error.
+    return need?.mark === "fail" || production.isStopped ? need : (alarmOf(name) ?? need);
+  };
+}

@@ -1,0 +1,55 @@
+/**
+ * References to handlers whose definitions would otherwise depend on each other. For example, an environment calls the
+ * retirement service, and a project restarts its environments. `handler-references.test.ts` checks the references against the
+ * definitions.
+ */
+
+import type { HandlerRef } from "@holdfast/sdk";
+
+import type { Activation } from "../database/activate.ts";
+import type { ActivationRequest } from "../model/environment-state.ts";
+
+export interface RetirementRequest {
+  readonly deployment: string;
+  /** The traffic switch that replaced the deployment. */
+  readonly activation: string;
+}
+
+/**
+ * The cause of a stop. `request` is the ID of the request's row. It is absent for stops that older Slipway versions
+ * accepted.
+ */
+export type StopCause = "idle" | { readonly actor: string; readonly request?: string };
+
+function reference<Args extends readonly unknown[], Output>(
+  service: string,
+  handler: string,
+  kind: HandlerRef<Args, Output>["kind"],
+): HandlerRef<Args, Output> {
+  const address: Omit<HandlerRef<Args, Output>, "~args" | "~output"> = { service, handler, kind };
+  return address as HandlerRef<Args, Output>;
+}
+
+export const retirementStop = reference<[input: RetirementRequest], void>("retirement", "stop", "plain");
+
+export const environmentActivate = reference<[key: string, input: ActivationRequest], Activation>(
+  "environment",
+  "activate",
+  "exclusive",
+);
+
+export const environmentStop = reference<[key: string, by: StopCause], void>(
+  "environment",
+  "stop",
+  "exclusive",
+);
+
+export const environmentRemove = reference<[key: string, actor: string], void>(
+  "environment",
+  "remove",
+  "exclusive",
+);
+
+export const environmentSettle = reference<[key: string], void>("environment", "settle", "exclusive");
+
+export const projectPurge = reference<[key: string, deletion: string], void>("project", "purge", "exclusive");

@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { parseSettings } from "../model/app-settings.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
+
+it("a route has the balance setting of its deployment", async () => {
+  await using world = await TestSlipway.open();
+  const balances = (deployment) =>
+    [...world.machine.edge.routes.values()]
+      .filter((route) => route.deployment === deployment)
+      .map(({ balance }) => balance);
+  world.machine.builder.settings = parseSettings('{ "balance": "request" }').app;
+  assert.deepEqual(balances(await world.deploy()), ["request", "request"]);
+  world.machine.builder.settings = {};
+  assert.deepEqual(balances(await world.deploy()), [undefined, undefined]);
+  assert.throws(() => parseSettings('{ "balance": "random" }'), { code: "settings_invalid" });
+});

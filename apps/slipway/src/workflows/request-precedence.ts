@@ -1,0 +1,138 @@
+/** Makes a request's steps wait for later requests and yield to them. See `model/request-order.ts` for the rules. */
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { interruptedError } from "../database/activate.ts";
+import type { DbReader } from "../database/database.ts";
+import { dispatch, readState } from "../database/environment-state.ts";
+import { allowWake } from "../database/status-transition.ts";
+import type { EventName, EventInput, EventOutcome } from "../model/environment-state-machine.ts";
+import type { ActivationRequest, EnvironmentState } from "../model/environment-state.ts";
+import { getPrecedence, type Precedence } from "../model/request-order.ts";
+import type { Dependencies } from "./dependencies.ts";
+import { toDeploymentFailure, failDeployment } from "./fail-deployment.ts";
+
+/** A request and its environment, as passed to the request's steps. */
+export interface RequestRef {
+  readonly environment: string;
+  readonly request: ActivationRequest;
+  /** If true, the deployment starts without its missing regions, provided that one region remains. */
+  readonly skipsMissingRegions?: boolean;
+}
+
+export interface WaitCondition {
+  readonly isMet: boolean;
+  /** The time at which the condition can change without a database change, in epoch milliseconds. */
+  readonly recheckAt?: number | undefined;
+}
+
+export function loadState({ environment, request }: RequestRef, reader: DbReader): Promise<EnvironmentState> {
+  return readState(reader, environment, request.deployment);
+}
+
+export async function readPrecedence(
+  machine: Dependencies,
+  claim: RequestRef,
+  reader: DbReader = machine.database.read,
+): Promise<Precedence> {
+  return getPrecedence(await loadState(claim, reader), claim.request, machine.clock.now());
+}
+
+/** Reports an event to the environment's state machine, in a transaction of its own. */
+export function reportEvent<Name extends EventName>(
+  { database, clock }: Dependencies,
+  { environment }: RequestRef,
+  event: Name,
+  input: EventInput<Name>,
+): Promise<EventOutcome<Name>> {
+  return database.change((change) => dispatch(change, environment, event, input, clock.now()));
+}
+
+/** @throws TerminalError "interrupted", unless the request may continue. */
+export function requirePrecedence({ state }: Precedence): void {
+  if (state !== "first") throw interruptedError();
+}
+
+/** Resolves when the condition is met. It is checked after every change in the database. */
+export async function waitUntil(
+  { database, clock }: Dependencies,
+  signal: AbortSignal,
+  check: () => Promise<WaitCondition>,
+): Promise<void> {
+  for (;;) {
+    signal.throwIfAborted();
+    const changed = new AbortController();
+    const wake = (): void => changed.abort();
+    const woken = new Promise((resolve) => changed.signal.addEventListener("abort", resolve));
+    const stopListening = database.onChange(wake);
+    signal.addEventListener("abort", wake);
+    try {
+      const { isMet, recheckAt } = await check();
+      if (isMet) return;
+      if (recheckAt !== undefined && !changed.signal.aborted)
+        clock.sleep(Math.max(0, recheckAt - clock.now()), changed.signal).then(wake, () => undefined);
+      await woken;
+    } finally {
+      stopListening();
+      signal.removeEventListener("abort", wake);
+    }
+  }
+}
+
+/**
+ * Runs `work` until it finishes, or until the request has to yield or has ended. In the latter case, aborts the signal
+ * passed to `work` and does not wait for `work` to return.
+ *
+ * Crash safety: the reason to yield is stored in the database, so a step that reruns after a crash sees it before doing
+ * anything.
+ *
+ * @throws TerminalError "interrupted".
+ */
+export async function runUntilPreempted<Result>(
+  machine: Dependencies,
+  claim: RequestRef,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  requirePrecedence(await readPrecedence(machine, claim));
+  const done = new AbortController();
+  const both = AbortSignal.any([signal, done.signal]);
+  const overtaken = waitUntil(machine, both, async () => {
+    const { state, recheckAt } = await readPrecedence(machine, claim);
+    return { isMet: state !== "first", recheckAt };
+  });
+  try {
+    return await Promise.race([overtaken.then(() => Promise.reject(interruptedError())), work(both)]);
+  } catch (error) {
+    // The error may mean that a later request stopped the instances, and the region noticed first. Report an interruption in
+    // that case.
+    if (!signal.aborted) requirePrecedence(await readPrecedence(machine, claim));
+    throw error;
+  } finally {
+    done.abort();
+  }
+}
+
+export function isInterruption(error: unknown): boolean {
+  return error instanceof TerminalError && error.code === "interrupted";
+}
+
+/**
+ * Stops the instances that a request has started. If `error` is an interruption, the request can resume later. Any other
+ * error fails the request.
+ */
+export async function stopStarted(
+  machine: Dependencies,
+  { environment, request }: RequestRef,
+  error: unknown,
+): Promise<void> {
+  const { database, desired, clock } = machine;
+  const { deployment } = request;
+  const hasFailed = !isInterruption(error);
+  if (hasFailed) await failDeployment(machine, deployment, toDeploymentFailure(error));
+  await database.change(async (change) => {
+    await dispatch(change, environment, "standDown", { ...request, hasFailed }, clock.now());
+    if (request.kind === "wake") await allowWake(change, deployment);
+  });
+  await desired.apply();
+}

@@ -1,0 +1,121 @@
+/** Runs the command line: finds the command, parses its options, runs it, and reports errors. */
+import type { CommandEntry } from "./command-table.ts";
+import type { Command, CommandContext } from "./command.ts";
+import type { Environment } from "./environment.ts";
+import { ExitCode } from "./exit-code.ts";
+import { findCommand, commandName, type FoundCommand } from "./find-command.ts";
+import { Output } from "./output/output.ts";
+import { parseOptions } from "./parse-options.ts";
+
+/** Runs one command line and returns its exit code. Never throws. */
+export async function runCommandLine(argv: readonly string[], environment: Environment): Promise<ExitCode> {
+  const early = argsBeforeDashes(argv);
+  const out = new Output(environment, {
+    json: early.includes("--json"),
+    noColour: early.includes("--no-color"),
+  });
+  try {
+    return await dispatch(argv, environment, out);
+  } catch (error) {
+    const { errorReportLines, toErrorReport } = await import("./error-report.ts");
+    const adminUrl = /(?:^|\n)--(?:admin-url|against)[=\n]([^\n]*)/.exec(early.join("\n"))?.[1];
+    const failure = toErrorReport(error, { variables: environment.variables, adminUrl });
+    out.error(out.isJson ? [JSON.stringify(failure)] : errorReportLines(failure, out.paintNote));
+    return failure.exitCode;
+  }
+}
+
+async function dispatch(argv: readonly string[], environment: Environment, out: Output): Promise<ExitCode> {
+  const found = findCommand(argv[0] === "--version" || argv[0] === "-v" ? ["version"] : argv);
+  const named = found.path.at(-1);
+  const entry = isHelpRequest(found) ? named : (defaultSubcommand(named) ?? named);
+  if (entry === undefined || "subcommands" in entry) return showGroup(found, entry, out);
+  const command = await entry.load();
+  const name = commandName(found.path);
+  const { options, args } = parseOptions(name, command, found.rest);
+  if (options["help"] === true) {
+    await showCommand(name, entry.summary, command, out);
+    return ExitCode.ok;
+  }
+  const context: CommandContext = {
+    options: options as CommandContext["options"],
+    args,
+    out,
+    environment,
+    help: (path) => showHelp(path, out),
+  };
+  return (await command.run(context)) ?? ExitCode.ok;
+}
+
+function defaultSubcommand(entry: CommandEntry | undefined): CommandEntry | undefined {
+  if (entry === undefined || !("subcommands" in entry)) return undefined;
+  return entry.subcommands.find(({ isDefault }) => isDefault === true);
+}
+
+function isHelpRequest({ rest }: FoundCommand): boolean {
+  return rest.some((word) => word === "--help" || word === "-h");
+}
+
+/**
+ * Shows the help for a command group, which cannot be run itself. It is a usage error to specify a group with neither a
+ * subcommand nor --help.
+ */
+async function showGroup(
+  found: FoundCommand,
+  entry: CommandEntry | undefined,
+  out: Output,
+): Promise<ExitCode> {
+  const isAsked = found.path.length === 0 || isHelpRequest(found);
+  const unknown = found.rest.find((word) => word.startsWith("-") && !["--help", "-h"].includes(word));
+  if (!isAsked && unknown === undefined) {
+    const { usageError } = await import("./cli-error.ts");
+    const names = entry !== undefined && "subcommands" in entry ? entry.subcommands : [];
+    throw usageError(`holdfast ${commandName(found.path)} requires a subcommand`, {
+      hint: `Available commands: ${names.map(({ name }) => name).join(", ")}.`,
+    });
+  }
+  await showHelp(
+    found.path.map(({ name }) => name),
+    out,
+  );
+  return isAsked ? ExitCode.ok : ExitCode.usage;
+}
+
+async function showHelp(argv: readonly string[], out: Output): Promise<void> {
+  const { groupHelp, overviewHelp } = await import("./help-text.ts");
+  const { path } = findCommand(argv);
+  const entry = path.at(-1);
+  if (entry === undefined) {
+    const { programVersion } = await import("./program-version.ts");
+    const { commandTable } = await import("./command-table.ts");
+    out.result({ version: programVersion, commands: summaries(commandTable) }, () => {
+      for (const line of overviewHelp(programVersion, out.paint)) out.print(line);
+    });
+    return;
+  }
+  const name = commandName(path);
+  if (!("subcommands" in entry)) {
+    await showCommand(name, entry.summary, await entry.load(), out);
+    return;
+  }
+  out.result({ name, summary: entry.summary, commands: summaries(entry.subcommands) }, () => {
+    for (const line of groupHelp(name, entry, out.paint)) out.print(line);
+  });
+}
+
+async function showCommand(name: string, summary: string, command: Command, out: Output): Promise<void> {
+  const { commandHelpJson, commandHelp } = await import("./help-text.ts");
+  out.result(commandHelpJson(name, summary, command), () => {
+    for (const line of commandHelp(name, summary, command, out.paint)) out.print(line);
+  });
+}
+
+function summaries(entries: readonly CommandEntry[]): object[] {
+  return entries.filter(({ isHidden }) => isHidden !== true).map(({ name, summary }) => ({ name, summary }));
+}
+
+/** Returns the arguments before "--", which are the only ones that can be options. */
+function argsBeforeDashes(argv: readonly string[]): readonly string[] {
+  const end = argv.indexOf("--");
+  return end === -1 ? argv : argv.slice(0, end);
+}

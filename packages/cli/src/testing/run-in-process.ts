@@ -1,0 +1,33 @@
+/** Runs commands in the test process, in an environment that captures their output. */
+import { Readable } from "node:stream";
+
+import type { Environment } from "../environment.ts";
+import { runCommandLine } from "../run-command-line.ts";
+
+export type CapturedOutput = { readonly code: number; readonly stdout: string; readonly stderr: string };
+
+export async function runInProcess(
+  argv: readonly string[],
+  options: {
+    readonly variables?: Readonly<Record<string, string>>;
+    readonly isTerminal?: boolean;
+    readonly stdin?: string;
+    readonly directory?: string;
+    /** The clock. Defaults to a fixed time. */
+    readonly now?: () => number;
+  } = {},
+): Promise<CapturedOutput> {
+  let stdout = "";
+  let stderr = "";
+  const isTTY = options.isTerminal === true;
+  const environment: Environment = {
+    variables: options.variables ?? {},
+    stdin: Object.assign(Readable.from([options.stdin ?? ""]), { isTTY }),
+    stdout: { write: (text) => (stdout += text), isTTY, columns: 120 },
+    stderr: { write: (text) => (stderr += text), isTTY },
+    directory: options.directory ?? process.cwd(),
+    now: options.now ?? (() => Date.parse("2030-01-01T00:00:00Z")),
+  };
+  const code = await runCommandLine(argv, environment);
+  return { code, stdout, stderr };
+}

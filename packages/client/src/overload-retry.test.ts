@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { ServerSelector } from "./server-selector.ts";
+import { Transport } from "./transport.ts";
+import { DECODED_VALUES } from "./value-format.ts";
+
+/** Returns a transport to a fake server that rejects the first `rejections` requests. */
+function rejecting(rejections: number, { source = "ingress", seconds = "0", overloadRetries = 2 } = {}) {
+  const seen = { requests: 0 };
+  const send = async (): Promise<Response> =>
+    ++seen.requests > rejections
+      ? Response.json("done")
+      : Response.json(
+          { error: "overloaded", message: "", source },
+          { status: 429, headers: { "retry-after": seconds } },
+        );
+  const transport = new Transport({
+    servers: new ServerSelector("http://server.test", send),
+    headers: {},
+    values: DECODED_VALUES,
+    overloadRetries,
+  });
+  return { seen, call: (signal?: AbortSignal) => transport.json(["a", "b"], { method: "POST", signal }) };
+}
+
+test("a request is retried a limited number of times while the ingress is overloaded", async () => {
+  assert.equal(await rejecting(2).call(), "done");
+  await assert.rejects(rejecting(3).call(), { code: "overloaded" });
+  await assert.rejects(rejecting(1, { overloadRetries: 0, seconds: "7" }).call(), { retryAfterMs: 7_000 });
+});
+
+test("a handler's failure with the same code is not retried", async () => {
+  await assert.rejects(rejecting(1, { source: "invocation" }).call(), { name: "InvocationFailedError" });
+});
+
+test("a retry waits for Retry-After, and a signal ends the wait", async () => {
+  const { seen, call } = rejecting(1, { seconds: "3600" });
+  await assert.rejects(call(AbortSignal.timeout(20)), { name: "TimeoutError" });
+  assert.equal(seen.requests, 1);
+});

@@ -1,0 +1,170 @@
+/** The frame around every page: navigation, server health and sign-in. */
+
+import type { HealthInfo } from "@holdfast/client";
+import type { ServerCounts } from "@holdfast/protocol";
+import {
+  AppShell,
+  EmptyState,
+  linkTo,
+  type NavigationCount,
+  type Route,
+  SignIn,
+  useRoute,
+  UserText,
+} from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useMemo, useState } from "preact/hooks";
+
+import { IncidentsChangeContext } from "../incidents/use-incidents.ts";
+import { consoleSearch } from "../search/console-search.ts";
+import { RemediationProvider } from "../services/remediation-buttons.tsx";
+import { LiveUpdates } from "./live-updates.ts";
+import { PAGES } from "./page-table.tsx";
+import { Page } from "./page.tsx";
+import { ServerProblems, ServerStatus } from "./server-status.tsx";
+import {
+  createAdminClient,
+  IdentityProvider,
+  isUnauthorized,
+  SessionProvider,
+  storedToken,
+  storeToken,
+  useSession,
+  type Session,
+} from "./session.ts";
+import { useFetch } from "./use-fetch.ts";
+
+const HEALTH_MS = 5_000;
+const IDENTITY_MS = 60_000;
+
+export function ConsoleApp(): JSX.Element {
+  const [token, setToken] = useState(storedToken);
+  const [isRefused, setIsRefused] = useState(false);
+  const session = useMemo<Session>(() => {
+    const admin = createAdminClient(token);
+    return {
+      admin,
+      live: new LiveUpdates(admin),
+      hasToken: token !== undefined,
+      end: () => {
+        storeToken(undefined);
+        setIsRefused(true);
+      },
+    };
+  }, [token]);
+  if (isRefused) {
+    const enter = (provided: string): void => {
+      storeToken(provided);
+      setToken(provided);
+      setIsRefused(false);
+    };
+    return (
+      <SignIn
+        logo="anchor"
+        heading="Sign in to Holdfast"
+        label="Admin token"
+        check={checkToken}
+        onToken={enter}
+      >
+        Enter a token that is configured in the server's <code>admin.token</code> or <code>admin.tokens</code>{" "}
+        setting.
+      </SignIn>
+    );
+  }
+  return (
+    <SessionProvider value={session}>
+      <Frame />
+    </SessionProvider>
+  );
+}
+
+async function checkToken(token: string): Promise<boolean> {
+  try {
+    await createAdminClient(token).whoami();
+    return true;
+  } catch (error) {
+    if (isUnauthorized(error)) return false;
+    throw error;
+  }
+}
+
+function Frame(): JSX.Element {
+  const { admin, hasToken, end } = useSession();
+  const route = useRoute();
+  const health = useFetch(() => admin.health(), [], HEALTH_MS);
+  const { value: identity } = useFetch(() => admin.whoami(), [], IDENTITY_MS);
+  const counts = navigationCounts(useFetch(() => admin.counts(), [], HEALTH_MS).value, health.value);
+  const pages = PAGES.map((page) => ({ ...page, count: counts[page.section] }));
+  const account = hasToken && (
+    <>
+      {identity !== undefined && (
+        <span class="who">
+          {identity.name !== undefined && (
+            <>
+              <UserText>{identity.name}</UserText>,{" "}
+            </>
+          )}
+          {identity.role}
+        </span>
+      )}
+      <button class="plain" onClick={end}>
+        Sign out
+      </button>
+    </>
+  );
+  return (
+    <IdentityProvider value={identity}>
+      <AppShell
+        name="Holdfast"
+        place={route}
+        logo="anchor"
+        pages={pages}
+        search={consoleSearch(admin)}
+        status={<ServerStatus health={health} />}
+        account={account}
+      >
+        <ServerProblems health={health} />
+        <RemediationProvider onChange={health.askAgain}>
+          <IncidentsChangeContext.Provider value={health.askAgain}>
+            <CurrentPage place={route} key={route.path.join("/")} />
+          </IncidentsChangeContext.Provider>
+        </RemediationProvider>
+      </AppShell>
+    </IdentityProvider>
+  );
+}
+
+function CurrentPage({ place: { path, query } }: { readonly place: Route }): JSX.Element {
+  const [section = "", ...rest] = path;
+  const shown = PAGES.find((page) => page.section === section)?.show(rest, query);
+  if (shown !== undefined) return shown;
+  return (
+    <Page title="Page not found">
+      <EmptyState icon="search" title="The console has no page at this address">
+        Check that the URL is complete, or <a href={linkTo([])}>go to the overview</a>.
+      </EmptyState>
+    </Page>
+  );
+}
+
+/** Returns the counts that the navigation shows, by section. */
+function navigationCounts(
+  counts: ServerCounts | undefined,
+  health: HealthInfo | undefined,
+): Readonly<Record<string, NavigationCount>> {
+  const { urgent = 0, canWait = 0, acknowledged = 0 } = health?.incidents ?? {};
+  const tone = urgent > 0 ? "stop" : canWait > 0 ? "retry" : "calm";
+  return {
+    incidents: { value: urgent + canWait + acknowledged, meaning: "open", tone },
+    health: { value: health?.problems.length ?? 0, meaning: "unresolved", tone: "stop" },
+    ...(counts && {
+      invocations: { value: counts.inFlight, meaning: "in flight" },
+      failures: { value: counts.backingOff, meaning: "retrying", tone: "retry" },
+      decisions: { value: counts.decisions, meaning: "pending", tone: "ask" },
+      services: { value: counts.services, meaning: "registered" },
+      schedules: { value: counts.schedules, meaning: "defined" },
+      limits: { value: counts.limitRules, meaning: "defined" },
+      jobs: { value: counts.runningJobs, meaning: "running", tone: "run" },
+    }),
+  };
+}

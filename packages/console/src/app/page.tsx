@@ -1,0 +1,80 @@
+/** A page of the console, with the CLI command and the API request that return the same data. */
+import { shellQuote } from "@holdfast/protocol";
+import {
+  BASE_URL,
+  errorText,
+  linkTo,
+  MessageText,
+  PageLayout,
+  type PageCommand,
+  type PageLayoutProps,
+} from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import { useSession } from "./session.ts";
+import type { FetchState } from "./use-fetch.ts";
+
+/** The CLI's default admin URL. */
+const CLI_ADDRESS = "http://localhost:9070";
+
+type Equivalents = {
+  /** The arguments of the equivalent `holdfast` command. Undefined if there is none. */
+  readonly cli: readonly string[] | undefined;
+  /** The path and query of the equivalent admin API request. */
+  readonly path: string;
+  /** The body to POST. If absent, the request is a GET. */
+  readonly body?: unknown;
+  /** The equivalent SQL statement. */
+  readonly sql?: string | undefined;
+};
+
+type PageProps = Omit<PageLayoutProps, "heading" | "commands"> & {
+  /** Defaults to the title. */
+  readonly heading?: PageLayoutProps["heading"];
+  readonly same?: Equivalents;
+};
+
+export function Page({ title, heading = title, same, ...rest }: PageProps): JSX.Element {
+  const { hasToken } = useSession();
+  const commands = same === undefined ? [] : toCommands(same, hasToken);
+  return <PageLayout title={`${title} · Holdfast`} heading={heading} commands={commands} {...rest} />;
+}
+
+type PlaceholderText = Pick<PageProps, "title" | "heading" | "crumbs"> & {
+  /** The sentence that precedes an error. */
+  readonly failed: string;
+  /** The text shown while loading is slow. Defaults to "Loading…". */
+  readonly slow?: string;
+};
+
+/**
+ * Renders a page that has no data yet. This is deliberately not a component, because the focused heading must remain the
+ * same DOM element when the data arrives.
+ */
+export function placeholderPage({ error, isSlow }: FetchState<unknown>, words: PlaceholderText): JSX.Element {
+  const { failed, slow = "Loading…", ...page } = words;
+  return (
+    <Page {...page} summary={error === undefined ? isSlow && slow : `${failed}.`}>
+      {error !== undefined && (
+        <p class="notice stop sentence">
+          <MessageText>{errorText(error)}</MessageText>
+        </p>
+      )}
+    </Page>
+  );
+}
+
+function toCommands({ cli, path, body, sql }: Equivalents, hasToken: boolean): readonly PageCommand[] {
+  const address = BASE_URL === CLI_ADDRESS ? [] : ["--admin-url", BASE_URL];
+  const holdfast = (words: readonly string[]): string =>
+    ["holdfast", ...words, ...address].map(shellQuote).join(" ");
+  const token = hasToken ? ' --header "authorization: Bearer $HOLDFAST_TOKEN"' : "";
+  const posted = body === undefined ? "" : ` --json ${shellQuote(JSON.stringify(body))}`;
+  return [
+    ...(cli === undefined ? [] : [{ name: "CLI", command: holdfast(cli) }]),
+    ...(sql === undefined
+      ? []
+      : [{ name: "SQL", command: holdfast(["sql", sql]), href: linkTo(["sql"], { q: sql }) }]),
+    { name: "curl", command: `curl${token} ${shellQuote(`${BASE_URL}${path}`)}${posted}` },
+  ];
+}

@@ -1,0 +1,317 @@
+/**
+ * Runs a bulk action: the server counts the matches, the operator confirms, and the page shows the progress. The server
+ * continues the action even if the page is closed.
+ */
+import type { BulkProgress, BulkRequest, InvocationFilter, RestartChoices } from "@holdfast/client";
+import { countNoun, parseDuration } from "@holdfast/protocol";
+import {
+  Dialog,
+  DismissButton,
+  errorText,
+  fieldValue,
+  Form,
+  linkTo,
+  UserText,
+  REASON_FIELD,
+  ReasonField,
+  formatCount,
+} from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { useHasRole, useSession, withReason } from "../app/session.ts";
+import { restartWarnings } from "../jobs/job-text.ts";
+import { toBulkRequest, type BulkActionSpec } from "./bulk-actions.ts";
+import { narrowToDryRun } from "./dry-run-filter.ts";
+import { RestartQuestions, type RestartChoiceProps } from "./restart-choices.tsx";
+import { RestartEditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
+import { ErrorMessage, useAsyncAction } from "./use-async-action.tsx";
+
+const REFUSALS_SHOWN = 10;
+
+type Job = {
+  readonly offer: BulkActionSpec;
+  readonly request: BulkRequest;
+  /** The result of the dry run, until the operator confirms or cancels. */
+  readonly plan?: BulkProgress;
+  readonly progress?: BulkProgress;
+  readonly problem?: string;
+};
+
+type ProgressListener = (progress: BulkProgress) => void;
+
+export type BulkRunner = {
+  /** Starts an action. If `isAsked` is true, first shows the count and waits for confirmation. */
+  readonly begin: (offer: BulkActionSpec, filter: InvocationFilter, isAsked: boolean) => void;
+  readonly isBusy: boolean;
+  /** The id of the current action, once the server has accepted it. */
+  readonly jobId: string | undefined;
+  /** True if the token's role allows bulk actions. */
+  readonly isAllowed: boolean;
+  /** The confirmation dialog, the progress and the result. */
+  readonly shown: JSX.Element;
+};
+
+/** `defaultReason` is recorded if the operator enters no reason. */
+export function useBulkAction(onDone: () => void, defaultReason = ""): BulkRunner {
+  const { admin } = useSession();
+  const [job, setJob] = useState<Job>();
+  const [isBusy, setIsBusy] = useState(false);
+  const [isOpen, setIsOpen] = useState(false);
+  const isAllowed = useHasRole("operator");
+  const follow = async (request: BulkRequest, see: ProgressListener, reason = ""): Promise<void> => {
+    try {
+      const started = await withReason(admin, reason || defaultReason).invocations.bulk(request);
+      for await (const progress of admin.invocations.followBulk(started)) see(progress);
+    } catch (error) {
+      setJob((last) => last && { ...last, problem: errorText(error) });
+    }
+  };
+  const run = async ({ offer, request: requested, plan }: Job, reason?: string): Promise<void> => {
+    const request = { ...requested, filter: narrowToDryRun(requested.filter, plan) };
+    setIsOpen(false);
+    setIsBusy(true);
+    await follow(request, (progress) => setJob({ offer, request, progress }), reason);
+    setIsBusy(false);
+    onDone();
+  };
+  const ask = (offer: BulkActionSpec, request: BulkRequest): void => {
+    setJob({ offer, request });
+    // A response may arrive after the operator has closed the dialog or opened another one.
+    void follow({ ...request, dryRun: true }, (plan) =>
+      setJob((last) => (last?.request === request ? { ...last, plan } : last)),
+    );
+  };
+  const begin: BulkRunner["begin"] = (offer, filter, isAsked) => {
+    const request = toBulkRequest(offer, filter);
+    setJob({ offer, request });
+    if (!isAsked) return void run({ offer, request });
+    setIsOpen(true);
+    ask(offer, request);
+  };
+  const leave = (): void => {
+    setIsOpen(false);
+    setJob(undefined);
+  };
+  const { progress, plan, problem } = job ?? {};
+  return {
+    begin,
+    isBusy,
+    isAllowed,
+    jobId: progress?.id,
+    shown: (
+      <>
+        {isOpen && job !== undefined && (
+          <Dialog isFinal aria-labelledby="bulk-question" onClose={leave}>
+            <Confirmation
+              job={job}
+              plan={plan}
+              onPreview={(edit, choices) => ask(job.offer, { ...withEdit(job, edit), ...choices })}
+              onYes={(reason, delay) => void run(withDelay(job, delay), reason)}
+            />
+          </Dialog>
+        )}
+        {job !== undefined && progress !== undefined && (
+          <Progress offer={job.offer} progress={progress} hasProblem={problem !== undefined} />
+        )}
+        <p class="problem" role="alert">
+          {isOpen ? undefined : problem}
+        </p>
+      </>
+    ),
+  };
+}
+
+const withDelay = (job: Job, delay: string | undefined): Job =>
+  delay === undefined ? job : { ...job, request: { ...job.request, delay } };
+
+/**
+ * Applies an edit to the request. If the edit replaces a step's result, the invocations resume after that step, regardless
+ * of the offer's `fromCommand`.
+ */
+function withEdit({ offer, request: { filter } }: Job, edit: RestartEdit): BulkRequest {
+  const { fromCommand: _, ...rest } = offer.request;
+  return { ...(edit.result === undefined ? offer.request : rest), ...edit, filter };
+}
+
+type ConfirmationProps = {
+  readonly onPreview: (edit: RestartEdit, choices: RestartChoices) => void;
+  readonly job: Job;
+  readonly plan: BulkProgress | undefined;
+  /** Called on confirmation. `delay` is the new start delay for invocations that have not started. */
+  readonly onYes: (reason: string, delay: string | undefined) => void;
+};
+
+function Confirmation({
+  job: { offer, request, problem },
+  plan,
+  onPreview,
+  onYes,
+}: ConfirmationProps): JSX.Element {
+  const [delay, setDelay] = useState(offer.request.delay);
+  const [isTyped, setIsTyped] = useState(false);
+  const [edit, setEdit] = useState<RestartEdit>({});
+  const [choices, setChoices] = useState<RestartChoices>({});
+  const [previewed, setPreviewed] = useState(choices);
+  const choice: RestartChoiceProps = { choices, onChange: setChoices };
+  const preview = (applied: RestartEdit): void => {
+    setEdit(applied);
+    setPreviewed(choices);
+    onPreview(applied, choices);
+  };
+  const isFromFailure = request.fromCommand === "failed";
+  const isNoTime = delay !== undefined && parseDuration(delay) === undefined;
+  const count = plan?.finished === true ? plan.done : undefined;
+  return (
+    <>
+      <h2 id="bulk-question">
+        {count === 0 && plan?.questions ? "These restarts need your choices" : titleText(offer, count)}
+      </h2>
+      {count === undefined && problem === undefined && (
+        <p role="status">Counting… {plan !== undefined && plan.matched > 0 && formatCount(plan.matched)}</p>
+      )}
+      <ErrorMessage text={problem ?? plan?.stopped} />
+      {count !== 0 && offer.warning !== undefined && <p>{warningText(offer, request)}</p>}
+      {count !== 0 && delay !== undefined && <DelayField delay={delay} onChange={setDelay} />}
+      {offer.request.action === "restart" && (
+        <RestartEditForm
+          onTyped={() => setIsTyped(true)}
+          onEdit={(typed) => {
+            setIsTyped(false);
+            preview(typed);
+          }}
+        />
+      )}
+      {offer.request.action === "move" && <MoveDetails plan={plan} />}
+      <RestartQuestions questions={plan?.questions} canReread={isFromFailure} {...choice} />
+      {plan?.steps !== undefined && (
+        <StepCounts steps={plan.steps} choice={isFromFailure ? choice : undefined} />
+      )}
+      {plan?.finished === true && <UnchangedList progress={plan} />}
+      <Form onSubmit={(event) => onYes(fieldValue(event, REASON_FIELD), delay)}>
+        {count !== undefined && count > 0 && <ReasonField />}
+        <div class="actions">
+          {choices !== previewed && (
+            <button type="button" class="main" onClick={() => preview(edit)}>
+              Preview
+            </button>
+          )}
+          {count !== undefined && count > 0 && choices === previewed && (
+            <button
+              class={offer.request.action === "kill" ? "main final" : "main"}
+              disabled={isNoTime || isTyped}
+            >
+              {offer.toDo(formatCount(count))}
+            </button>
+          )}
+          <DismissButton>
+            {count === 0 ? "Close" : offer.request.action === "cancel" ? "Keep invocations" : "Cancel"}
+          </DismissButton>
+        </div>
+      </Form>
+    </>
+  );
+}
+
+type DelayFieldProps = { readonly delay: string; readonly onChange: (delay: string) => void };
+
+function DelayField({ delay, onChange }: DelayFieldProps): JSX.Element {
+  return (
+    <label>
+      Start in{" "}
+      <input
+        value={delay}
+        aria-invalid={parseDuration(delay) === undefined}
+        placeholder="10m, 2h or 3d"
+        onInput={({ currentTarget }) => onChange(currentTarget.value)}
+      />
+    </label>
+  );
+}
+
+/** Shows where the invocations would move, and how many of them were not fully checked. */
+function MoveDetails({ plan }: { readonly plan: BulkProgress | undefined }): JSX.Element | null {
+  if (plan?.reasons === undefined) return null;
+  return (
+    <ul class="lines">
+      {plan.reasons.map(({ reason, count }) => (
+        <li key={reason}>{`${formatCount(count)} would be ${reason}`}</li>
+      ))}
+    </ul>
+  );
+}
+
+function warningText({ warning }: BulkActionSpec, { result }: BulkRequest): string | undefined {
+  if (result === undefined) return warning;
+  return "New invocations keep all steps up to this one and repeat the later steps, including those that succeeded. The original invocations are not changed.";
+}
+
+function titleText({ toDo }: BulkActionSpec, count: number | undefined): string {
+  if (count === 0) return "This action does not apply to any of these invocations";
+  if (count === undefined) return `${toDo("these invocations")}?`;
+  return `${toDo(countNoun(count, "invocation"))}?`;
+}
+
+type ProgressProps = {
+  readonly offer: BulkActionSpec;
+  readonly progress: BulkProgress;
+  readonly hasProblem: boolean;
+};
+
+function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
+  const { admin } = useSession();
+  const { problem, perform } = useAsyncAction();
+  const onStop = (): void => void perform(async () => void (await admin.invocations.stopBulk(progress.id)));
+  const { matched, done, failedCount, leftOutCount, finished, stopped } = progress;
+  return (
+    <div class="bulk-progress">
+      {!finished && !hasProblem && (
+        <p>
+          <progress
+            max={Math.max(1, matched)}
+            value={done + failedCount + leftOutCount}
+            aria-label={offer.name}
+          />{" "}
+          {formatCount(done)} of {formatCount(matched)} <button onClick={onStop}>Stop</button>
+        </p>
+      )}
+      {!finished && problem !== undefined && <ErrorMessage text={problem} />}
+      <p role="status">
+        {finished && `${formatCount(done)} ${offer.done}. `}
+        {stopped !== undefined && `Ended early: ${stopped}. `}
+        {restartWarnings(progress)}
+        <a href={linkTo(["jobs", progress.id])}>View job</a>
+      </p>
+      {finished && <UnchangedList progress={progress} />}
+    </div>
+  );
+}
+
+/** Lists the invocations that were or would be left unchanged, with the reasons. */
+function UnchangedList({ progress }: { readonly progress: BulkProgress }): JSX.Element | null {
+  const { dryRun, failedCount, failed, leftOutCount, leftOut } = progress;
+  if (failedCount + leftOutCount === 0) return null;
+  const each = [
+    ...failed.map(({ id, message }) => ({ id, why: message })),
+    ...leftOut.map(({ id, reason }) => ({ id, why: reason })),
+  ];
+  return (
+    <details>
+      <summary>
+        {formatCount(failedCount + leftOutCount)} {dryRun ? "would not be changed" : "not changed"}
+      </summary>
+      <ul class="lines">
+        {each.slice(0, REFUSALS_SHOWN).map(({ id, why }) => (
+          <li key={id}>
+            <a href={linkTo(["invocations", id])}>
+              <code>{id}</code>
+            </a>
+            <span class="more">
+              <UserText>{why}</UserText>
+            </span>
+          </li>
+        ))}
+      </ul>
+    </details>
+  );
+}

@@ -1,0 +1,70 @@
+/**
+ * Lists the promises that a workflow is not yet waiting for. If one is settled in advance, the workflow continues
+ * immediately when it reaches that promise.
+ */
+import type { InvocationDetail } from "@holdfast/client";
+import { errorText, UserText } from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { useHasRole, useSession } from "../app/session.ts";
+import { useFetch } from "../app/use-fetch.ts";
+import { InvocationInput } from "../invocations/invocation-values.tsx";
+import { DecisionForm } from "./decision-form.tsx";
+
+type UpcomingProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
+
+export function UpcomingPromises({ detail, onDone }: UpcomingProps): JSX.Element | null {
+  const [isOpen, setIsOpen] = useState(false);
+  if (!useHasRole("operator")) return null;
+  return (
+    <details class="ahead" onToggle={({ currentTarget: { open } }) => setIsOpen(open)}>
+      <summary>Resolve or reject a promise in advance</summary>
+      {isOpen && <UpcomingList detail={detail} onDone={onDone} />}
+    </details>
+  );
+}
+
+function UpcomingList({ detail, onDone }: UpcomingProps): JSX.Element {
+  const { admin } = useSession();
+  const { service, key = "", scope, decisions = [] } = detail;
+  const { value, error, askAgain } = useFetch(async () => {
+    const [promises, { handlers }] = await Promise.all([
+      admin.promises(service, key, scope === undefined ? {} : { scope }),
+      admin.services.get(service),
+    ]);
+    return { promises, schemas: handlers.find(({ kind }) => kind === "run")?.promises ?? {} };
+  }, [service, key, scope]);
+  const [chosen, setChosen] = useState<string>();
+  const [message, setSaid] = useState("");
+  if (value === undefined) return <p class="lead">{error !== undefined && errorText(error)}</p>;
+  const waited = new Set(decisions.map(({ promise }) => promise));
+  const open = value.promises.filter(({ name, status }) => status === "pending" && !waited.has(name));
+  return (
+    <>
+      <p role="status">{message}</p>
+      {open.length === 0 && <p class="lead">There are no other pending promises.</p>}
+      <div class="actions">
+        {open.map(({ name }) => (
+          <button key={name} aria-pressed={name === chosen} onClick={() => setChosen(name)}>
+            <UserText>{name}</UserText>
+          </button>
+        ))}
+      </div>
+      {chosen !== undefined && <InvocationInput id={detail.id} />}
+      {chosen !== undefined && (
+        <DecisionForm
+          key={chosen}
+          decision={{ promise: chosen, schema: value.schemas[chosen] }}
+          workflow={detail}
+          onDone={(text) => {
+            setSaid(text);
+            setChosen(undefined);
+            askAgain();
+            onDone();
+          }}
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,174 @@
+/** Lists the servers that share a log, with the leader, each follower's lag, and a handover button. */
+import type { ClusterInfo, ClusterPartitionInfo, ClusterServerInfo } from "@holdfast/client";
+import { UserText, ConfirmDialog, formatCount, StatusIcon } from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { useHasRole, useSession, withReason } from "../app/session.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+
+type ServersProps = {
+  readonly cluster: ClusterInfo;
+  readonly now: number;
+  readonly onDone: () => void;
+};
+
+export function ClusterServers({ cluster, now, onDone }: ServersProps): JSX.Element {
+  const { servers, partitions } = cluster;
+  const all = [servers, ...(partitions ?? []).map((each) => each.servers)].flat();
+  const distinct = [...new Map(all.map((server) => [server.name, server])).values()];
+  return (
+    <>
+      <h2>
+        Servers <span>{distinct.length}</span>
+      </h2>
+      <ul class="lines servers">
+        {distinct.map((server) => (
+          <li key={server.name}>
+            {partitions === undefined ? (
+              <Server server={server} now={now} />
+            ) : (
+              <PartitionedServer server={server} partitions={partitions} />
+            )}
+          </li>
+        ))}
+      </ul>
+      {partitions?.map(({ id, servers: { length } }) =>
+        length === 0 || (length === 1 && distinct.length > 1) ? (
+          <p class="lead" key={id}>
+            <StatusIcon mark="fail" />{" "}
+            {length === 0
+              ? `The leader of partition ${id} did not respond.`
+              : `Partition ${id} has no followers, so no server can take over if its leader fails.`}
+          </p>
+        ) : null,
+      )}
+      {distinct.length === 1 ? (
+        <p class="lead">
+          <StatusIcon mark="fail" /> There are no followers, so no server can take over if this one fails.
+        </p>
+      ) : (
+        <HandOver leading={servers[0]?.name ?? ""} hasPartitions={partitions !== undefined} onDone={onDone} />
+      )}
+    </>
+  );
+}
+
+/** Omits the address, because a server has a different one for each partition. */
+function PartitionedServer({
+  server: { name, version },
+  partitions,
+}: {
+  readonly server: ClusterServerInfo;
+  readonly partitions: readonly ClusterPartitionInfo[];
+}): JSX.Element {
+  const roles = partitions.flatMap(({ id, servers }) =>
+    servers.filter((each) => each.name === name).map(({ role, behind }) => ({ id, role, behind })),
+  );
+  const led = roles.filter(({ role }) => role === "leading");
+  const followed = roles.filter(({ role }) => role === "following");
+  const behind = followed.reduce((sum, each) => sum + each.behind, 0);
+  return (
+    <>
+      <strong>
+        <UserText>{name}</UserText>
+      </strong>
+      <span>
+        {led.length > 0 && <StatusIcon mark="run" />} Leads {partitionsText(led)}
+      </span>
+      <span>
+        {followed.length > 0 &&
+          `Follows ${partitionsText(followed)} (${behind === 0 ? "up to date" : `${formatCount(behind)} entries behind`})`}
+      </span>
+      <span class="more">{version}</span>
+    </>
+  );
+}
+
+function partitionsText(partitions: ReadonlyArray<{ readonly id: number }>): string {
+  if (partitions.length === 0) return "no partitions";
+  return `${partitions.length === 1 ? "partition" : "partitions"} ${partitions.map(({ id }) => id).join(", ")}`;
+}
+
+function Server({
+  server: { name, role, since, behind, version, address },
+  now,
+}: {
+  readonly server: ClusterServerInfo;
+  readonly now: number;
+}): JSX.Element {
+  const isLeading = role === "leading";
+  return (
+    <>
+      <strong>
+        <UserText>{name}</UserText>
+      </strong>
+      <span>
+        {isLeading && <StatusIcon mark="run" />} {isLeading ? "Leader" : "Follower"} since{" "}
+        <Timestamp at={since} now={now} />
+      </span>
+      <span>{!isLeading && (behind === 0 ? "Up to date" : `${formatCount(behind)} entries behind`)}</span>
+      <span class="more">
+        {version} at {address}
+      </span>
+    </>
+  );
+}
+
+function HandOver({
+  leading,
+  hasPartitions,
+  onDone,
+}: {
+  readonly leading: string;
+  readonly hasPartitions: boolean;
+  readonly onDone: () => void;
+}): JSX.Element | null {
+  const { admin } = useSession();
+  const [isAsked, setIsAsked] = useState(false);
+  const [message, setSaid] = useState("");
+  const { isBusy, problem, perform } = useAsyncAction();
+  if (!useHasRole("operator")) return null;
+  const role = hasPartitions ? "the leader of partition 0" : "the leader";
+  const takeOver = hasPartitions
+    ? "the other servers take over all of its partitions"
+    : "another server takes over all work";
+  const handOver = (reason = ""): Promise<void> =>
+    perform(async () => {
+      setSaid("");
+      const next = (await withReason(admin, reason).handOver()).servers[0]?.name ?? "";
+      setSaid(
+        next === leading
+          ? `No other server took over. ${leading} is still ${role}.`
+          : `${next} is now ${role}.`,
+      );
+      onDone();
+    });
+  return (
+    <>
+      <div class="actions">
+        <button disabled={isBusy} onClick={() => setIsAsked(true)}>
+          Hand over leadership…
+        </button>
+        <span role="status">{isBusy ? "Handing over…" : message}</span>
+      </div>
+      <ErrorMessage text={problem} />
+      {isAsked && (
+        <ConfirmDialog
+          title="Hand over leadership?"
+          yes="Hand over"
+          no="Cancel"
+          takesReason
+          onYes={(reason) => void handOver(reason)}
+          onEnd={() => setIsAsked(false)}
+        >
+          <p>
+            {leading} finishes the requests that it has accepted, and {takeOver}. No requests fail, but some
+            may be briefly delayed.
+          </p>
+        </ConfirmDialog>
+      )}
+    </>
+  );
+}

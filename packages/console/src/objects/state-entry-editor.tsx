@@ -1,0 +1,115 @@
+/**
+ * Edits one state entry. If the state has changed since it was read, the form shows the server's current value alongside the
+ * edited value.
+ */
+import { HoldfastClientError, type StateInfo } from "@holdfast/client";
+import { fieldValue, Form, UserText, useConfirmation } from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { StoredValue } from "../components/stored-value.tsx";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { toValuePreview, formatJson } from "../components/value-text.ts";
+import { parseJsonInput } from "../forms/json-input.ts";
+
+type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly remove?: readonly string[] };
+
+type EntryEditorProps = {
+  readonly state: StateInfo;
+  /** The name of the entry. Undefined for a new entry. */
+  readonly entry: string | undefined;
+  readonly save: (change: Change, expectedVersion: number) => Promise<unknown>;
+  readonly read: () => Promise<StateInfo>;
+  readonly onDone: () => void;
+};
+
+export function StateEntryEditor({ state, entry, save, read, onDone }: EntryEditorProps): JSX.Element {
+  /** The server's current state, after a version conflict. */
+  const [theirs, setTheirs] = useState<StateInfo>();
+  const { isBusy, problem, perform, submitting } = useAsyncAction();
+  const { ask, dialog } = useConfirmation();
+
+  const apply = async (change: Change): Promise<void> => {
+    try {
+      await save(change, (theirs ?? state).version);
+      onDone();
+    } catch (error) {
+      const isConflict = error instanceof HoldfastClientError && error.code === "state-version-conflict";
+      if (!isConflict) throw error;
+      setTheirs(await read());
+    }
+  };
+  const submit = submitting((event) => apply(readChange(event, entry, theirs ?? state)));
+  const remove = (name: string): void =>
+    ask({
+      title: `Remove the entry ${name}?`,
+      text: "Its value is deleted permanently.",
+      yes: "Remove entry",
+      onYes: () => void perform(() => apply({ remove: [name] })),
+    });
+  return (
+    <>
+      <Form class="editor" onSubmit={submit}>
+        {entry === undefined && <NameField />}
+        {theirs !== undefined && <ServerValue state={theirs} entry={entry} />}
+        <label>
+          {entry === undefined ? "Value" : <UserText>{entry}</UserText>}{" "}
+          <span>as JSON{theirs && ", your version"}</span>
+          <textarea
+            name="value"
+            rows={5}
+            spellcheck={false}
+            defaultValue={entry === undefined ? "" : formatJson(state.entries[entry])}
+            aria-invalid={problem !== undefined}
+          />
+        </label>
+        <div class="actions">
+          <button class="main" disabled={isBusy}>
+            {theirs === undefined ? "Save" : "Overwrite"}
+          </button>
+          {entry !== undefined && (
+            <button class="final" type="button" disabled={isBusy} onClick={() => remove(entry)}>
+              Remove entry…
+            </button>
+          )}
+          <button type="button" onClick={onDone}>
+            {theirs === undefined ? "Cancel" : "Discard my changes"}
+          </button>
+        </div>
+        <ErrorMessage text={problem} />
+      </Form>
+      {dialog}
+    </>
+  );
+}
+
+function NameField(): JSX.Element {
+  return (
+    <label>
+      Name
+      <input name="name" autocomplete="off" spellcheck={false} />
+    </label>
+  );
+}
+
+function readChange(event: SubmitEvent, entry: string | undefined, { entries }: StateInfo): Change {
+  const name = entry ?? fieldValue(event, "name");
+  if (name === "") throw new Error("Enter a name for the entry.");
+  if (entry === undefined && Object.hasOwn(entries, name))
+    throw new Error(`Entry ${name} already exists. Edit that entry instead.`);
+  return { entries: { [name]: parseJsonInput(fieldValue(event, "value")) } };
+}
+
+type ServerValueProps = { readonly state: StateInfo; readonly entry: string | undefined };
+
+function ServerValue({ state: { entries, version }, entry }: ServerValueProps): JSX.Element {
+  return (
+    <>
+      <ErrorMessage text="The state was changed after you opened it. Your changes have not been saved." />
+      <StoredValue
+        label={`Current value (version ${version})`}
+        value={toValuePreview(entry === undefined ? "" : formatJson(entries[entry]))}
+      />
+    </>
+  );
+}

@@ -1,0 +1,121 @@
+import {
+  formatCheckHeadline,
+  formatCheckCaveats,
+  formerTriggerName,
+  TRIGGER_KIND_LABELS,
+  triggerWarnings,
+  type TriggerChange,
+} from "@holdfast/protocol";
+import { UserText, StatusIcon } from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import { ScheduleWarnings } from "../schedules/schedule-warnings.tsx";
+import type { RegistrationPreview } from "./registration-preview.ts";
+import { ReplayCheckGroups, ScheduleFindings } from "./replay-check-groups.tsx";
+
+const WORDS = {
+  added: "will be added",
+  updated: "will be updated",
+  unchanged: "has the same handlers",
+  removed: "will be removed",
+} as const;
+
+const TRIGGER_CHANGES = {
+  added: "will be added",
+  removed: "will be removed",
+  renamed: "will be renamed",
+  changed: "will change",
+  "left-behind": "will keep running the old code",
+  doubled: "will be doubled",
+} as const;
+
+export function RegistrationChanges({ trial }: { readonly trial: RegistrationPreview }): JSX.Element {
+  const { triggers, objections, open } = trial;
+  // The response repeats the warnings of triggers among those of services.
+  const repeated = new Set(triggerWarnings(triggers));
+  const changes = trial.changes.map((each) => ({
+    ...each,
+    warnings: each.warnings.filter((warning) => !repeated.has(warning)),
+  }));
+  return (
+    <>
+      <ul class="lines">
+        {changes.map(({ service, change, handlersAdded, handlersRemoved, warnings }) => (
+          <li key={service}>
+            <UserText>{service}</UserText> {WORDS[change]}
+            {warnings.length > 0 && (
+              <span class="more">
+                <b>{warnings.join("; ")}</b>
+              </span>
+            )}
+            {change !== "added" && handlersAdded.length > 0 && (
+              <span class="more">
+                added handlers: <UserText>{handlersAdded.join(", ")}</UserText>
+              </span>
+            )}
+            {handlersRemoved.length > 0 && (
+              <span class="more">
+                <b>
+                  removed handlers: <UserText>{handlersRemoved.join(", ")}</UserText>
+                </b>
+              </span>
+            )}
+          </li>
+        ))}
+      </ul>
+      {triggers.length > 0 && (
+        <ul class="lines" aria-label="Triggers">
+          {triggers.map((trigger) => (
+            <Trigger
+              key={[trigger.kind, trigger.name, trigger.service, trigger.handler].join()}
+              trigger={trigger}
+            />
+          ))}
+        </ul>
+      )}
+      <ScheduleWarnings warnings={changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings)} />
+      {open !== undefined && (
+        <>
+          <p>
+            Compatibility check: <b>{formatCheckHeadline(open.check)}</b>
+          </p>
+          <ReplayCheckGroups groups={open.check.groups} />
+          <ScheduleFindings findings={open.check.schedules.findings} />
+          <p>
+            <bdi>{[...formatCheckCaveats(open.check), ...open.sentences].join(" ")}</bdi>
+          </p>
+        </>
+      )}
+      {objections.map((text) => (
+        <p key={text} class="problem">
+          <StatusIcon mark="fail" /> <bdi>{text}</bdi>
+        </p>
+      ))}
+    </>
+  );
+}
+
+function Trigger({ trigger }: { readonly trigger: TriggerChange }): JSX.Element {
+  const { kind, name, service, handler, change, warning } = trigger;
+  const former = formerTriggerName(trigger);
+  return (
+    <li>
+      <span>
+        The {TRIGGER_KIND_LABELS[kind]} <UserText>{name}</UserText> {TRIGGER_CHANGES[change]}
+      </span>
+      <span class="more">
+        handler: <UserText>{`${service}/${handler}`}</UserText>
+        {former !== undefined && (
+          <>
+            , former name: <UserText>{former}</UserText>
+          </>
+        )}
+      </span>
+      {warning !== undefined && (
+        <span class="more">
+          <StatusIcon mark="warn" /> <bdi>{warning}</bdi>
+        </span>
+      )}
+    </li>
+  );
+}

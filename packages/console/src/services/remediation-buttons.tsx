@@ -1,0 +1,79 @@
+/**
+ * The rollback and pause buttons, for use on any page. Their dialog belongs to the app frame instead of the button. A button
+ * disappears once the problem is resolved, but the dialog must stay open to show the result.
+ */
+import { Dialog, UserText } from "@holdfast/ui";
+import { createContext, type ComponentChildren, type JSX } from "preact";
+import { useContext, useEffect, useState } from "preact/hooks";
+
+import { useHasRole } from "../app/session.ts";
+import { PauseForm } from "../limits/pause-form.tsx";
+import { RollbackDialog, type RollbackTarget } from "./rollback-dialog.tsx";
+
+/** The target to pause, such as "billing", "billing/charge" or "cart/ada/*". */
+type PauseTarget = { readonly handler: string };
+type DialogRequest = { readonly rollBack: RollbackTarget } | { readonly pause: PauseTarget };
+
+const DialogContext = createContext<(requested: DialogRequest) => void>(() => {});
+
+type ProviderProps = { readonly onChange: () => void; readonly children: ComponentChildren };
+
+export function RemediationProvider({ onChange, children }: ProviderProps): JSX.Element {
+  const [requested, setAsked] = useState<DialogRequest>();
+  const onEnd = (): void => setAsked(undefined);
+  useEffect(() => {
+    if (requested === undefined) return undefined;
+    // Close the dialog when the user follows one of its links.
+    addEventListener("hashchange", onEnd);
+    return () => removeEventListener("hashchange", onEnd);
+  }, [requested]);
+  return (
+    <DialogContext.Provider value={setAsked}>
+      {children}
+      {requested !== undefined && (
+        <Dialog key={JSON.stringify(requested)} class="way-out" aria-labelledby="way-out" onClose={onEnd}>
+          {"pause" in requested ? (
+            <>
+              <h2 id="way-out">
+                Pause <UserText>{requested.pause.handler}</UserText>?
+              </h2>
+              <PauseForm
+                service={requested.pause.handler}
+                onLeave={onEnd}
+                onDone={() => {
+                  onChange();
+                  onEnd();
+                }}
+              />
+            </>
+          ) : (
+            <RollbackDialog
+              asked={requested.rollBack}
+              onAsk={(rollBack) => setAsked({ rollBack })}
+              onChange={onChange}
+              onEnd={onEnd}
+            />
+          )}
+        </Dialog>
+      )}
+    </DialogContext.Provider>
+  );
+}
+
+type ButtonProps = { readonly children: ComponentChildren };
+
+export function RollbackButton({ children, ...rollBack }: RollbackTarget & ButtonProps): JSX.Element {
+  return <DialogButton asked={{ rollBack }}>{children}</DialogButton>;
+}
+
+export function PauseButton({ children, ...pause }: PauseTarget & ButtonProps): JSX.Element {
+  return <DialogButton asked={{ pause }}>{children}</DialogButton>;
+}
+
+function DialogButton({
+  asked,
+  children,
+}: { readonly asked: DialogRequest } & ButtonProps): JSX.Element | null {
+  const ask = useContext(DialogContext);
+  return useHasRole("operator") ? <button onClick={() => ask(asked)}>{children}</button> : null;
+}

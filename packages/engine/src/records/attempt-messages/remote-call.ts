@@ -1,0 +1,118 @@
+/**
+ * The commands whose target belongs to another partition. Such a command becomes a message, and stays an open operation until
+ * the reply arrives. A handler therefore learns the ID of a remote callee only once that callee exists, so no signal can
+ * arrive before it.
+ */
+import { MessageType, type CompletionType, type Result } from "@holdfast/protocol";
+
+import { must } from "../../assert.ts";
+import type { InvokeMessage, LookupMessage, ReplyMessage, RemoteRequester } from "../../partition-rows.ts";
+import type { Invocation } from "../../rows.ts";
+import { removeOperation } from "../../rules/calls/deadlines.ts";
+import type { ApplyContext } from "../../rules/core/apply-context.ts";
+import { appendNotification } from "../../rules/journal/journal.ts";
+import { recordLateReply } from "../../rules/journal/late-replies.ts";
+import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
+import { forwardRemoteStops, forwardTask } from "../../rules/partitions/remote-tasks.ts";
+import type { CommandContext } from "./command-context.ts";
+import { openOperation } from "./steps.ts";
+
+const RESULT_TYPES: Readonly<Record<Exclude<RemoteRequester["kind"], "send">, CompletionType>> = {
+  call: MessageType.CallCompletion,
+  join: MessageType.CallCompletion,
+  attach: MessageType.AttachInvocationCompletion,
+  output: MessageType.GetInvocationOutputCompletion,
+  reschedule: MessageType.RescheduleCompletion,
+};
+
+export type RemoteRequest = Omit<InvokeMessage, "requester"> | Omit<LookupMessage, "requester">;
+
+export function sendRemoteRequest(
+  { context, row }: Pick<CommandContext, "context" | "row">,
+  to: number,
+  command: Omit<RemoteRequester, "id" | "request">,
+  message: RemoteRequest,
+): void {
+  const request = String(context.tables.takeNumber());
+  const operation = { detail: message.id, since: context.at, timer: request };
+  openOperation(row, command.completionId, { kind: "remote", ...operation });
+  // The call is open from now on, so that a stop reaches the callee. The stop follows the request through the same outbox.
+  if (command.resultId !== undefined) openOperation(row, command.resultId, { kind: "call", ...operation });
+  forwardRemoteStops(context, message.id);
+  const { service, key, handler } = row.target;
+  const extras =
+    message.kind === "invoke" ? { extras: { ...message.extras, caller: { service, key, handler } } } : {};
+  sendToPartition(context, to, { ...message, ...extras, requester: { ...command, id: row.id, request } });
+}
+
+/** Makes a restart wait for the callee of a kept call. Returns false if the callee belongs to this partition. */
+export function joinRemoteCallee(
+  context: ApplyContext,
+  row: Invocation,
+  completionId: number,
+  id: string,
+): boolean {
+  const to = context.tables.partitions.remoteOwnerOf(id);
+  if (to === undefined) return false;
+  const command = { kind: "join", completionId, resultId: completionId } as const;
+  sendRemoteRequest({ context, row }, to, command, { kind: "lookup", id });
+  return true;
+}
+
+export function applyRemoteReply(
+  context: ApplyContext,
+  { requester, id, alias, result }: ReplyMessage,
+): void {
+  // A pending stop names the alias, so a removal of the waiter that names the ID would not know that it must wait.
+  if (alias !== undefined) forwardRemoteStops(context, alias);
+  const { kind, completionId, resultId = completionId } = requester;
+  if (kind !== "join") recordLateReply(context, requester, id);
+  if (isWaiting(context, requester, completionId) && (kind === "call" || kind === "send")) {
+    const row = takeOperation(context, requester.id, completionId);
+    const type = MessageType.CallInvocationIdCompletion;
+    appendNotification(context, row, { type, completionId, result: { kind: "invocation-id", id } }, "");
+  }
+  if (kind === "send") return;
+  if (isWaiting(context, requester, resultId)) {
+    if (result === undefined) confirm(context.tables.invocations.edit(requester.id), resultId, kind, id);
+    else
+      complete(context, takeOperation(context, requester.id, resultId), RESULT_TYPES[kind], resultId, result);
+  } else if (result === undefined)
+    forwardTask(context, { kind: "leave", subject: id, source: requester.id, number: resultId }, {});
+}
+
+/** Returns false if the requester has completed in the meantime. */
+function isWaiting(
+  { tables }: ApplyContext,
+  { id, request }: RemoteRequester,
+  completionId: number,
+): boolean {
+  return tables.invocations.get(id)?.open.get(completionId)?.timer === request;
+}
+
+function takeOperation(context: ApplyContext, id: string, completionId: number): Invocation {
+  const row = context.tables.invocations.edit(id);
+  removeOperation(context, row, completionId);
+  return row;
+}
+
+/** Turns an operation into one that waits for the invocation `id`. */
+function confirm(row: Invocation, completionId: number, kind: RemoteRequester["kind"], id: string): void {
+  const operation = must(row.open.get(completionId), "operation of a reply");
+  row.open.set(completionId, {
+    ...operation,
+    kind: kind === "attach" ? kind : "call",
+    detail: id,
+    timer: "",
+  });
+}
+
+function complete(
+  context: ApplyContext,
+  row: Invocation,
+  type: CompletionType,
+  completionId: number,
+  result: Result,
+): void {
+  appendNotification(context, row, { type, completionId, result }, "");
+}

@@ -1,0 +1,67 @@
+/** Removes completed invocations when their retention has passed, or to free space. */
+import type { ApplyOutcome } from "../effect.ts";
+import type { ExpireRecord } from "../log-record.ts";
+import type { Invocation } from "../rows.ts";
+import { removeJournal } from "../rules/calls/restate-kill.ts";
+import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { timeAfter } from "../rules/core/timers.ts";
+import { removeCompleted } from "../rules/lifecycle/completion.ts";
+import { inFlightSuccessor } from "../rules/restarts/restart-identity.ts";
+import { SUCCESSOR_RETENTION_MS } from "../settings.ts";
+
+export function expireInvocations(context: ApplyContext, record: ExpireRecord): ApplyOutcome {
+  // Finding out whether a restart still needs an invocation would require a search of its call tree.
+  if (context.tables.restarts.ids.length > 0)
+    return {
+      ok: false,
+      code: "overloaded",
+      message: "Retention is postponed while a restart is in progress",
+    };
+  let removed = 0;
+  for (const id of record.ids) {
+    const row = context.tables.invocations.get(id);
+    if (row === undefined || row.status !== "completed") continue;
+    if (expire(context, row, record.budget)) removed += 1;
+  }
+  return { ok: true, detail: { removed } };
+}
+
+/**
+ * Removes an invocation, or only its journal. An invocation with an idempotency key or a workflow key is never removed
+ * before its retention period has passed. If an invocation's awakeables are forwarded to its restart, the invocation is kept
+ * while that restart is in flight. A failure that stays restartable only releases its key.
+ */
+function expire(context: ApplyContext, known: Readonly<Invocation>, budget: boolean): boolean {
+  if (!budget && known.nextRemovalAt > context.at) return false;
+  const hasHeir = inFlightSuccessor(context.tables, known) !== undefined;
+  const row = hasHeir && known.keptUntil <= context.at ? extendRetention(context, known.id) : known;
+  const { restartableUntil = 0 } = row.extras ?? {};
+  if (!budget && restartableUntil > context.at) {
+    const failure = context.tables.invocations.edit(row.id);
+    if (!hasHeir) setExtras(failure, { isKeyReleased: true });
+    failure.nextRemovalAt = hasHeir ? Math.min(row.keptUntil, restartableUntil) : restartableUntil;
+    return false;
+  }
+  const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";
+  const isNeeded = (isNamed || hasHeir) && row.keptUntil > context.at;
+  if (!isNeeded && (budget || row.keptUntil <= context.at)) {
+    removeCompleted(context, row);
+    return true;
+  }
+  if (row.journalLength === 0) {
+    // An operator has purged the journal. If the row stayed due, every sweep would find it again.
+    if (row.nextRemovalAt <= context.at && context.tables.hasBehavior("deferExpiryAfterPurge"))
+      context.tables.invocations.edit(row.id).nextRemovalAt = row.keptUntil;
+    return false;
+  }
+  removeJournal(context, row.id);
+  context.tables.invocations.edit(row.id).nextRemovalAt = row.keptUntil;
+  return true;
+}
+
+function extendRetention(context: ApplyContext, id: string): Readonly<Invocation> {
+  const row = context.tables.invocations.edit(id);
+  row.keptUntil = timeAfter(context, SUCCESSOR_RETENTION_MS);
+  row.nextRemovalAt = row.keptUntil;
+  return row;
+}

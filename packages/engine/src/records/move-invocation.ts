@@ -1,0 +1,60 @@
+/**
+ * Pins an invocation to a deployment against which its journal was replay-checked. The verdict is valid only for that
+ * journal and that code. The move does nothing if the journal or the code has changed since the check, or if a running
+ * attempt could still append to the journal.
+ */
+import type { ApplyOutcome } from "../effect.ts";
+import type { MoveRecord } from "../log-record.ts";
+import type { Invocation } from "../rows.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectCompleted, rejectNotFound } from "../rules/core/rejections.ts";
+import { checkDeployment } from "../rules/deployments/deployments.ts";
+import { pinToDeployment } from "../rules/dispatch/attempt-start.ts";
+import { isInBacklog } from "../rules/dispatch/backlog.ts";
+import { releaseSlot } from "../rules/dispatch/fair-scheduling.ts";
+import { startAttempt } from "../rules/dispatch/next-attempt.ts";
+import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
+import type { Tables } from "../tables/tables.ts";
+import { resumeInvocation } from "./resume.ts";
+
+export function moveInvocation(context: ApplyContext, record: MoveRecord): ApplyOutcome {
+  const outcome = previewMove(context.tables, record);
+  if (!outcome.ok || outcome.detail?.unchanged === true) return outcome;
+  const { id, deployment } = record;
+  const row = context.tables.invocations.edit(id);
+  if (startsAttempt(row, record)) return resumeInvocation(context, { kind: "resume", id, deployment });
+  // Each deployment has its own queues in the backlog.
+  const changesQueue = isInBacklog(row);
+  if (changesQueue) releaseSlot(context, row);
+  pinToDeployment(context, row, deployment);
+  keepRequestedDeployment(context, row);
+  if (changesQueue) startAttempt(context, row);
+  return outcome;
+}
+
+export function previewMove(tables: Tables, record: MoveRecord): ApplyOutcome {
+  const { id, deployment } = record;
+  const known = tables.invocations.get(id);
+  if (known === undefined) return rejectNotFound(id);
+  if (known.status === "completed") return rejectCompleted(id);
+  const rejection = checkDeployment(tables, deployment, known);
+  if (rejection !== undefined) return rejection;
+  // While a restart is copying the journal, the verdict covers only a part of it.
+  const isAsJudged =
+    known.extras?.partial === undefined &&
+    known.journalLength === record.journalLength &&
+    tables.deployments.get(deployment)?.revisions[known.target.service] === record.revision;
+  const changes =
+    isAsJudged &&
+    known.status !== "running" &&
+    (startsAttempt(known, record) || known.deployment !== deployment);
+  return changes ? { ok: true } : { ok: true, detail: { unchanged: true } };
+}
+
+/**
+ * Returns true if the move starts a new attempt. This includes a suspended invocation, because the new code may wait for
+ * more notifications than the old code did.
+ */
+function startsAttempt({ status }: Readonly<Invocation>, { resumes }: MoveRecord): boolean {
+  return status === "suspended" || status === "backing-off" || (status === "paused" && resumes);
+}

@@ -1,0 +1,126 @@
+/** Applies the messages of another partition, exactly once and in the order in which they were sent. */
+import { unreachable } from "../assert.ts";
+import { decodePartitionMessage, readSentTime } from "../codec/partition-codec.ts";
+import type { ApplyOutcome } from "../effect.ts";
+import type { PartitionMessage, ReceiveRecord, TaskMessage } from "../partition-rows.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import type { TaskStack } from "../rules/core/deferred-tasks.ts";
+import { spendBudget } from "../rules/core/work-budget.ts";
+import { applyPermitGrant, applyPermitReport } from "../rules/dispatch/permit-reports.ts";
+import { reportEventPressure } from "../rules/events/event-broadcast.ts";
+import { continueWaitProbe } from "../rules/lifecycle/deadlock-probe.ts";
+import { runTask, runTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
+import { removeAcknowledged, sendToPartition } from "../rules/partitions/partition-outbox.ts";
+import { toLocalTask } from "../rules/partitions/remote-tasks.ts";
+import { confirmStreamWriter } from "../rules/streams/remote-streams.ts";
+import { appendStreamItems, closeLocalStepOutput, endLocalStream } from "../rules/streams/streams.ts";
+import type { StreamMessage } from "../sequence-rows.ts";
+import { REPLY_BYTES_MAX } from "../settings.ts";
+import { applyRemoteReply } from "./attempt-messages/remote-call.ts";
+import { applySignalMessage } from "./attempt-messages/signal.ts";
+import { applyConfigureMessage } from "./configuration.ts";
+import { applyEventMessage } from "./event-messages.ts";
+import { serveRemoteInvoke, serveRemoteLookup } from "./remote-requests.ts";
+import { applyStartMessage, serveRemoteStart } from "./remote-starts.ts";
+
+/**
+ * Ignores the messages that were already applied. The proposer bounds the number of messages, but each small request can cause
+ * a reply with a large result. The record then stops early with a `pending` outcome, and the proposer must submit it again.
+ */
+export function receiveMessages(
+  context: ApplyContext,
+  { from, first, messages, acknowledged }: ReceiveRecord,
+): ApplyOutcome {
+  const { partitions } = context.tables;
+  const { received, tail } = partitions.link(from);
+  if ((messages.length > 0 && first > received + 1) || acknowledged >= tail)
+    return {
+      ok: false,
+      code: "request-invalid",
+      message: `The messages of partition ${from} have a gap`,
+    };
+  removeAcknowledged(context.tables, from, acknowledged);
+  if (context.tables.events.log.isBusy === true) reportEventPressure(context);
+  const bytesMax = partitions.link(from).bytes + REPLY_BYTES_MAX;
+  for (const [index, { bytes, decoded, reservedId }] of messages.entries()) {
+    if (first + index <= received) continue;
+    if (partitions.link(from).bytes >= bytesMax) return { ok: true, detail: { pending: true } };
+    const link = partitions.editLink(from);
+    link.received = first + index;
+    link.receivedSentAt = readSentTime(bytes);
+    applyMessage(context, from, decoded ?? decodePartitionMessage(bytes), reservedId);
+  }
+  return { ok: true };
+}
+
+function applyMessage(
+  context: ApplyContext,
+  from: number,
+  message: PartitionMessage,
+  reservedId?: string,
+): void {
+  switch (message.kind) {
+    case "invoke":
+      if (serveRemoteStart(context, from, message, reservedId)) return;
+      return serveRemoteInvoke(context, from, message, reservedId);
+    case "emit":
+    case "event":
+    case "event-pressure":
+    case "delete-events":
+    case "cancel-clock":
+      return applyEventMessage(context, message, reservedId);
+    case "stream-write":
+    case "stream-close":
+    case "stream-end":
+    case "stream-joined":
+      return applyStreamMessage(context, from, message);
+    case "start-outcome":
+    case "run-report":
+    case "stop-run":
+      return applyStartMessage(context, message);
+    case "lookup":
+      return serveRemoteLookup(context, from, message);
+    case "reply":
+      return applyRemoteReply(context, message);
+    case "permit-report":
+      return applyPermitReport(context, from, message);
+    case "permit-grant":
+      return applyPermitGrant(context, message);
+    case "task":
+      return applyTask(context, message);
+    case "wait-probe":
+      return continueWaitProbe(context, message);
+    case "signal":
+      return applySignalMessage(context, message);
+    case "configure":
+      return applyConfigureMessage(context, message);
+    default:
+      return unreachable(message, "message kind");
+  }
+}
+
+/** A stop continues in the same record as far as the budget allows, so that it is faster than a recursion across partitions. */
+function applyTask(context: ApplyContext, message: TaskMessage): void {
+  const task = toLocalTask(context.tables, message.task);
+  if (task === undefined) return;
+  const stack: TaskStack = { top: "" };
+  spendBudget(context);
+  runTask(context, stack, task, message);
+  runTasks(context, stack.top);
+}
+
+// Applies the writes of invocations in other partitions. See `streams/remote-streams.ts`.
+
+function applyStreamMessage(context: ApplyContext, from: number, message: StreamMessage): void {
+  if (message.kind === "stream-joined") return confirmStreamWriter(context, message);
+  const { key, writer } = message;
+  if (message.kind === "stream-close")
+    return closeLocalStepOutput(context, key, writer, message.outcome, message.step);
+  if (message.kind === "stream-end") return endLocalStream(context, key, writer, message.outcome);
+  const { lengths, bytes, request, step } = message;
+  let end = 0;
+  const items = lengths.map((length) => bytes.subarray(end, (end += length)));
+  const written = appendStreamItems(context, key, writer, { ...message, items }, step);
+  if (written !== undefined && request !== undefined)
+    sendToPartition(context, from, { kind: "stream-joined", writer, request, written });
+}

@@ -1,0 +1,63 @@
+/** What an invocation inherits from an earlier one whose work it continues, so that no work is repeated. Stored as JSON. */
+import type { Failure, InheritedCommand, InheritedStepKeys } from "@holdfast/protocol";
+
+export type RestartInheritance = {
+  readonly keys: InheritedStepKeys;
+  /** The earlier invocation's calls and sends that this one has not yet repeated. */
+  readonly calls: readonly InheritedCall[];
+  /** The earlier invocation's seed, if the random numbers must be the same. */
+  readonly seedId?: string;
+  /** If set, awakeables and signals addressed to the earlier invocation are delivered to this one. */
+  readonly takesSignals?: true;
+  /** Unlike `calls`, these remain after the handler has reached them. */
+  readonly kept?: readonly InheritedCommand[];
+  readonly state?: InheritedState;
+};
+
+/** A call or send of the earlier invocation. */
+export type InheritedCall = {
+  /** The hash of the call's handler and key, and the hash of its input. */
+  readonly target: number;
+  readonly input: number;
+  /** If the call contains its caller's ID or awakeable IDs, the same hashes without those IDs. Either pair can match. */
+  readonly neutral?: { readonly target: number; readonly input: number };
+  /** True if a call with a different input also matches. */
+  readonly takesAnyInput: boolean;
+  /** The id of the original callee. A call with the same input attaches to that callee, if the callee still exists. */
+  readonly callee?: string;
+  /** The data that a new callee inherits if the call does not attach to the original callee. */
+  readonly inherited: RestartInheritance;
+  /** A matching call attaches to `callee` even if its input differs, and never starts a new callee. */
+  readonly isKept?: true;
+  /** The outcome of a kept call, which then does not need its callee. The value is in base64. */
+  readonly result?: { readonly value?: string; readonly failure?: Failure };
+};
+
+/** The state that the kept work was based on. See `restarts/state-validation.ts`. */
+export type InheritedState = {
+  readonly expected: readonly ExpectedState[];
+  /** True if the invocation continues although the state has changed. */
+  readonly rereads: boolean;
+  /** Set at the lock: the names of the entries that differ. */
+  readonly changed?: readonly string[];
+  /**
+   * The values, in base64, that entries had before the writes that the invocation issues again. If an entry has not changed, the
+   * handler reads this value, so that it computes the same write. Its first write to the entry removes the value.
+   */
+  readonly earlier?: ReadonlyArray<{ readonly name: string; readonly value?: string }>;
+  /** The writes that are not applied again if their entry has changed. */
+  readonly writes?: readonly InheritedWrite[];
+};
+
+export type InheritedWrite = InheritedCommand & {
+  readonly entry: string;
+  /** The journal does not show whether the handler will issue the same write. Only the planner reads this. */
+  readonly isUncertain?: true;
+};
+
+export type ExpectedState =
+  /** `isUnread` marks an entry that was only written. Its change skips those writes, but does not outdate the invocation. */
+  | { readonly kind: "value"; readonly name: string; readonly digest: string; readonly isUnread?: true }
+  /** The ID 0 matches every list. A list that does not exist has the length 0. */
+  | { readonly kind: "list"; readonly name: string; readonly id: number; readonly length: number }
+  | { readonly kind: "keys"; readonly name: ""; readonly digest: string };

@@ -1,0 +1,71 @@
+/** The context that is passed to every function of the state machine. */
+import type { Effect } from "../../effect.ts";
+import type { NewEvent } from "../../event-rows.ts";
+import type { Invocation, InvocationExtras, InvocationStatus } from "../../rows.ts";
+import { toObjectKey, type Tables } from "../../tables/tables.ts";
+import { recordIdlePeriod } from "./idle-periods.ts";
+
+/**
+ * Observes invocations in order to count events. The tables do not depend on the watcher, so a replay without one gives the
+ * same result. A watcher must not modify or retain the rows.
+ */
+export interface ApplyObserver {
+  /** Called for a new invocation. Its status is "queued" until it enters another one in the same record. */
+  created(row: Readonly<Invocation>): void;
+  /** Called before the status changes. An invocation that is completing already has its result. */
+  entering(row: Readonly<Invocation>, status: InvocationStatus): void;
+  /** Called when a step succeeds on its first execution, which took `ms`. */
+  stepSucceeded(row: Readonly<Invocation>, name: string, ms: number): void;
+  /** Called when a completed invocation is removed. */
+  removed(row: Readonly<Invocation>): void;
+  /** Called when the coordinator accepts an event. */
+  eventAccepted?(event: NewEvent): void;
+  /** Called when a new wait for `target` may have closed a cycle through other partitions. */
+  awaited?(target: Readonly<Invocation>): void;
+}
+
+export type ApplyContext = {
+  readonly tables: Tables;
+  readonly watcher: ApplyObserver | undefined;
+  /** Time of the record being applied. */
+  at: number;
+  /** Effects of the record being applied, in order. */
+  effects: Effect[];
+  /** The units of work that the record being applied has left. See `work-budget.ts`. */
+  budget: number;
+  /** Set while a handler's call is being submitted, at which point the caller is not yet a waiter of the callee. */
+  newCall?: { readonly caller: string; readonly callee: string; readonly isCleanup: boolean } | undefined;
+  /** The number of invocations that the record being applied has added to the backlog. */
+  backlogged: number;
+  /** The id of the invocation that is being started from the backlog, or "". It has precedence over the waiting ones. */
+  dequeued: string;
+};
+
+/** Changes the status of an invocation. All changes go through here, so that the watcher's counts are exact. */
+export function enterStatus(context: ApplyContext, row: Invocation, status: InvocationStatus): void {
+  context.watcher?.entering(row, status);
+  if (row.startedAt !== 0) recordIdlePeriod(row, status, context.at);
+  if ((row.status === "running") !== (status === "running") && context.tables.hasBehavior("backlog")) {
+    const backlog = context.tables.editBacklog();
+    backlog.running = Math.max(0, backlog.running + (status === "running" ? 1 : -1));
+  }
+  row.status = status;
+  if (row.extras?.isAwaitedDelay !== true) return;
+  setExtras(row, { isAwaitedDelay: undefined });
+  context.tables.deadlocks.countAwaitedDelay(toObjectKey(row.target), -1);
+}
+
+/** Updates some of an invocation's extras. `undefined` removes a field. The object is copied, because a record may share it. */
+export function setExtras(
+  row: Invocation,
+  changes: { readonly [Name in keyof InvocationExtras]: InvocationExtras[Name] | undefined },
+): void {
+  const kept = Object.entries({ ...row.extras, ...changes }).filter(([, value]) => value !== undefined);
+  row.extras = kept.length === 0 ? undefined : Object.fromEntries(kept);
+}
+
+/**
+ * The reason why a command cannot be applied. The attempt fails with this error. Neither the command nor any later message
+ * is recorded.
+ */
+export type Rejection = { readonly code: string; readonly message: string };

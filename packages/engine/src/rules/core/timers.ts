@@ -1,0 +1,55 @@
+/** Timers: rows that lead to a `timers-fired` record when they are due. */
+import { DAY, parseStoredDuration } from "@holdfast/protocol";
+
+import type { Invocation, TimerRow } from "../../rows.ts";
+import { timerKey } from "../../tables/tables.ts";
+import { setExtras, type ApplyContext } from "./apply-context.ts";
+
+/** The latest possible due time, in epoch milliseconds. It is the largest value that sorts correctly in a timer key. */
+export const TIMER_DUE_MAX = Number.MAX_SAFE_INTEGER;
+
+/**
+ * Returns the time of the current record plus `ms`, clamped to what a row can store.
+ *
+ * Earlier releases logged the settings of embedded engines without validation, so during a replay a retention can be absent
+ * or a string such as "7d". Those releases computed NaN, which never became due, so no later record depends on the result.
+ */
+export function timeAfter(context: ApplyContext, ms: number): number {
+  const time = Math.min(Math.ceil(context.at + ms), TIMER_DUE_MAX);
+  return Number.isNaN(time) ? timeAfter(context, parseStoredDuration(String(ms)) ?? DAY) : time;
+}
+
+/** Sets a timer and returns its key. */
+export function setTimer(context: ApplyContext, due: number, row: TimerRow): string {
+  const meta = context.tables.editMeta();
+  const seq = meta.nextTimerSeq;
+  meta.nextTimerSeq += 1;
+  const at = Math.min(Math.max(0, due), TIMER_DUE_MAX);
+  const key = timerKey(at, seq);
+  context.tables.timers.insert(key, row, true);
+  context.effects.push({ kind: "set-timer", key, due: at });
+  return key;
+}
+
+export function clearTimer(context: ApplyContext, key: string): void {
+  context.tables.timers.delete(key);
+  context.effects.push({ kind: "clear-timer", key });
+}
+
+/** Removes the timer that would expire an invocation that has not started. */
+export function clearExpiry(context: ApplyContext, row: Invocation): void {
+  if (row.extras?.expiry === undefined) return;
+  clearTimer(context, row.extras.expiry);
+  setExtras(row, { expiry: undefined });
+}
+
+/**
+ * Sets a bucket's rate timer. A bucket has at most one timer, so its key needs no sequence number. The "#" prevents one key
+ * from being a prefix of another.
+ */
+export function setBucketTimer(context: ApplyContext, due: number, bucket: string): string {
+  const key = `${timerKey(due, 0)}-${bucket}#`;
+  context.tables.timers.insert(key, { kind: "rate", id: bucket, completionId: 0 });
+  context.effects.push({ kind: "set-timer", key, due });
+  return key;
+}

@@ -1,0 +1,45 @@
+/**
+ * Bounds the work of one record. Each record has a budget of `sliceSize` units, where a unit is the work for one invocation
+ * or queue. An operation that exhausts the budget stores its progress in the tables and sets a timer that is due
+ * immediately. The record that fires the timer runs the next *slice*.
+ *
+ * Timers are rows, so an unfinished operation survives a crash. The server learns of a timer only when its record is
+ * durable, so other records are applied between any two slices.
+ */
+
+import { SLICE_KINDS, type SliceKind, type TimerRow } from "../../rows.ts";
+import type { ApplySettings } from "../../settings.ts";
+import { hasBehavior } from "../../versions.ts";
+import type { ApplyContext } from "./apply-context.ts";
+import { setTimer } from "./timers.ts";
+
+/** Returns the budget of one record. Earlier editions finish every operation in the record that starts it. */
+export function recordBudget(settings: ApplySettings): number {
+  return hasBehavior(settings, "slicedOperations")
+    ? Math.max(1, settings.sliceSize)
+    : Number.POSITIVE_INFINITY;
+}
+
+/** Takes one unit from the record's budget. Returns false if the budget is exhausted. */
+export function spendBudget(context: ApplyContext): boolean {
+  if (context.budget <= 0) return false;
+  context.budget -= 1;
+  return true;
+}
+
+/** Copying this many bytes costs one unit. */
+const UNIT_BYTES = 64 * 1024;
+
+/** Charges the record's budget for a copy of a value. */
+export function spendCopyBudget(context: ApplyContext, value: Uint8Array): void {
+  context.budget -= Math.floor(value.length / UNIT_BYTES);
+}
+
+/** Schedules the next slice of an operation, and returns the key of its timer. The slice gets at least one unit. */
+export function scheduleSlice(context: ApplyContext, kind: SliceKind, id: string): string {
+  return setTimer(context, context.at, { kind, id, completionId: 0 });
+}
+
+export function isSliceTimer(kind: TimerRow["kind"]): kind is SliceKind {
+  return SLICE_KINDS.some((each) => each === kind);
+}

@@ -1,0 +1,53 @@
+/**
+ * Detects whether a handler's code was replaced while an invocation was waiting. The journal's input entry stores a stamp of
+ * the code that was newest when the call was accepted. The stamp consists of the fingerprints of the handler's schemas and
+ * the service's revision.
+ */
+import type { SchemaFingerprints, StartMessage } from "@holdfast/protocol";
+
+import { IN_PROCESS_SCHEME, type JournalEntry, type HandlerTarget } from "../../rows.ts";
+import type { Tables } from "../../tables/tables.ts";
+
+/** Returns the stamp of the code that a new invocation would run on, or "" if the handler has no schemas. */
+export function newestSchemaStamp(tables: Tables, target: HandlerTarget): string {
+  const service = tables.service(target.service);
+  const fingerprints = service?.handlers.get(target.handler)?.certain?.fingerprints;
+  return schemaStamp(tables, service?.deployment, target, fingerprints);
+}
+
+/**
+ * Adds the schema information that the SDK needs to an attempt's Start message. The last argument is the journal's input
+ * entry.
+ */
+export function addSchemaInfo(tables: Tables, start: StartMessage, { cause: stamp }: JournalEntry): void {
+  if (!tables.hasBehavior("schemaStamps")) return;
+  start.takesSchemaNotes = true;
+  const fingerprints = tables.deployments
+    .get(start.deployment)
+    ?.manifest.services.find(({ name }) => name === start.service)
+    ?.handlers.find(({ name }) => name === start.handler)?.certain?.fingerprints;
+  if (fingerprints === undefined) return;
+  const [input = "", promises = ""] = stamp.split(" ");
+  start.acceptedBy = { input, promises };
+  if (stamp !== schemaStamp(tables, start.deployment, start, fingerprints)) start.isCodeReplaced = true;
+}
+
+/** Returns the fields that `addSchemaInfo` adds when the code was replaced. */
+export function schemasForOtherCode(tables: Tables, stamp: string): Partial<StartMessage> {
+  if (!tables.hasBehavior("schemaStamps")) return {};
+  const [input = "", promises = ""] = stamp.split(" ");
+  return { takesSchemaNotes: true, acceptedBy: { input, promises }, isCodeReplaced: true };
+}
+
+function schemaStamp(
+  tables: Tables,
+  deployment: string | undefined,
+  { service }: Pick<HandlerTarget, "service">,
+  fingerprints: SchemaFingerprints | undefined,
+): string {
+  if (fingerprints === undefined || !tables.hasBehavior("schemaStamps")) return "";
+  const row = tables.deployments.get(deployment ?? "");
+  // In-process handlers can have different code after every start, even with the same manifest.
+  const start = row?.url.startsWith(IN_PROCESS_SCHEME) === true ? tables.meta.epoch : 0;
+  return `${fingerprints.input} ${fingerprints.promises} ${row?.revisions[service] ?? 0}.${start}`;
+}

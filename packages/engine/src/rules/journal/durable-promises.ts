@@ -1,0 +1,109 @@
+/** Implements durable promises. Each workflow has its own set of named promises, and each promise can be settled only once. */
+import type { Failure, Result } from "@holdfast/protocol";
+
+import type { Invocation, PromiseRow, HandlerTarget } from "../../rows.ts";
+import { toObjectKey, type ObjectName, type Tables } from "../../tables/tables.ts";
+import type { Task } from "../../task-rows.ts";
+import { takeWaiters } from "../calls/waiters.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { editObject } from "../dispatch/object-locks.ts";
+import { deliverToWaiters } from "./result-delivery.ts";
+import { hasRunStarted, setUnclaimedExpiry } from "./unclaimed-promises.ts";
+
+export type SettleResult =
+  | { readonly kind: "settled" }
+  | { readonly kind: "already"; readonly result: Result }
+  | { readonly kind: "closed" };
+
+/** A promise of a workflow. */
+export type PromiseName = ObjectName & { readonly name: string };
+
+function closedFailure(target: ObjectName): Failure {
+  return {
+    code: 409,
+    message: `The workflow ${target.service}/${target.key} has completed: its promises are closed`,
+  };
+}
+
+/** Returns the workflow's latest `run` invocation, or `undefined` if it has not been called. */
+export function latestWorkflowRun(tables: Tables, workflow: ObjectName): Readonly<Invocation> | undefined {
+  const runId = tables.objects.get(toObjectKey(workflow))?.runId;
+  return runId === undefined ? undefined : tables.invocations.get(runId);
+}
+
+/** True if open promises can no longer be settled, because the workflow has completed. */
+function isClosed({ tables }: ApplyContext, workflow: ObjectName): boolean {
+  const run = latestWorkflowRun(tables, workflow);
+  return run?.status === "completed" && (hasRunStarted(tables, run) || !tables.hasBehavior("earlyPromises"));
+}
+
+function editPromise(tables: Tables, promise: PromiseName): PromiseRow {
+  const { name } = promise;
+  const object = editObject(tables, promise);
+  const known = object.promises.get(name);
+  if (known !== undefined) return known;
+  const created: PromiseRow = { result: undefined, settledAt: 0, waiters: [] };
+  object.promises.set(name, created);
+  return created;
+}
+
+/**
+ * Settles a promise. The first result wins, and later calls return that result. If `isLateAllowed` is set, the promise is
+ * settled even if the workflow has completed. In that case, only later readers see the result.
+ */
+export function settlePromise(
+  context: ApplyContext,
+  promise: PromiseName,
+  result: Result,
+  isLateAllowed = false,
+): SettleResult {
+  const present = peekPromise(context.tables, promise);
+  if (present !== undefined) return { kind: "already", result: present };
+  if (!isLateAllowed && isClosed(context, promise)) return { kind: "closed" };
+  const row = editPromise(context.tables, promise);
+  row.result = result;
+  row.settledAt = context.at;
+  notifyWaiters(context, [[promise.name, row]], result);
+  if (context.tables.hasBehavior("earlyPromises")) setUnclaimedExpiry(context, promise);
+  return { kind: "settled" };
+}
+
+function notifyWaiters(
+  context: ApplyContext,
+  promises: Iterable<readonly [string, PromiseRow]>,
+  result: Result,
+): void {
+  const deliveries: Task[] = [];
+  for (const [source, { waiters }] of promises) {
+    for (const { id, completionId } of takeWaiters(waiters))
+      deliveries.push({ kind: "promise", subject: id, source, number: completionId });
+  }
+  deliverToWaiters(context, deliveries, result);
+}
+
+/** Returns the promise's result, if it has one. Otherwise registers the waiter and returns `undefined`. */
+export function awaitPromise(
+  context: ApplyContext,
+  promise: PromiseName,
+  waiter: { readonly id: string; readonly completionId: number },
+): Result | undefined {
+  const present = peekPromise(context.tables, promise);
+  if (present !== undefined) return present;
+  if (latestWorkflowRun(context.tables, promise)?.status === "completed")
+    return { kind: "failure", failure: closedFailure(promise) };
+  editPromise(context.tables, promise).waiters.push(waiter);
+  return undefined;
+}
+
+export function peekPromise(tables: Tables, promise: PromiseName): Result | undefined {
+  return tables.objects.get(toObjectKey(promise))?.promises.get(promise.name)?.result;
+}
+
+/** Fails the waiters of all open promises, which can no longer be settled. Call this when the workflow has completed. */
+export function closePromises(context: ApplyContext, target: HandlerTarget): void {
+  const known = context.tables.objects.get(toObjectKey(target));
+  if (known === undefined || known.promises.size === 0) return;
+  const object = editObject(context.tables, target);
+  const result: Result = { kind: "failure", failure: closedFailure(target) };
+  notifyWaiters(context, object.promises, result);
+}

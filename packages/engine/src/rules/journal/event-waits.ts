@@ -1,0 +1,163 @@
+/**
+ * Delivers events to the invocations that are waiting for them.
+ *
+ * Invariant: a waiter is registered only if its topic has no event for it, and it stores the offset of the next event. Its
+ * delivery removes the waiter and completes the operation in the same record, so each waiter receives exactly that event.
+ */
+import {
+  encodeReceivedEvent,
+  expiredEventFailure,
+  MessageType,
+  type RequestEventCommand,
+} from "@holdfast/protocol";
+
+import type { EventRow, EventWaiterRow, TopicName } from "../../event-rows.ts";
+import type { Invocation } from "../../rows.ts";
+import { BUCKET_SKIPS_PER_UNIT } from "../../settings.ts";
+import {
+  EXPIRED_EVENT_PREFIX,
+  EVENT_POSITIONS_PER_MS,
+  topicKey,
+  waiterKey,
+} from "../../tables/event-tables.ts";
+import type { Tables } from "../../tables/tables.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { scheduleSlice, spendBudget, spendCopyBudget } from "../core/work-budget.ts";
+import { dropEmptyTopic, editTopic, firstEventAfter, eventAtOffset } from "../events/event-topics.ts";
+import { completeCommand } from "./journal.ts";
+
+/** The fields of an invocation that determine which events its waits can receive. */
+export type EventReader = Pick<Readonly<Invocation>, "extras" | "createdAt">;
+
+type Cursor = Pick<RequestEventCommand, "after" | "lookBackMs">;
+
+/** Returns the position after which the events of an invocation's lifetime begin. */
+export function eventStartPosition({ extras, createdAt }: EventReader): number {
+  return extras?.eventsAfter ?? createdAt * EVENT_POSITIONS_PER_MS - 1;
+}
+
+/** Returns the position after which a request looks for an event. */
+function requestPosition(tables: Tables, row: EventReader, { after, lookBackMs }: Cursor): number {
+  const since = eventStartPosition(row) - lookBackMs * EVENT_POSITIONS_PER_MS;
+  return after || Math.min(since, row.extras?.eventsSeen ?? tables.events.log.sharedAfter ?? since);
+}
+
+/** Returns the retained event that would complete a request, if there is one. */
+export function retainedEvent(
+  tables: Tables,
+  row: EventReader,
+  name: TopicName,
+  request: Cursor,
+): Readonly<EventRow> | undefined {
+  const known = tables.events.topics.get(topicKey(name));
+  return known && firstEventAfter(tables, known, requestPosition(tables, row, request));
+}
+
+/** Completes a request with the next event, either immediately or when that event arrives. */
+export function requestEvent(
+  context: ApplyContext,
+  row: Invocation,
+  name: TopicName,
+  request: RequestEventCommand,
+): void {
+  const { tables } = context;
+  const { completionId } = request;
+  const key = topicKey(name);
+  const expired =
+    request.reportsExpiry === true ? tables.events.expired.get(EXPIRED_EVENT_PREFIX + key) : undefined;
+  // An expired event from before the invocation is ignored, because its marker may or may not have been removed.
+  if (expired === undefined || expired.position <= Math.max(request.after, eventStartPosition(row)))
+    return waitAfter(context, row, key, completionId, requestPosition(tables, row, request));
+  const failure = expiredEventFailure(name.name, expired.position);
+  completeCommand(context, row, MessageType.RequestEventCompletion, completionId, {
+    kind: "failure",
+    failure,
+  });
+}
+
+function waitAfter(
+  context: ApplyContext,
+  row: Invocation,
+  key: string,
+  completionId: number,
+  after: number,
+): void {
+  const { tables } = context;
+  const known = tables.events.topics.get(key);
+  const event = known === undefined ? undefined : firstEventAfter(tables, known, after);
+  if (event !== undefined) return complete(context, row, completionId, event);
+  const topic = editTopic(tables, key);
+  const waiter = waiterKey(topic, topic.tail);
+  tables.events.waiters.insert(waiter, { topic: key, id: row.id, completionId, offset: topic.next }, true);
+  topic.tail += 1;
+  topic.waiters += 1;
+  const operation = { kind: "event", detail: key, since: context.at, timer: waiter } as const;
+  row.open.set(completionId, { ...operation, failures: 0, lastFailure: "", nextTryAt: 0 });
+}
+
+/** Call after an event was stored. All current waiters of the topic become its recipients. */
+export function wakeEventWaiters(context: ApplyContext, key: string): void {
+  const topic = context.tables.events.topics.edit(key);
+  topic.due = topic.tail;
+  if (!topic.isDelivering) deliverDueEvents(context, key);
+}
+
+/** Runs one slice of the deliveries of a topic. */
+export function deliverDueEvents(context: ApplyContext, key: string): void {
+  const { tables } = context;
+  const topic = tables.events.topics.edit(key);
+  for (let skipped = 0; topic.head < topic.due && topic.waiters > 0 && context.budget > 0; topic.head++) {
+    const waiter = waiterKey(topic, topic.head);
+    const row = tables.events.waiters.get(waiter);
+    if (row !== undefined || ++skipped % BUCKET_SKIPS_PER_UNIT === 0) spendBudget(context);
+    if (row !== undefined) deliver(context, waiter, row);
+  }
+  if (topic.waiters === 0) topic.head = topic.due = topic.tail;
+  const isDelivering = topic.head < topic.due;
+  if (isDelivering !== topic.isDelivering) tables.events.editLog().delivering += isDelivering ? 1 : -1;
+  topic.isDelivering = isDelivering;
+  if (isDelivering) scheduleSlice(context, "event-waiters", key);
+}
+
+/** Delivers the accepted events that no slice has brought to an invocation yet, so that its timeout does not overtake them. */
+export function deliverAcceptedEvents(context: ApplyContext, id: string): void {
+  const { events, invocations } = context.tables;
+  if (events.log.delivering === 0) return;
+  for (const { kind, timer } of invocations.get(id)?.open.values() ?? []) {
+    const waiter = kind === "event" ? events.waiters.get(timer) : undefined;
+    if (waiter !== undefined && waiter.offset < (events.topics.get(waiter.topic)?.next ?? 0))
+      deliver(context, timer, waiter);
+  }
+}
+
+/** Removes a waiter, unless it has been delivered. */
+export function removeEventWaiter(tables: Tables, key: string): void {
+  const waiter = tables.events.waiters.get(key);
+  if (waiter === undefined) return;
+  tables.events.waiters.delete(key);
+  const topic = tables.events.topics.edit(waiter.topic);
+  topic.waiters -= 1;
+  dropEmptyTopic(tables, waiter.topic, topic);
+}
+
+function deliver(
+  context: ApplyContext,
+  key: string,
+  { topic, id, completionId, offset }: EventWaiterRow,
+): void {
+  const { tables } = context;
+  const event = eventAtOffset(tables, tables.events.topics.edit(topic), offset);
+  removeEventWaiter(tables, key);
+  // The invocation may have completed, with the removal of its waiter left to a later slice.
+  if (tables.invocations.get(id)?.open.get(completionId)?.timer !== key) return;
+  const row = tables.invocations.edit(id);
+  row.open.delete(completionId);
+  if (event.isDeleted === true) waitAfter(context, row, topic, completionId, event.position);
+  else complete(context, row, completionId, event);
+}
+
+function complete(context: ApplyContext, row: Invocation, completionId: number, event: EventRow): void {
+  spendCopyBudget(context, event.value);
+  const result = { kind: "value", value: encodeReceivedEvent(event) } as const;
+  completeCommand(context, row, MessageType.RequestEventCompletion, completionId, result);
+}

@@ -1,0 +1,187 @@
+/** Appends entries to journals, and wakes the invocations that are waiting for those entries. */
+import {
+  CANCEL_SIGNAL,
+  encodeMessage,
+  MessageType,
+  type CompletionType,
+  type Notification,
+  type NotificationResult,
+  type Result,
+  type SignalNotification,
+} from "@holdfast/protocol";
+
+import { assert } from "../../assert.ts";
+import type { AwaitingSet, Invocation, JournalEntry, OpenOperation } from "../../rows.ts";
+import type { Tables } from "../../tables/tables.ts";
+import { closeCalleeWait, countEndedCall } from "../calls/callee-wait-state.ts";
+import { removeOperation } from "../calls/deadlines.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { startAttempt } from "../dispatch/next-attempt.ts";
+import { encodeStepFailures } from "./step-failure-count.ts";
+
+/** Approximate size of an entry without its body, in bytes. */
+const ENTRY_OVERHEAD = 16;
+
+export function appendEntry(row: Invocation, entry: JournalEntry): void {
+  assert(row.status !== "completed", `append to the completed invocation ${row.id}`);
+  extendJournal(row, entry);
+}
+
+/** Like `appendEntry`, but also accepts a completed invocation. See `late-replies.ts`. */
+export function extendJournal(row: Invocation, entry: JournalEntry): void {
+  row.tail.push(entry);
+  row.journalLength += 1;
+  row.journalBytes += entry.body.length + ENTRY_OVERHEAD;
+  row.lastEntryAt = entry.at;
+  row.modifiedAt = entry.at;
+}
+
+/** Encodes and appends a notification, or buffers it while a restart is copying the journal. The caller delivers it. */
+function record(
+  context: ApplyContext,
+  row: Invocation,
+  notification: Notification,
+  cause: string,
+): JournalEntry {
+  const entry: JournalEntry = {
+    type: notification.type,
+    body: encodeMessage(notification),
+    at: context.at,
+    attempt: row.attempt,
+    deployment: "",
+    cause,
+  };
+  if (row.extras?.partial === undefined) appendEntry(row, entry);
+  else context.tables.restarts.buffer(row.id, entry);
+  return entry;
+}
+
+/**
+ * Appends a notification. If an attempt is running, delivers the notification to it. Otherwise, starts an attempt if the
+ * invocation is waiting for the notification.
+ */
+export function appendNotification(
+  context: ApplyContext,
+  row: Invocation,
+  notification: Notification,
+  cause: string,
+): void {
+  const entry = record(context, row, notification, cause);
+  if (row.status === "running") {
+    context.effects.push({ kind: "deliver", id: row.id, attempt: row.attempt, entry });
+  } else if (isAwaited(row, notification)) {
+    startAttempt(context, row);
+  }
+  if (notification.type === MessageType.CallCompletion && countEndedCall(row)) endCalleeWait(context, row);
+}
+
+/** Ends the wait of a failed invocation for its callees. */
+export function endCalleeWait(context: ApplyContext, row: Invocation): void {
+  const completionId = closeCalleeWait(context, row);
+  if (completionId === undefined) return;
+  row.open.delete(completionId);
+  completeCommand(context, row, MessageType.EndCallsCompletion, completionId, { kind: "void" });
+}
+
+function isAwaited(row: Invocation, notification: Notification): boolean {
+  const { awaiting } = row;
+  if (awaiting === undefined) return false;
+  if (notification.type !== MessageType.Signal)
+    return awaiting.completions.includes(notification.completionId);
+  if (notification.index !== undefined) return awaiting.signals.includes(notification.index);
+  return awaiting.namedSignals.some(([name]) => name === notification.signalName);
+}
+
+/** Completes a command immediately. */
+export function completeCommand(
+  context: ApplyContext,
+  row: Invocation,
+  type: CompletionType,
+  completionId: number,
+  result: NotificationResult,
+): void {
+  appendNotification(context, row, { type, completionId, result }, "");
+}
+
+/** An operation, identified by the event that completes it. */
+export type AwaitedOperation = {
+  readonly id: string;
+  readonly completionId: number;
+  readonly kind: OpenOperation["kind"];
+  /** The id of the called or attached invocation, the promise name, or the timer key of a sleep. */
+  readonly source: string;
+};
+
+/**
+ * Completes an operation of an invocation. Does nothing if the invocation is no longer waiting for the operation. That is
+ * the case if the invocation has completed or was killed, if the operation is already complete, or if a later invocation has
+ * reused the id.
+ */
+export function completeOperation(
+  context: ApplyContext,
+  awaited: AwaitedOperation,
+  completion: { readonly type: CompletionType; readonly result: Result; readonly cause: string },
+): void {
+  const { id, completionId } = awaited;
+  const operation = context.tables.invocations.get(id)?.open.get(completionId);
+  if (operation === undefined || operation.kind !== awaited.kind) return;
+  const source = operation.kind === "sleep" ? operation.timer : operation.detail;
+  if (source !== awaited.source) return;
+  const row = context.tables.invocations.edit(id);
+  removeOperation(context, row, completionId);
+  appendNotification(
+    context,
+    row,
+    { type: completion.type, completionId, result: completion.result },
+    completion.cause,
+  );
+}
+
+/** Records the proposed result of a step. The running attempt gets an acknowledgement instead of the completion. */
+export function recordRunResult(
+  context: ApplyContext,
+  row: Invocation,
+  completionId: number,
+  result: Result,
+  drains: boolean,
+): void {
+  const step = row.open.get(completionId);
+  const cause = encodeStepFailures(step?.failures ?? 0);
+  // Also check the events for an interruption, because the result of a concurrent step may have cleared `lastFailure`.
+  const wasInterrupted = row.lastFailure !== undefined || (row.events.at(-1)?.at ?? 0) > (step?.since ?? 0);
+  if (step?.failures === 0 && !wasInterrupted && result.kind !== "failure")
+    context.watcher?.stepSucceeded(row, step.detail, context.at - step.since);
+  row.open.delete(completionId);
+  const entry = record(context, row, { type: MessageType.RunCompletion, completionId, result }, cause);
+  const ack = { kind: "ack-run", id: row.id, attempt: row.attempt, completionId, entry } as const;
+  context.effects.push(drains ? { ...ack, drains } : ack);
+}
+
+/**
+ * Returns true if the journal already contains a notification that the handler is waiting for. In that case, the invocation
+ * must not be suspended.
+ */
+export function hasAwaitedNotification(row: Invocation, awaiting: AwaitingSet): boolean {
+  if (awaiting.completions.some((completionId) => !row.open.has(completionId))) return true;
+  for (const index of awaiting.signals) {
+    // Only a cancellation that arrived during this attempt counts, because it may have raced with the suspension. An earlier
+    // cancellation was already in the journal when the attempt started.
+    if (index === CANCEL_SIGNAL ? row.cancelledInAttempt === row.attempt : row.settledSignals.has(index))
+      return true;
+  }
+  return awaiting.namedSignals.some(([name, consumed]) => (row.namedSignals.get(name) ?? 0) > consumed);
+}
+
+/** Returns true if an entry was appended since the current attempt started. */
+export function hasNewEntries(tables: Tables, row: Invocation): boolean {
+  const last = row.tail.at(-1) ?? tables.journalPart(row, row.journalLength - 1).entries.at(-1);
+  return last?.attempt === row.attempt;
+}
+
+/** Records in the row that a signal is in the journal. `hasAwaitedNotification` uses this information to check a suspension. */
+export function recordSignal(row: Invocation, signal: SignalNotification): void {
+  const { index, signalName } = signal;
+  if (index !== undefined) row.settledSignals.add(index);
+  else if (signalName !== undefined)
+    row.namedSignals.set(signalName, (row.namedSignals.get(signalName) ?? 0) + 1);
+}

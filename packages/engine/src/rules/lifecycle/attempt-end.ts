@@ -1,0 +1,262 @@
+/** Handles attempts that end without an outcome, because they fail, pause or suspend. */
+import { ErrorBehavior } from "@holdfast/protocol";
+
+import { assert } from "../../assert.ts";
+import { hashText } from "../../hash.ts";
+import type { AwaitingSet, Invocation, InvocationEvent } from "../../rows.ts";
+import { defaultApplySettings } from "../../settings.ts";
+import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
+import { addInvocationEvent, newInvocationEvent } from "../core/invocation-events.ts";
+import { clearTimer, setTimer, timeAfter } from "../core/timers.ts";
+import { countRecovery, countStall, countSuspension } from "../deployments/release-outcomes.ts";
+import { joinBacklog } from "../dispatch/backlog.ts";
+import { releaseSlot } from "../dispatch/fair-scheduling.ts";
+import { startAttempt } from "../dispatch/next-attempt.ts";
+import { deliverDeferredCancel } from "../journal/cancel-signal.ts";
+import { hasAwaitedNotification, hasNewEntries } from "../journal/journal.ts";
+import { closeStepOutput } from "../streams/streams.ts";
+import { failAfterCallees } from "./callee-wait.ts";
+
+/** The error codes of attempts that were interrupted by an engine crash or by a planned restart. */
+export const ENGINE_CRASHED = "engine-crashed";
+export const ENGINE_RESTARTED = "engine-restarted";
+
+/**
+ * The maximum retry delay when the handler is unreachable, in milliseconds. It is short because the engine is not notified
+ * when an outage ends.
+ */
+const LOST_RETRY_MS_MAX = 10_000;
+/**
+ * The longest retry delay during which an invocation keeps its concurrency slot, in milliseconds. Without this grace period,
+ * a broken connection could cost the invocation its slot, which a long-running invocation might then take.
+ */
+const SLOT_KEPT_MS = 2_000;
+/** The maximum jitter as a fraction of the backoff, so that invocations that failed together are not retried together. */
+const JITTER_SHARE = 1 / 3;
+
+export type AttemptFailure = {
+  readonly code: string;
+  /** An HTTP-like status, used in the outcome if the policy is "kill". */
+  readonly status: number;
+  readonly message: string;
+  readonly stacktrace: string;
+  readonly relatedCommandIndex: number;
+  readonly relatedCommandName: string;
+  readonly behavior: ErrorBehavior;
+  /**
+   * The delay before the next attempt in milliseconds, or -1 to use the retry policy. A retry with an explicit delay does
+   * not count toward the policy's attempts.
+   */
+  readonly retryDelayMs: number;
+  /** False for failures that the handler did not cause. */
+  readonly counted: boolean;
+  /** The notifications that the handler is waiting for besides the result of the failed step. */
+  readonly awaiting?: AwaitingSet | undefined;
+  /** True if the SDK had received a cancellation before the attempt failed. */
+  readonly sawCancel?: boolean;
+  /** True if the deployment rejected the attempt and its breaker has tripped. The retry then waits in the backlog. */
+  readonly isThrottled?: boolean;
+};
+
+/** Ends the running attempt without an outcome. The policy decides whether the invocation is retried, pauses or fails. */
+export function failAttempt(context: ApplyContext, row: Invocation, failure: AttemptFailure): void {
+  assert(row.status === "running", `failing attempt of ${row.id}, which is ${row.status}`);
+  closeStepOutput(context, row, "withdrawn");
+  const event: InvocationEvent = {
+    ...newInvocationEvent(context, row, "attempt-failed", failure.code, failure.message),
+    stacktrace: failure.stacktrace,
+    relatedCommandIndex: failure.relatedCommandIndex,
+    relatedCommandName: failure.relatedCommandName,
+  };
+  if (!staysInCrashCount(row.lastFailure, failure))
+    row.lastFailure = { ...event, count: countRepeats(row.lastFailure, event) + 1 };
+  row.modifiedAt = context.at;
+  addInvocationEvent(row, event);
+  if (failure.counted) countStall(context, row);
+  if (failure.behavior === ErrorBehavior.Fail) {
+    failAfterCallees(context, row, { code: failure.status, message: failure.message });
+    return;
+  }
+  if (missedCancel(context, row, failure)) {
+    row.failuresSinceCommand += 1;
+    startAttempt(context, row);
+    return;
+  }
+  if (failure.behavior === ErrorBehavior.Pause) {
+    pauseInvocation(context, row, failure.code, failure.message);
+    return;
+  }
+  const { retryPolicy } = context.tables.handlerSettings(
+    row.deployment,
+    row.target.service,
+    row.target.handler,
+  );
+  const { awaiting } = failure;
+  // The awaited notification arrived while the failure message was in flight.
+  const isWoken =
+    awaiting !== undefined && hasAwaitedNotification(row, awaiting) && hasNewEntries(context.tables, row);
+  if (failure.counted) row.failuresSinceCommand += 1;
+  if (failure.counted && failure.retryDelayMs < 0) {
+    row.retryCount += 1;
+    const mayGoOn = isWoken && retryPolicy.onMaxAttempts === "pause";
+    if (row.retryCount >= retryPolicy.maxAttempts && !mayGoOn) {
+      stopRetrying(context, row, failure, retryPolicy.onMaxAttempts);
+      return;
+    }
+  } else if (!failure.counted) {
+    row.lostAttempts += 1;
+  }
+  if (failure.isThrottled === true) {
+    releaseSlot(context, row);
+    joinBacklog(context, row, true);
+  } else if (isWoken) startAttempt(context, row);
+  else scheduleRetry(context, row, retryDelay(row, failure, retryPolicy), awaiting);
+}
+
+/**
+ * Returns true if a cancellation arrived during the attempt and the handler may not have received it. The next attempt must
+ * then start immediately instead of backing off or pausing, just as it would if the cancellation had arrived after the
+ * failure. This applies to at most one attempt per cancellation.
+ */
+function missedCancel(
+  { tables }: ApplyContext,
+  row: Invocation,
+  { counted, sawCancel }: AttemptFailure,
+): boolean {
+  return (
+    row.cancelledInAttempt === row.attempt &&
+    counted &&
+    sawCancel !== true &&
+    tables.hasBehavior("retryAfterMissedCancel")
+  );
+}
+
+/** Returns the number of consecutive failures with the same code. Progress clears `lastFailure`. */
+function countRepeats(last: InvocationEvent | undefined, { code }: InvocationEvent): number {
+  return last?.code === code ? last.count : 0;
+}
+
+/**
+ * Returns true if this failure leaves the count of consecutive engine crashes intact. After a crash, an invocation may at
+ * first fail to reach its endpoint. Such a failure is not progress, so it does not reset the count. A planned restart does
+ * reset the count.
+ */
+function staysInCrashCount(last: InvocationEvent | undefined, failure: AttemptFailure): boolean {
+  return (
+    last?.code === ENGINE_CRASHED &&
+    !failure.counted &&
+    failure.behavior === ErrorBehavior.Retry &&
+    failure.code !== ENGINE_CRASHED &&
+    failure.code !== ENGINE_RESTARTED
+  );
+}
+
+function stopRetrying(
+  context: ApplyContext,
+  row: Invocation,
+  failure: AttemptFailure,
+  how: "pause" | "kill",
+): void {
+  if (how === "kill") {
+    failAfterCallees(context, row, { code: failure.status, message: failure.message });
+  } else {
+    pauseInvocation(
+      context,
+      row,
+      failure.code,
+      `Paused after ${row.retryCount} failed attempts: ${failure.message}`,
+    );
+    // The handler may be racing the failing step against other operations, so those operations can still wake it.
+    row.awaiting = failure.awaiting;
+  }
+}
+
+type Backoff = {
+  readonly initialIntervalMs: number;
+  readonly factor: number;
+  readonly maxIntervalMs: number;
+};
+
+/** The retry delay without and with jitter, in milliseconds. */
+type RetryDelay = { readonly baseMs: number; readonly spreadMs: number };
+
+function retryDelay(row: Invocation, failure: AttemptFailure, policy: Backoff): RetryDelay {
+  if (failure.retryDelayMs >= 0) return { baseMs: failure.retryDelayMs, spreadMs: failure.retryDelayMs };
+  const failures = failure.counted ? row.retryCount : row.lostAttempts;
+  const capMs = failure.counted ? policy.maxIntervalMs : Math.min(policy.maxIntervalMs, LOST_RETRY_MS_MAX);
+  const policyMs = Math.min(policy.initialIntervalMs * power(policy.factor, failures - 1), capMs);
+  // The log of an earlier release can contain an incomplete policy. See `timeAfter`.
+  const baseMs = Number.isNaN(policyMs) ? defaultApplySettings.retryPolicy.initialIntervalMs : policyMs;
+  // Use a hash for the jitter, because the state machine must not use random numbers.
+  const spread = (hashText(`${row.id}/${row.attempt}`) % 1000) / 1000;
+  return { baseMs, spreadMs: Math.ceil(baseMs * (1 + JITTER_SHARE * spread)) };
+}
+
+/** Computes a power by multiplication, because the result of `**` can differ between runtimes. The result is finite. */
+function power(base: number, exponent: number): number {
+  let result = 1;
+  let factor = base;
+  for (let rest = exponent; rest > 0; rest = Math.floor(rest / 2)) {
+    if (rest % 2 === 1) result = Math.min(result * factor, Number.MAX_SAFE_INTEGER);
+    factor = Math.min(factor * factor, Number.MAX_SAFE_INTEGER);
+  }
+  return result;
+}
+
+function scheduleRetry(
+  context: ApplyContext,
+  row: Invocation,
+  { baseMs, spreadMs }: RetryDelay,
+  awaiting: AwaitingSet | undefined,
+): void {
+  if (spreadMs === 0) {
+    startAttempt(context, row);
+    return;
+  }
+  if (baseMs > SLOT_KEPT_MS) releaseSlot(context, row);
+  enterStatus(context, row, "backing-off");
+  row.awaiting = awaiting;
+  row.nextRetryAt = timeAfter(context, spreadMs);
+  row.timer = setTimer(context, row.nextRetryAt, { kind: "retry", id: row.id, completionId: 0 });
+}
+
+/** Pauses an invocation. It resumes at an operator's request, or when an operation that it is still waiting for completes. */
+export function pauseInvocation(context: ApplyContext, row: Invocation, code: string, message: string): void {
+  closeStepOutput(context, row, "withdrawn");
+  releaseSlot(context, row);
+  if (row.timer !== "") clearTimer(context, row.timer);
+  row.timer = "";
+  row.nextRetryAt = 0;
+  enterStatus(context, row, "paused");
+  row.awaiting = undefined;
+  row.modifiedAt = context.at;
+  addInvocationEvent(row, newInvocationEvent(context, row, "paused", code, message));
+}
+
+/** Resets the failure counters. Call this when an attempt has made progress. */
+export function recordProgress(row: Invocation): void {
+  row.retryCount = 0;
+  row.lostAttempts = 0;
+  row.lastFailure = undefined;
+}
+
+/**
+ * Suspends an invocation whose handler is waiting. The journal is checked in the same record so that no wakeup is lost: if
+ * an awaited notification arrived while the suspension message was in flight, the next attempt starts immediately.
+ */
+export function suspendInvocation(context: ApplyContext, row: Invocation, awaiting: AwaitingSet): void {
+  closeStepOutput(context, row, "withdrawn");
+  recordProgress(row);
+  row.failuresSinceCommand = 0;
+  countRecovery(context, row);
+  if (hasAwaitedNotification(row, awaiting)) {
+    startAttempt(context, row);
+    return;
+  }
+  countSuspension(context, row);
+  releaseSlot(context, row);
+  row.awaiting = awaiting;
+  enterStatus(context, row, "suspended");
+  row.modifiedAt = context.at;
+  deliverDeferredCancel(context, row);
+}

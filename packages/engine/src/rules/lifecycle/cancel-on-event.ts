@@ -1,0 +1,84 @@
+/**
+ * Applies `cancelOn` events. A *sweep* visits the invocations of the event's topic in slices. Until it reaches an invocation,
+ * that invocation has a pending stop (see `pending-stops.ts`).
+ */
+import { must } from "../../assert.ts";
+import type { CancelKey } from "../../cancel-key.ts";
+import type { TopicName } from "../../event-rows.ts";
+import type { Invocation } from "../../rows.ts";
+import { cancelLink, cancelLinkKey, findCancelList, joinCancelLists } from "../../tables/cancel-lists.ts";
+import { topicKey } from "../../tables/event-tables.ts";
+import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { addInvocationEvent, newInvocationEvent } from "../core/invocation-events.ts";
+import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
+import { deriveCancelKey, cancellingEvent, cancelOnOption, currentCutoff } from "../events/cancel-keys.ts";
+import { cancelCallTree } from "./cancel-tree.ts";
+
+/**
+ * Makes a new invocation cancellable. `key` applies unless the sender has provided a cancel key. Returns false if an event has
+ * already cancelled the invocation, which has then completed.
+ */
+export function watchCancelEvents(context: ApplyContext, row: Invocation, key: string | undefined): boolean {
+  const { tables } = context;
+  const cancelKey: CancelKey | undefined =
+    row.extras?.cancelKey ??
+    (cancelOnOption(tables, row.target) && deriveCancelKey(tables, row.target, key, currentCutoff(tables)));
+  if (cancelKey === undefined) return true;
+  setExtras(row, { cancelKey });
+  joinCancelLists(tables.events, row);
+  if (cancellingEvent(tables, row.target, cancelKey) === undefined) return true;
+  // A "queued" invocation would be removed from an inbox that it never joined.
+  enterStatus(context, row, "scheduled");
+  applyCancelEvents(context, row);
+  return false;
+}
+
+/** Call this when an event has been stored, before its subscribers start. */
+export function startCancelSweep(context: ApplyContext, event: TopicName): void {
+  const { events } = context.tables;
+  const topic = topicKey(event);
+  if (findCancelList(events, topic) === undefined) return;
+  const head = events.cancelLinks.edit(cancelLinkKey(topic));
+  if (head.sweep !== undefined) {
+    head.sweep.repeats = true;
+    return;
+  }
+  head.sweep = { next: head.next, repeats: false };
+  events.editLog().cancelSweeps = (events.log.cancelSweeps ?? 0) + 1;
+  continueCancelSweep(context, topic);
+}
+
+export function continueCancelSweep(context: ApplyContext, topic: string): void {
+  const { events, invocations } = context.tables;
+  const head = events.cancelLinks.edit(cancelLinkKey(topic));
+  const sweep = must(head.sweep, "sweep of a cancel list");
+  while (sweep.next !== "" || sweep.repeats) {
+    const id = sweep.next;
+    if (!spendBudget(context)) return void scheduleSlice(context, "event-cancels", topic);
+    sweep.next = cancelLink(events, topic, id).next;
+    if (id === "") sweep.repeats = false;
+    else applyCancelEvents(context, invocations.edit(id));
+  }
+  delete head.sweep;
+  events.editLog().cancelSweeps = (events.log.cancelSweeps ?? 0) - 1;
+  if (head.next === "") events.cancelLinks.delete(cancelLinkKey(topic));
+}
+
+/** Cancels an in-flight invocation if an event requires it. */
+export function applyCancelEvents(context: ApplyContext, row: Invocation): void {
+  const cancelKey = must(row.extras?.cancelKey, "cancel key");
+  const event = cancellingEvent(context.tables, row.target, cancelKey);
+  if (event === undefined) return;
+  setExtras(row, { cancelKey: { ...cancelKey, appliedUpTo: context.tables.events.log.position } });
+  addInvocationEvent(
+    row,
+    newInvocationEvent(
+      context,
+      row,
+      "cancel-requested",
+      "cancelled",
+      `Cancelled by the event ${event.name} ${event.id}`,
+    ),
+  );
+  cancelCallTree(context, row.id, "");
+}

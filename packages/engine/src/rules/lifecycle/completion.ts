@@ -1,0 +1,229 @@
+/** Completes an invocation: records its outcome, and notifies everything that is waiting for the invocation. */
+import type { Result } from "@holdfast/protocol";
+
+import { assert } from "../../assert.ts";
+import type { Invocation } from "../../rows.ts";
+import { leaveCancelLists } from "../../tables/cancel-lists.ts";
+import { toObjectKey } from "../../tables/tables.ts";
+import type { Task } from "../../task-rows.ts";
+import { clearCalleeWait } from "../calls/callee-wait-state.ts";
+import { clearDeadline, removeOperation, withTimeoutReason } from "../calls/deadlines.ts";
+import { forwardPendingStop } from "../calls/pending-stops.ts";
+import { finishJournalRead, removeJournal } from "../calls/restate-kill.ts";
+import { currentWaiters, runLeaveTask, removeWaitersOf, takeWaiters } from "../calls/waiters.ts";
+import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { deferTasks, isDeliveryTask } from "../core/deferred-tasks.ts";
+import { clearExpiry, clearTimer, timeAfter } from "../core/timers.ts";
+import { spendBudget } from "../core/work-budget.ts";
+import { countCompletion } from "../deployments/release-outcomes.ts";
+import { leaveCallGroup } from "../dispatch/call-groups.ts";
+import { releaseSlot } from "../dispatch/fair-scheduling.ts";
+import { dropEmptyObject, leaveInbox, releaseLock } from "../dispatch/object-locks.ts";
+import { closePromises, latestWorkflowRun } from "../journal/durable-promises.ts";
+import { removeEventWaiter } from "../journal/event-waits.ts";
+import { expectLateReplies } from "../journal/late-replies.ts";
+import { deliverToWaiters } from "../journal/result-delivery.ts";
+import { removeWorkflow } from "../journal/unclaimed-promises.ts";
+import { isUnconfirmedCall, removeAliases } from "../partitions/remote-tasks.ts";
+import { journalRetention } from "../restarts/failure-retention.ts";
+import { isAbortedRestart } from "../restarts/restart-identity.ts";
+import { markUnhandledFailure } from "../restarts/unhandled-failures.ts";
+import { endScheduledRun } from "../schedules/schedules.ts";
+import { releaseLists } from "../streams/state-lists.ts";
+import { endStreams } from "../streams/streams.ts";
+import { startFailureHandler } from "./failure-handlers.ts";
+
+const NO_BYTES = new Uint8Array(0);
+/** The number of open operations that a completion closes without charging the budget: a call and its timeout. */
+const FREE_OPERATIONS = 2;
+const CLOSING_TASKS = { sleep: "clear-timer", event: "leave-topic", call: "leave", attach: "leave" } as const;
+
+export function completeInvocation(context: ApplyContext, row: Invocation, outcome: Result): void {
+  forwardPendingStop(context, row);
+  recordOutcome(context, row, withTimeoutReason(row, outcome));
+}
+
+/**
+ * Records the outcome, and releases the lock and the concurrency slot. This happens in one record, so a lock is free exactly
+ * when its holder has an outcome. Waiters and open operations that exceed the record's budget are handled in slices.
+ */
+export function recordOutcome(context: ApplyContext, row: Invocation, outcome: Result): void {
+  assert(row.status !== "completed", `second outcome for ${row.id}`);
+  const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
+  const wasQueued = row.status === "queued";
+  endStreams(context, row, result);
+  releaseSlot(context, row);
+  const deliveries = currentWaiters(context.tables, row).map(({ kind, id, completionId }): Task => ({
+    kind,
+    subject: id,
+    source: row.id,
+    number: completionId,
+  }));
+  if (row.waiters.length > 0) takeWaiters(row.waiters);
+  stopWaiting(context, row);
+  if ((row.extras?.cancelledAt ?? row.extras?.cancels) !== undefined)
+    setExtras(row, { cancelledAt: undefined, cancels: undefined });
+  if (row.extras?.aliases !== undefined) removeAliases(context.tables, row);
+  if (row.extras?.cancelKey !== undefined) leaveCancelLists(context.tables.events, row);
+  row.result = result;
+  row.completedAt = context.at;
+  markUnhandledFailure(context, row, deliveries.some(isCall));
+  enterStatus(context, row, "completed");
+  countCompletion(context, row);
+  row.modifiedAt = context.at;
+  if (row.deployment !== undefined && context.tables.deployments.get(row.deployment) !== undefined) {
+    context.tables.deployments.edit(row.deployment).live -= 1;
+  }
+  if (result.kind === "failure") startFailureHandler(context, row, result.failure);
+  if (wasQueued) leaveInbox(context, row);
+  else releaseLock(context, row);
+  if (row.extras?.queueing !== undefined) leaveCallGroup(context, row);
+  if (row.target.kind === "run") closePromises(context, row.target);
+  context.effects.push({ kind: "completed", id: row.id, result });
+  deliverToWaiters(context, deliveries, result);
+  if (row.source.kind === "schedule") endScheduledRun(context, row);
+  retain(context, row);
+}
+
+function isCall({ kind }: Task): boolean {
+  return kind === "call";
+}
+
+/**
+ * Removes the invocation's timers, and removes the invocation from every waiter list. Without this, long-lived invocations
+ * would accumulate waiters that have already completed.
+ */
+function stopWaiting(context: ApplyContext, row: Invocation): void {
+  if (row.timer !== "") clearTimer(context, row.timer);
+  row.timer = "";
+  row.nextRetryAt = 0;
+  clearExpiry(context, row);
+  clearDeadline(context, row);
+  if (row.extras?.ending !== undefined) clearCalleeWait(context, row);
+  // An operation whose result was about to be delivered is no longer in a waiter list.
+  for (const { task } of context.tables.tasks.withdrawAll(row.id))
+    if (isDeliveryTask(task)) removeOperation(context, row, task.number);
+  if (row.open.size > 0) closeOperations(context, row);
+  row.awaiting = undefined;
+  row.output = undefined;
+}
+
+function closeOperations(context: ApplyContext, row: Invocation): void {
+  const deferred: Task[] = [];
+  const promises = new Map<string, number[]>();
+  let free = FREE_OPERATIONS;
+  row.open.forEach((operation, number) => {
+    const { kind, detail, timer, deadline } = operation;
+    if (deadline !== undefined && spendBudget(context)) clearTimer(context, deadline);
+    else if (deadline !== undefined)
+      deferred.push({ kind: "clear-timer", subject: deadline, source: row.id, number });
+    if (kind === "promise") {
+      if (!promises.has(detail)) promises.set(detail, []);
+      promises.get(detail)?.push(number);
+    }
+    if (kind === "end-calls") return;
+    // The reply to a request removes its waiter.
+    if (kind === "promise" || kind === "run" || kind === "remote" || isUnconfirmedCall(operation)) return;
+    const subject = kind === "sleep" || kind === "event" ? timer : detail;
+    const task: Task = { kind: CLOSING_TASKS[kind], subject, source: row.id, number };
+    free -= 1;
+    // A remote waiter is always removed later, when the stops that this record causes are known. See `remote-tasks.ts`.
+    const isRemote = task.kind === "leave" && context.tables.partitions.remoteOwnerOf(subject) !== undefined;
+    if (isRemote || (free < 0 && !spendBudget(context))) deferred.push(task);
+    else if (kind === "sleep") clearTimer(context, timer);
+    else if (kind === "event") removeEventWaiter(context.tables, timer);
+    else runLeaveTask(context.tables, task);
+  });
+  if (context.tables.partitions.placement !== undefined) expectLateReplies(row);
+  row.open.clear();
+  if (promises.size > 0) leavePromises(context, row, promises);
+  deferTasks(context, deferred);
+}
+
+/** `waits` has the completion ids for each promise name. All promises of a workflow are in one row. */
+function leavePromises(
+  { tables }: ApplyContext,
+  row: Invocation,
+  waits: ReadonlyMap<string, readonly number[]>,
+): void {
+  const key = toObjectKey(row.target);
+  if (tables.objects.get(key) === undefined) return;
+  const object = tables.objects.edit(key);
+  const { size } = object.promises;
+  for (const [name, completionIds] of waits) {
+    const promise = object.promises.get(name);
+    if (promise === undefined) continue;
+    removeWaitersOf(promise.waiters, row.id, completionIds);
+    if (
+      promise.result === undefined &&
+      promise.waiters.length === 0 &&
+      tables.hasBehavior("deleteUnusedPromises")
+    )
+      object.promises.delete(name);
+  }
+  if (object.promises.size < size) dropEmptyObject(tables, key, object);
+}
+
+/** Sets how long the journal and the outcome are retained. */
+function retain(context: ApplyContext, row: Invocation): void {
+  const settings = context.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
+  const journalMs = journalRetention(context.tables, row, settings);
+  const keyRetention =
+    row.target.kind === "run"
+      ? "workflowRetentionMs"
+      : row.idempotencyKey !== undefined
+        ? "idempotencyRetentionMs"
+        : undefined;
+  const keptMs = keyRetention === undefined ? journalMs : settings[keyRetention];
+  if (keptMs === 0 && !mayBeAwaitedByRestart(context, row)) {
+    removeCompleted(context, row);
+    return;
+  }
+  row.keptUntil = timeAfter(context, keptMs);
+  row.nextRemovalAt = Math.min(row.keptUntil, timeAfter(context, Math.min(keptMs, journalMs)));
+  const isExtended = journalMs > settings.journalRetentionMs;
+  if (isExtended && keyRetention !== undefined && settings.defaultRetentions.includes(keyRetention))
+    setExtras(row, { restartableUntil: timeAfter(context, journalMs) });
+  if (journalMs === 0) {
+    removeJournal(context, row.id);
+    row.nextRemovalAt = row.keptUntil;
+  }
+}
+
+/**
+ * A restart that is still copying its journal may have yet to attach to this callee. Retention removes the callee after the last
+ * slice. A key must be free at once, so an invocation that has one is not kept.
+ */
+function mayBeAwaitedByRestart(
+  { tables }: ApplyContext,
+  { source, target, idempotencyKey }: Invocation,
+): boolean {
+  if (tables.restarts.ids.length === 0 || !tables.hasBehavior("retainCalleesDuringRestartCopy")) return false;
+  return (
+    (source.kind === "invocation" || source.kind === "restart") &&
+    target.kind !== "run" &&
+    idempotencyKey === undefined
+  );
+}
+
+/**
+ * Removes a completed invocation. Removing a workflow's newest run also removes its state and promises. Removing any run
+ * also removes the runs that it was restarted from, because a replaced outcome must not outlive its replacement. An aborted
+ * restart that was itself replaced is an exception, because the run that replaced it continues the same original.
+ */
+export function removeCompleted(context: ApplyContext, row: Readonly<Invocation>): void {
+  const isRun = row.target.kind === "run";
+  const removesEarlier =
+    isRun && !(isAbortedRestart(row) && latestWorkflowRun(context.tables, row.target)?.id !== row.id);
+  for (let next: Readonly<Invocation> | undefined = row; next !== undefined;) {
+    const { id, status, source }: Readonly<Invocation> = next;
+    assert(status === "completed", `forgetting ${id}, which is ${status}`);
+    if (isRun) removeWorkflow(context, next);
+    context.watcher?.removed(next);
+    finishJournalRead(context, id);
+    releaseLists(context, id);
+    context.tables.removeInvocation(id);
+    next =
+      removesEarlier && source.kind === "restart" ? context.tables.invocations.get(source.id) : undefined;
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * Finds out whether a cancelled callee is waiting for its failed caller through other partitions. A *probe* is a depth-first
+ * search that travels as a message and carries its whole state, so it leaves nothing behind in the tables.
+ */
+import type { WaitProbeMessage } from "../../partition-rows.ts";
+import type { Invocation } from "../../rows.ts";
+import type { Tables } from "../../tables/tables.ts";
+import type { Task } from "../../task-rows.ts";
+import { pendingCalls } from "../calls/call-ownership.ts";
+import { needsLock, waitTargets } from "../calls/wait-chain-search.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { rejectFullOutbox, sendToPartition } from "../partitions/partition-outbox.ts";
+import { isUnconfirmedCall } from "../partitions/remote-tasks.ts";
+import { releaseCancelledCall } from "./release-cancelled-call.ts";
+
+/** The number of invocations after which a probe is abandoned. */
+const VISITS_MAX = 1_000;
+/** A probe follows only the oldest waits of an invocation. Later probes see the others, once those waits have ended. */
+const WAITS_MAX = 32;
+
+/** Returns a `probe` task for each call of a failed invocation. */
+export function waitProbeTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
+  // If only a cancelled call leads to the invocation, no probe can succeed. See `nextProbeTargets`.
+  const hasOtherWaiter = row.waiters.some(({ id }) => id !== row.source.id);
+  if (row.extras?.cancelReason === "caller" && !hasOtherWaiter && row.target.kind !== "exclusive") return [];
+  return pendingCalls(tables, row).flatMap((number): Task | [] => {
+    const call = row.open.get(number);
+    if (call === undefined || isUnconfirmedCall(call)) return [];
+    return { kind: "probe", subject: call.detail, source: row.id, number };
+  });
+}
+
+export function startWaitProbe(context: ApplyContext, { subject, source, number }: Task): void {
+  continueWaitProbe(context, {
+    kind: "wait-probe",
+    call: { subject, source, number },
+    ahead: [subject],
+    visited: [],
+  });
+}
+
+export function continueWaitProbe(context: ApplyContext, probe: WaitProbeMessage): void {
+  const { tables } = context;
+  const { call } = probe;
+  const ahead = [...probe.ahead];
+  const visited = new Set(probe.visited);
+  for (let id = ahead.pop(); id !== undefined && visited.size < VISITS_MAX; id = ahead.pop()) {
+    if (visited.has(id)) continue;
+    const owner = tables.partitions.remoteOwnerOf(id);
+    if (owner !== undefined) {
+      if (rejectFullOutbox(tables, owner) === undefined)
+        sendToPartition(context, owner, {
+          ...probe,
+          ahead: [...ahead.slice(-VISITS_MAX), id],
+          visited: [...visited],
+        });
+      return;
+    }
+    const row = tables.invocations.get(id);
+    if (id === call.source) {
+      const operation = row?.open.get(call.number);
+      if (
+        operation?.mode === "cancelled" &&
+        operation.detail === call.subject &&
+        !isUnconfirmedCall(operation)
+      )
+        releaseCancelledCall(context, call);
+      return;
+    }
+    visited.add(id);
+    context.budget -= 1;
+    if (row !== undefined) ahead.push(...nextProbeTargets(tables, row, call.source));
+  }
+}
+
+/** Omits a cancelled call to `origin`, because the probe of that call breaks the cycle closer to its start. */
+function nextProbeTargets(tables: Tables, row: Readonly<Invocation>, origin: string): string[] {
+  if (needsLock(row)) return waitTargets(tables, row);
+  const ids: string[] = [];
+  for (const { kind, mode, detail } of row.open.values()) {
+    const isWait = kind === "call" || (kind === "attach" && row.extras?.ending === undefined);
+    if (isWait && (mode !== "cancelled" || detail !== origin) && ids.push(detail) >= WAITS_MAX) break;
+  }
+  return ids;
+}

@@ -1,0 +1,132 @@
+/**
+ * Detects deadlocks. A call or attach that would close a cycle fails with a message that lists the cycle, instead of
+ * blocking every invocation in the cycle.
+ */
+import type { Failure } from "@holdfast/protocol";
+
+import { must } from "../../assert.ts";
+import type { Invocation } from "../../rows.ts";
+import { DEADLOCK_NAMES_MAX } from "../../settings.ts";
+import type { Tables } from "../../tables/tables.ts";
+import type { NewWait } from "../../task-rows.ts";
+import {
+  findWaitChain,
+  needsLock,
+  searchForward,
+  usesHoldfastSdk,
+  waitTargets,
+} from "../calls/wait-chain-search.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
+import { isBucketFull, heldSlotBuckets, waitsForHeldSlot } from "../limits/limit-buckets.ts";
+import { isSlotAwaited } from "../limits/partition-permits.ts";
+import { releaseFirstCancelled } from "./release-cancelled-call.ts";
+
+/**
+ * Returns a failure if waiting for `target` would make `caller` wait for itself, through any number of calls, attaches and
+ * locks. A cycle that consists only of Restate SDK handlers is allowed, for two reasons. Restate itself lets such handlers
+ * wait, and their code would mistake a failure with code 409 for a cancellation.
+ *
+ * A cycle through a cancelled call is not a deadlock. That call is released instead.
+ *
+ * A search that exceeds the record's budget returns no failure, and continues in `deferred-deadlock-search.ts`.
+ */
+export function findDeadlock(
+  context: ApplyContext,
+  caller: Readonly<Invocation>,
+  target: Readonly<Invocation>,
+  wait: Omit<NewWait, "caller" | "target">,
+): Failure | undefined {
+  const { tables } = context;
+  context.watcher?.awaited?.(target);
+  const query = { from: target, to: caller.id, mustPassOurs: !usesHoldfastSdk(caller) };
+  let chain = findWaitChain(context, query);
+  while (typeof chain !== "string" && releaseFirstCancelled(context, chain))
+    chain = spendBudget(context) ? findWaitChain(context, query) : "unfinished";
+  if (chain === "none") return undefined;
+  if (chain !== "unfinished") return deadlockFailure(tables.invocations, chain, wait.kind);
+  if (!tables.deadlocks.hasSearches) scheduleSlice(context, "deadlock", "");
+  tables.deadlocks.enqueue({ ...wait, caller: caller.id, target: target.id });
+  return undefined;
+}
+
+type Member = Pick<Invocation, "id" | "target" | "status">;
+type Members = { get(id: string): Member | undefined };
+
+/** `chain` leads from the target to the caller. */
+export function deadlockFailure(members: Members, chain: readonly string[], kind: NewWait["kind"]): Failure {
+  const target = must(members.get(chain[0] ?? ""), "deadlock target");
+  const message = `Deadlock: ${describeChain(members, chain, target, kind === "call" ? "calls" : "attaches to")}`;
+  return { code: 409, message, metadata: [["holdfast.code", "deadlock"]] };
+}
+
+/**
+ * Returns true if the invocation `id` is `caller`, or is waiting for `caller` directly or indirectly. The answer cannot be
+ * deferred, so only `DEADLOCK_SEARCH_MAX` bounds a search that is large in both directions.
+ */
+export function isBlockedBy(context: ApplyContext, id: string, caller: string): boolean {
+  const from = context.tables.invocations.get(id);
+  if (from === undefined) return false;
+  const query = { from, to: caller, mustPassOurs: false };
+  const chain = findWaitChain(context, query);
+  if (chain !== "unfinished") return chain !== "none";
+  return searchForward(context.tables, query, { budget: Number.POSITIVE_INFINITY }) !== "none";
+}
+
+/** The number of invocations that searches may still visit. Each search decrements it. */
+export type SearchBudget = { invocations: number };
+
+/**
+ * Returns true if `row` holds a concurrency slot and is waiting, directly or indirectly, for an invocation that needs that
+ * slot. This is not a deadlock, because suspending releases the slot. `budget` bounds the number of invocations visited,
+ * because this check runs repeatedly and an invocation can wait for ten thousand others.
+ */
+export function occupiesAwaitedSlot(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  budget: SearchBudget,
+): boolean {
+  // A chain of waits cannot be followed into other partitions, so any call may be the one that needs a shared slot.
+  if (isSlotAwaited(tables, row.extras?.handlerBucket))
+    for (const { kind } of row.open.values()) if (kind === "call" || kind === "attach") return true;
+  if (budget.invocations <= 0 || !heldSlotBuckets(row).some((bucket) => isBucketFull(tables, bucket)))
+    return false;
+  const seen = new Set<string>([row.id]);
+  const frontier = waitTargets(tables, row);
+  for (let id = frontier.pop(); id !== undefined && budget.invocations > 0; id = frontier.pop()) {
+    if (seen.has(id)) continue;
+    seen.add(id);
+    budget.invocations -= 1;
+    const awaited = tables.invocations.get(id);
+    if (awaited === undefined) continue;
+    if (awaited.status === "ready" && waitsForHeldSlot(tables, awaited, row)) return true;
+    for (const next of waitTargets(tables, awaited).slice(-budget.invocations - 1)) frontier.push(next);
+  }
+  return false;
+}
+
+function describeChain(members: Members, chain: readonly string[], target: Member, verb: string): string {
+  const nameOf = (id: string): string => describe(must(members.get(id), "deadlock chain"));
+  const [first = "", second = ""] = chain.slice(0, 2).map(nameOf);
+  if (chain.length === 1) return `${first} ${verb} itself`;
+  const isLock = needsLock(target);
+  const requested = isLock ? `${target.target.service}/${target.target.key}` : first;
+  if (isLock && chain.length === 2) {
+    return `${second} ${verb} an exclusive handler of ${requested}, whose lock it holds itself. Use ctx.send, a shared handler, or a plain function`;
+  }
+  const links = shorten(chain.slice(1), nameOf).join(", which waits for ");
+  return `${requested} ${isLock ? "is held by" : "waits for"} ${links}, which now ${verb} ${requested}. Use ctx.send for one of these calls`;
+}
+
+function describe(row: Member): string {
+  const { service, key, handler } = row.target;
+  return `${service}${key === "" ? "" : `/${key}`}/${handler} (${row.id})`;
+}
+
+/** Shortens a long chain to its two ends. */
+function shorten(ids: readonly string[], nameOf: (id: string) => string): readonly string[] {
+  if (ids.length <= DEADLOCK_NAMES_MAX) return ids.map(nameOf);
+  const half = Math.floor(DEADLOCK_NAMES_MAX / 2);
+  const left = ids.length - 2 * half;
+  return [...ids.slice(0, half).map(nameOf), `${left} more`, ...ids.slice(-half).map(nameOf)];
+}

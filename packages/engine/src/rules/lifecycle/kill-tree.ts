@@ -1,0 +1,90 @@
+/** Propagates a kill to an invocation and to the callees that it is waiting for. */
+import { ABORT_KILLED } from "@holdfast/protocol";
+
+import type { Invocation } from "../../rows.ts";
+import type { Task } from "../../task-rows.ts";
+import { listCallees, fitsRecordBudget, visitCallTree } from "../calls/call-tree.ts";
+import { ANCESTORS_MAX, killTasks, pendingStop } from "../calls/pending-stops.ts";
+import {
+  journaledCallees,
+  isCreatedBy,
+  needsJournalTasks,
+  unconfirmedCallees,
+} from "../calls/restate-kill.ts";
+import { currentWaiters } from "../calls/waiters.ts";
+import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { pushTasks, scheduleTasks, type TaskStack } from "../core/deferred-tasks.ts";
+import { recordOutcome } from "./completion.ts";
+
+/** Kills an in-flight invocation in this record. Its descendants are killed in slices if there are many. */
+export function killCallTree(context: ApplyContext, id: string): void {
+  const { tables } = context;
+  const fits = fitsRecordBudget(context, id, (row, limit) =>
+    needsJournalTasks(row)
+      ? undefined
+      : listCallees(tables, row, limit).concat(
+          journaledCallees(tables, row),
+          unconfirmedCallees(tables, row),
+        ),
+  );
+  if (!fits) {
+    const stack: TaskStack = { top: "" };
+    killAndPush(context, stack, tables.invocations.edit(id));
+    scheduleTasks(context, stack);
+    return;
+  }
+  visitCallTree(context, id, (row) => {
+    const created = journaledCallees(tables, row).filter((each) =>
+      isCreatedBy(tables.invocations.get(each), row.id),
+    );
+    const callees = listCallees(tables, row).concat(created);
+    kill(context, row);
+    return callees;
+  });
+}
+
+/**
+ * Kills an invocation before the slices of a kill reach it. The callers that those slices would reach are killed first.
+ * Otherwise, their journals would record the failure of the call, and a restart would keep it instead of resuming the callee.
+ *
+ * All other descendants are left to the slices, because one of them may be the sender of the record that is being applied.
+ */
+export function killEarly(context: ApplyContext, start: Readonly<Invocation>): void {
+  const { tables } = context;
+  const rows = new Map([[start.id, start]]);
+  for (const row of rows.values()) {
+    for (const { kind, id } of currentWaiters(tables, row).slice(0, ANCESTORS_MAX)) {
+      if (kind !== "call" || rows.has(id) || rows.size > ANCESTORS_MAX) continue;
+      const caller = tables.invocations.get(id);
+      if (caller !== undefined && pendingStop(tables, caller) === "kill") rows.set(id, caller);
+    }
+  }
+  const stack: TaskStack = { top: "" };
+  for (const id of [...rows.keys()].toReversed())
+    if ((tables.invocations.get(id)?.status ?? "completed") !== "completed")
+      killAndPush(context, stack, tables.invocations.edit(id));
+  scheduleTasks(context, stack);
+}
+
+/** Runs a `kill` or `kill-created` task. */
+export function killCallee(context: ApplyContext, stack: TaskStack, { kind, subject, source }: Task): void {
+  const { invocations } = context.tables;
+  const known = invocations.get(subject);
+  if (known === undefined || known.status === "completed") return;
+  if (kind === "kill-created" && !isCreatedBy(known, source)) return;
+  killAndPush(context, stack, invocations.edit(subject));
+}
+
+function killAndPush(context: ApplyContext, stack: TaskStack, row: Invocation): void {
+  // Push first, so that no callee starts with the lock or the slot that the kill releases.
+  pushTasks(context, stack, killTasks(context.tables, row), { stopped: row.id });
+  kill(context, row);
+}
+
+function kill(context: ApplyContext, row: Invocation): void {
+  if (row.status === "running")
+    context.effects.push({ kind: "abort-attempt", id: row.id, attempt: row.attempt, reason: ABORT_KILLED });
+  // The kill replaces a deadline as the cause of the failure.
+  if (row.extras?.cancelReason === "timeout") setExtras(row, { cancelReason: undefined });
+  recordOutcome(context, row, { kind: "failure", failure: { code: 409, message: "killed" } });
+}

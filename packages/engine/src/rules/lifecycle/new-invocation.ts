@@ -1,0 +1,130 @@
+/** Creates the row of an invocation. `submit.ts` decides whether a call gets one, and when it starts. */
+import { MessageType } from "@holdfast/protocol";
+
+import type {
+  RestartInheritance,
+  Invocation,
+  InvocationExtras,
+  InvocationSource,
+  JournalEntry,
+  HandlerTarget,
+} from "../../rows.ts";
+import { EVENT_POSITIONS_PER_MS } from "../../tables/event-tables.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { extractTags } from "../core/tags.ts";
+import { newestSchemaStamp } from "../deployments/schema-stamp.ts";
+import { editObject } from "../dispatch/object-locks.ts";
+import { withEventsSeen } from "../events/event-broadcast.ts";
+import { appendEntry } from "../journal/journal.ts";
+import { deriveSeedId } from "../restarts/restart-identity.ts";
+
+export type Submission = {
+  readonly id: string;
+  readonly target: HandlerTarget;
+  /** Encoded Input command. */
+  readonly input: Uint8Array;
+  readonly inputHash: number;
+  readonly idempotencyKey: string | undefined;
+  readonly startAt: number;
+  readonly source: InvocationSource;
+  /** For a send from a handler, identifies the command that made it. */
+  readonly sentBy?: string | undefined;
+  readonly inherited?: RestartInheritance | undefined;
+  readonly extras?: InvocationExtras | undefined;
+  /** True if the call was accepted earlier, and can therefore not be rejected for a full inbox. */
+  readonly isAccepted?: boolean;
+};
+
+/** Stores a new invocation with its input. The caller starts it. */
+export function createInvocation(context: ApplyContext, submission: Submission): Invocation {
+  const { tables } = context;
+  const row = newInvocation(context, submission);
+  extractTags(tables, row, submission.input);
+  tables.tasks.withdrawAll(submission.id);
+  tables.invocations.insert(submission.id, row, !hasDerivedId(submission));
+  context.watcher?.created(row);
+  if (row.target.kind === "run") editObject(tables, row.target).runId = row.id;
+  appendEntry(row, inputEntry(context, submission));
+  row.commandCount = 1;
+  return row;
+}
+
+/**
+ * Returns true if an invocation with this id may already exist. That is possible if the id is derived from a value that the
+ * caller chose, or if the request may arrive twice. The ingress marks such a request by setting its input hash.
+ */
+export function hasDerivedId({ idempotencyKey, target, source, inputHash }: Submission): boolean {
+  const mayComeAgain = source.kind === "ingress" && inputHash !== 0;
+  return idempotencyKey !== undefined || target.kind === "run" || mayComeAgain;
+}
+
+function inputEntry(context: ApplyContext, { input, target }: Submission): JournalEntry {
+  const cause = newestSchemaStamp(context.tables, target);
+  return { type: MessageType.Input, body: input, at: context.at, attempt: 0, deployment: "", cause };
+}
+
+type Identity = Pick<
+  Submission,
+  "id" | "target" | "source" | "idempotencyKey" | "inputHash" | "sentBy" | "inherited" | "extras"
+>;
+
+/** An earlier event can have the same time as a new invocation. The invocation then stores the position of that event. */
+function withEventsAfter(
+  { tables, at }: ApplyContext,
+  extras: InvocationExtras | undefined,
+): InvocationExtras | undefined {
+  const { position } = tables.events.log;
+  return position === 0 || position < at * EVENT_POSITIONS_PER_MS
+    ? extras
+    : { eventsAfter: position, ...extras };
+}
+
+export function newInvocation(context: ApplyContext, identity: Identity): Invocation {
+  return {
+    id: identity.id,
+    target: identity.target,
+    source: identity.source,
+    idempotencyKey: identity.idempotencyKey,
+    inputHash: identity.inputHash,
+    seedId: identity.inherited?.seedId ?? deriveSeedId(context.tables, identity),
+    inherited: identity.inherited,
+    extras: withEventsAfter(context, withEventsSeen(context.tables, identity.extras)),
+    createdAt: context.at,
+    modifiedAt: context.at,
+    status: "queued",
+    scheduledAt: 0,
+    startedAt: 0,
+    completedAt: 0,
+    deployment: undefined,
+    attempt: 0,
+    retryCount: 0,
+    failuresSinceCommand: 0,
+    restateVersion: 0,
+    nextRetryAt: 0,
+    timer: "",
+    hasSlot: false,
+    inboxSeq: 0,
+    awaiting: undefined,
+    lastFailure: undefined,
+    events: [],
+    open: new Map(),
+    waiters: [],
+    settledSignals: new Set(),
+    namedSignals: new Map(),
+    cancelledInAttempt: 0,
+    output: undefined,
+    result: undefined,
+    breaks: [],
+    nextRemovalAt: 0,
+    keptUntil: 0,
+    recordedOn: "",
+    lostAttempts: 0,
+    journalLength: 0,
+    commandCount: 0,
+    journalBytes: 0,
+    lastEntryAt: context.at,
+    tail: [],
+    storing: 0,
+    chunks: [],
+  };
+}

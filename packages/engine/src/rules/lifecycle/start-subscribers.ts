@@ -1,0 +1,198 @@
+/**
+ * Starts the handlers that subscribe to events. Events wait in one queue, so every handler and key receives them in the order
+ * in which they were accepted. A start leaves the queue in the record that creates its invocation or adds it to a batch.
+ */
+import { encodeMessage, EVENTS_HEADER, joinBatch, MessageType, type EventHeader } from "@holdfast/protocol";
+
+import { must } from "../../assert.ts";
+import type { CancelKey } from "../../cancel-key.ts";
+import type { BatchedEvent, PendingEventRow, SubscriberStart, TopicName } from "../../event-rows.ts";
+import { BATCH_BYTES_MAX } from "../../settings.ts";
+import { batchKey, pendingEventKey } from "../../tables/event-tables.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { clearTimer, setTimer, timeAfter } from "../core/timers.ts";
+import { scheduleSlice, spendBudget, spendCopyBudget } from "../core/work-budget.ts";
+import { deriveCancelKey, cancellingEvent, cancelOnOption } from "../events/cancel-keys.ts";
+import { reportEventPressure } from "../events/event-broadcast.ts";
+import { handlersCancelledBy } from "../events/event-topics.ts";
+import { forwardSubmission } from "./forward-submission.ts";
+import { submitInvocation, type Submission } from "./submit.ts";
+
+export function queueSubscriberStarts(context: ApplyContext, event: PendingEventRow): void {
+  if (event.starts.length === 0) return;
+  const { events } = context.tables;
+  const log = events.editLog();
+  events.pending.insert(pendingEventKey(log.tail), event, true);
+  log.tail += 1;
+  runStarts(context);
+}
+
+/** Runs the timer of the next slice. */
+export function continueSubscriberStarts(context: ApplyContext): void {
+  context.tables.events.editLog().isStarting = false;
+  runStarts(context);
+  if (context.tables.events.log.isBusy === true) reportEventPressure(context);
+}
+
+/** Every record that accepts an event spends its budget here, so the queue also advances between slices. */
+function runStarts(context: ApplyContext): void {
+  const { events } = context.tables;
+  const log = events.editLog();
+  while (log.head < log.tail && spendBudget(context)) {
+    const key = pendingEventKey(log.head);
+    const { starts, ...event } = events.pending.edit(key);
+    const start = must(starts.pop(), "start of a pending event");
+    if (starts.length === 0) {
+      events.pending.delete(key);
+      log.head += 1;
+    }
+    const cancelKey = cancelKeyOfStart(context, start, event);
+    if (start.batch === undefined) startHandler(context, start, [event], false, cancelKey);
+    else if (
+      cancelKey === undefined ||
+      cancellingEvent(context.tables, start.target, cancelKey) === undefined
+    )
+      addToBatch(context, start, event);
+  }
+  if (log.head === log.tail || log.isStarting) return;
+  log.isStarting = true;
+  scheduleSlice(context, "event-starts", "");
+}
+
+function cancelKeyOfStart(
+  { tables }: ApplyContext,
+  { target, predecessor, clock }: SubscriberStart,
+  event: BatchedEvent,
+): CancelKey | undefined {
+  if (cancelOnOption(tables, target) === undefined) return undefined;
+  // With an inherited cutoff for its own name, the event would cancel the invocation that it starts.
+  const inherited = predecessor && {
+    ...predecessor,
+    events: predecessor.events.filter(({ name }) => name !== event.name),
+  };
+  return deriveCancelKey(
+    tables,
+    target,
+    event.key,
+    { after: event.position, ...(clock && { clock }) },
+    inherited,
+  );
+}
+
+/** Removes the events that a `cancelOn` event cancels from the batches that have not started. */
+export function cancelBatchedEvents(context: ApplyContext, { name, key, scope }: TopicName): void {
+  if (key === "") return;
+  for (const handler of handlersCancelledBy(context.tables, name) ?? []) {
+    const rowKey = batchKey({ ...handler, key: handler.kind === "plain" ? "" : key, scope: scope ?? "" });
+    removeFromBatch(context, rowKey, (event) => event.key === key);
+  }
+}
+
+/** Removes events from an open batch, if it exists, and returns their number. */
+export function removeFromBatch(
+  context: ApplyContext,
+  key: string,
+  isRemoved: (event: BatchedEvent) => boolean,
+): number {
+  const { batches } = context.tables.events;
+  const removed = batches.get(key)?.events.filter(isRemoved).length ?? 0;
+  if (removed === 0) return 0;
+  const batch = batches.edit(key);
+  batch.events = batch.events.filter((event) => !isRemoved(event));
+  batch.bytes = batch.events.reduce((sum, event) => sum + eventBytes(event), 0);
+  if (batch.events.length === 0) {
+    clearTimer(context, batch.timer);
+    batches.delete(key);
+  }
+  return removed;
+}
+
+function eventBytes({ value, key, id }: BatchedEvent): number {
+  return value.length + key.length + id.length;
+}
+
+function addToBatch(
+  context: ApplyContext,
+  { id, target, batch: rule }: SubscriberStart,
+  event: BatchedEvent,
+): void {
+  const { batches } = context.tables.events;
+  const { size, withinMs } = must(rule, "batch rule");
+  const key = batchKey(target);
+  const bytes = eventBytes(event);
+  // A release may have lowered the size since the batch was opened.
+  const open = batches.get(key);
+  if (open !== undefined && (open.bytes + bytes > BATCH_BYTES_MAX || open.events.length >= size))
+    startEventBatch(context, key);
+  if (batches.get(key) === undefined) {
+    const timer = setTimer(context, timeAfter(context, withinMs), {
+      kind: "batch",
+      id: key,
+      completionId: 0,
+    });
+    batches.insert(key, { id, target, timer, bytes: 0, events: [] });
+  }
+  const batch = batches.edit(key);
+  batch.events.push(event);
+  batch.bytes += bytes;
+  if (batch.events.length >= size) startEventBatch(context, key);
+}
+
+/** Starts the handler of a batch with the events that the batch has collected. */
+export function startEventBatch(context: ApplyContext, key: string): void {
+  const { batches } = context.tables.events;
+  const batch = must(batches.get(key), key);
+  batches.delete(key);
+  if (context.tables.timers.get(batch.timer) !== undefined) clearTimer(context, batch.timer);
+  // A batch with several keys has no cancel key, because its cancellation would lose the events of the other keys.
+  const first = batch.events[0]?.key;
+  const common = batch.events.every((event) => event.key === first) ? first : undefined;
+  startHandler(
+    context,
+    batch,
+    batch.events,
+    true,
+    // The clock is omitted, because it can cover an event that was sent after those of the batch.
+    deriveCancelKey(context.tables, batch.target, common, { after: context.tables.events.log.position }),
+  );
+}
+
+function startHandler(
+  context: ApplyContext,
+  { id, target }: SubscriberStart,
+  events: readonly BatchedEvent[],
+  isBatch: boolean,
+  cancelKey: CancelKey | undefined,
+): void {
+  const last = must(events.at(-1), "event to deliver");
+  const input = eventInput(events, isBatch, (value) => spendCopyBudget(context, value));
+  const submission: Submission = {
+    id,
+    target,
+    input,
+    inputHash: 0,
+    idempotencyKey: undefined,
+    startAt: 0,
+    source: { kind: "event", id: `${last.name} ${last.id}` },
+    extras: { eventsAfter: last.position, ...(cancelKey && { cancelKey }) },
+  };
+  if (!forwardSubmission(context, submission)) submitInvocation(context, submission);
+}
+
+/** Encodes the input of the invocation that the events start. `onValue` receives the payload that is copied into it. */
+export function eventInput(
+  events: readonly BatchedEvent[],
+  isBatch: boolean,
+  onValue?: (value: Uint8Array) => void,
+): Uint8Array {
+  const described = events.map(({ name, key, id, value }): EventHeader =>
+    isBatch ? [name, key, id, value.length] : [name, key, id],
+  );
+  const value = isBatch ? joinBatch(events.map((event) => event.value)) : must(events.at(-1), "event").value;
+  onValue?.(value);
+  return encodeMessage({
+    type: MessageType.Input,
+    headers: [[EVENTS_HEADER, JSON.stringify(described)]],
+    value,
+  });
+}

@@ -1,0 +1,176 @@
+/** Creates invocations for calls from clients and handlers. */
+import { findFlowViolation, pickFlowControl, type FlowControl } from "@holdfast/protocol";
+
+import type { Invocation, HandlerTarget } from "../../rows.ts";
+import { toObjectKey, type ObjectName, type Tables } from "../../tables/tables.ts";
+import { directStopTask, pendingStop } from "../calls/pending-stops.ts";
+import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
+import { inboxFullMessage, invalidFlowMessage } from "../core/versioned-messages.ts";
+import { awaitsCancelSweep } from "../events/cancel-keys.ts";
+import { latestWorkflowRun } from "../journal/durable-promises.ts";
+import { hasRunStarted } from "../journal/unclaimed-promises.ts";
+import { resolveQueueing } from "../limits/limit-rules.ts";
+import { hasReleasedKey } from "../restarts/failure-retention.ts";
+import { latestRestartId } from "../restarts/restart-identity.ts";
+import { admitInvocation } from "./admission.ts";
+import { applyCancelEvents, watchCancelEvents } from "./cancel-on-event.ts";
+import { cancelCallTree, taskCancelReason } from "./cancel-tree.ts";
+import { removeCompleted } from "./completion.ts";
+import { isBlockedBy } from "./deadlock.ts";
+import { killEarly } from "./kill-tree.ts";
+import { createInvocation, hasDerivedId, type Submission } from "./new-invocation.ts";
+
+export type { Submission };
+
+export type SubmitResult =
+  | { readonly kind: "created"; readonly row: Invocation }
+  /** An invocation already exists for the idempotency key or the workflow key. */
+  | { readonly kind: "existed"; readonly row: Readonly<Invocation> }
+  | { readonly kind: "refused"; readonly refusal: Rejection };
+
+/** Finds the handler in the newest revision of the service. */
+export function resolveTarget(
+  context: ApplyContext,
+  service: string,
+  handler: string,
+  key: string,
+  flow: FlowControl = {},
+): HandlerTarget | Rejection {
+  const known = context.tables.service(service);
+  if (known === undefined)
+    return { code: "service-not-found", message: `Service "${service}" is not registered` };
+  const manifest = known.handlers.get(handler);
+  if (manifest === undefined) {
+    const names = [...known.handlers.keys()].join(", ");
+    return {
+      code: "handler-not-found",
+      message: `Service "${service}" has no handler "${handler}" (it has: ${names})`,
+    };
+  }
+  if ((manifest.kind === "plain") !== (key === "")) {
+    return manifest.kind === "plain"
+      ? {
+          code: "key-invalid",
+          message: `"${service}" is a plain service: call ${service}/${handler} without a key`,
+        }
+      : {
+          code: "key-missing",
+          message: `"${service}" is keyed: call ${service}/{key}/${handler} with a key that is not empty`,
+        };
+  }
+  const fault = findFlowViolation(flow);
+  if (fault !== undefined)
+    return { code: "scope-invalid", message: invalidFlowMessage(context.tables.settings, fault) };
+  return { service, handler, key, kind: manifest.kind, ...pickFlowControl(flow) };
+}
+
+/**
+ * Returns true if a handler passed a key or an idempotency key that is empty or too long. A retry would fail in the same
+ * way.
+ */
+export function isInvalidKey({ tables }: ApplyContext, { code }: Rejection): boolean {
+  return (
+    ["key-missing", "idempotency-key-invalid", "limit-exceeded"].includes(code) &&
+    tables.hasBehavior("callKeyValidation")
+  );
+}
+
+export function isRejection(value: HandlerTarget | Rejection): value is Rejection {
+  return "code" in value;
+}
+
+export function submitInvocation(context: ApplyContext, submission: Submission): SubmitResult {
+  const { tables } = context;
+  if (tables.tasks.hasStops || tables.events.isSweeping) stopUnstarted(context, submission);
+  const existing = findExisting(tables, submission);
+  if (existing !== undefined && !isKeyFree(tables, existing)) return { kind: "existed", row: existing };
+  // The inboxes of an event's subscribers were checked when the event was accepted.
+  const isAccepted = submission.isAccepted === true || submission.source.kind === "event";
+  const rejection = isAccepted ? undefined : rejectFullInbox(context, submission);
+  if (rejection !== undefined) return { kind: "refused", refusal: rejection };
+  if (existing !== undefined) removeCompleted(context, existing);
+  const row = createInvocation(context, submission);
+  const queueing = resolveQueueing(tables, row.target, row.extras?.queueing);
+  // A limit rule must not drop, supersede or expire a failure handler from another partition.
+  if (queueing !== undefined && row.source.kind !== "failure") setExtras(row, { queueing });
+  if (row.source.kind === "failure" || watchCancelEvents(context, row, queueing?.group))
+    admitInvocation(context, row, submission.startAt, submission.extras?.queueing);
+  return { kind: "created", row };
+}
+
+/**
+ * Applies a pending cancellation or kill to an invocation that has not started. That frees its key, so the new call does
+ * not join an invocation that is about to fail.
+ */
+function stopUnstarted(context: ApplyContext, submission: Submission): void {
+  const { tables } = context;
+  const row = findExisting(tables, submission);
+  if (row === undefined || row.status === "completed" || hasRunStarted(tables, row)) return;
+  // `killEarly` also kills the callers that have a pending kill, and the sender must not complete during its own command.
+  const { source } = submission;
+  const sender = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
+  if (sender !== undefined && pendingStop(tables, sender) === "kill") return;
+  if (pendingStop(tables, row) === "kill") return killEarly(context, row);
+  if (awaitsCancelSweep(tables, row)) return applyCancelEvents(context, tables.invocations.edit(row.id));
+  const stop = directStopTask(tables, row);
+  if (stop?.kind === "cancel") cancelCallTree(context, row.id, "", taskCancelReason(stop));
+}
+
+/**
+ * Returns true if the invocation was cancelled or killed before its first attempt, or if its input was rejected. Such an
+ * invocation did no work, so its key can be reused. For example, a caller that cancelled a delayed deletion can send it
+ * again with the same key. Also returns true for a failure that has outlived its key's retention period.
+ */
+export function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
+  if (hasReleasedKey(tables, row)) return true;
+  if (row.extras?.isReplaced === true) return false;
+  // A restart does the work of the original, so a call that reused the key would repeat that work.
+  if (tables.hasBehavior("restartHoldsKey") && latestRestartId(row) !== undefined) return false;
+  return (
+    row.status === "completed" && !hasRunStarted(tables, row) && tables.hasBehavior("unstartedCallFreesKey")
+  );
+}
+
+/** Call before a promise is settled. Once a failed run has released its key, the promise belongs to the next run. */
+export function removeReleasedRun(context: ApplyContext, workflow: ObjectName): void {
+  const run = latestWorkflowRun(context.tables, workflow);
+  if (run !== undefined && hasReleasedKey(context.tables, run)) removeCompleted(context, run);
+}
+
+/**
+ * Returns the existing invocation for this submission, if there is one. A workflow's run is looked up by its key instead of
+ * by id, because the proposer may have chosen the id while the service was still of a different kind.
+ */
+function findExisting(tables: Tables, submission: Submission): Readonly<Invocation> | undefined {
+  const { id, target } = submission;
+  const runId = target.kind === "run" ? tables.objects.get(toObjectKey(target))?.runId : undefined;
+  if (runId !== undefined) return tables.invocations.get(runId);
+  return hasDerivedId(submission) ? tables.invocations.get(id) : undefined;
+}
+
+/**
+ * Rejects a new call if the object's inbox is full. Calls from the lock holder, and from the invocations that the holder is
+ * waiting for, are exempt, because the queue cannot advance until those invocations complete. A send from an exempt
+ * invocation is queued. A call from an exempt invocation fails as a deadlock, or is queued if the caller is a Restate
+ * handler. The journal limits bound how many inbox entries exempt invocations can add.
+ */
+export function rejectFullInbox(
+  context: ApplyContext,
+  { target, source }: Pick<Submission, "target" | "source">,
+): Rejection | undefined {
+  const { tables } = context;
+  if (target.kind !== "exclusive") return undefined;
+  const object = tables.objects.get(toObjectKey(target));
+  const waiting = object?.inboxLength ?? 0;
+  const { inboxMax } = tables.settings;
+  if (waiting < inboxMax) return undefined;
+  // The holder may be waiting for the sender through another partition, where this search cannot follow it.
+  if (source.kind === "invocation" && tables.partitions.placement !== undefined) return undefined;
+  const holder = object?.holder;
+  if (source.kind === "invocation" && holder !== undefined && isBlockedBy(context, holder, source.id))
+    return undefined;
+  return {
+    code: "overloaded",
+    message: inboxFullMessage(tables.settings, `${target.service}/${target.key}`, waiting),
+  };
+}

@@ -1,0 +1,183 @@
+/**
+ * The externally visible identity of an invocation: the idempotency keys of its steps, its random numbers, and the ids of
+ * its awakeables. Normally, all of these are derived from the invocation id. This file handles the exceptions, which
+ * docs/concepts/idempotency.md describes for users.
+ *
+ * An id that is derived from an idempotency key recurs if the key is reused after its retention period. An invocation with
+ * such an id therefore has the seed "ID.SUFFIX". The suffix identifies the request: the input of a call, or the command that
+ * made a send.
+ */
+import {
+  ALL_STEPS,
+  FIRST_AWAKEABLE_SIGNAL,
+  formatAwakeableId,
+  type CallCommand,
+  type InheritedStepKeys,
+  type OneWayCallCommand,
+  type StartMessage,
+} from "@holdfast/protocol";
+
+import { hashBytes, hashText } from "../../hash.ts";
+import type { InheritedCall, Invocation, HandlerTarget } from "../../rows.ts";
+import type { Tables } from "../../tables/tables.ts";
+import { cachedDigest } from "../core/input-digest.ts";
+import { inheritedCommands } from "./inherited-state.ts";
+
+const SUFFIX_MARK = ".";
+/**
+ * The number of possible starting indexes for the awakeables of an invocation with a suffix. SDKs treat indexes as 31-bit
+ * integers.
+ */
+const AWAKEABLE_PLACES = 2 ** 30;
+
+type RequestedCall = {
+  readonly id: string;
+  readonly target: HandlerTarget;
+  readonly idempotencyKey: string | undefined;
+  readonly inputHash: number;
+  /** For a send, identifies the command that made it. */
+  readonly sentBy?: string | undefined;
+};
+
+/**
+ * Returns the seed id of a new invocation. Invocations of older Holdfast SDKs get no suffix. Those SDKs would ignore it, so
+ * upgrading the SDK would change the idempotency key of a step that is being retried. With Restate's SDKs, an idempotency
+ * key identifies a call regardless of its input.
+ */
+export function deriveSeedId(
+  tables: Tables,
+  { id, target, idempotencyKey, inputHash, sentBy }: RequestedCall,
+): string {
+  if (idempotencyKey === undefined || target.kind === "run" || !tables.hasBehavior("seedFromIdempotencyKey"))
+    return id;
+  const service = tables.service(target.service);
+  const keepsKeys = tables.deployments.get(service?.deployment ?? "")?.manifest.keepsKeys === true;
+  if (!keepsKeys && (sentBy === undefined || service?.usesRestateSdk !== true)) return id;
+  return id + SUFFIX_MARK + (sentBy === undefined ? inputHash : hashText(sentBy)).toString(36);
+}
+
+/** Returns the inherited or seed-based step keys. Returns undefined if all step keys are based on the invocation's id. */
+export function inheritedStepKeys({
+  id,
+  seedId,
+  inherited,
+}: Readonly<Invocation>): InheritedStepKeys | undefined {
+  if (inherited !== undefined) return inherited.keys;
+  return seedId.length > id.length && seedId.startsWith(id)
+    ? { bases: [[seedId, ALL_STEPS]], steps: [] }
+    : undefined;
+}
+
+export function addRestartIdentity(start: StartMessage, row: Readonly<Invocation>): StartMessage {
+  const keptKeys = inheritedStepKeys(row);
+  if (keptKeys !== undefined) start.keptKeys = keptKeys;
+  const kept = row.inherited && inheritedCommands(row.inherited);
+  if (kept !== undefined && kept.length > 0) start.kept = kept;
+  if (row.seedId.includes(SUFFIX_MARK))
+    start.firstAwakeable = FIRST_AWAKEABLE_SIGNAL + (hashText(row.seedId) % AWAKEABLE_PLACES);
+  return start;
+}
+
+export function callFingerprint(
+  command: CallCommand | OneWayCallCommand,
+): Pick<InheritedCall, "target" | "input"> {
+  const { type, scope = "", service, key, handler, parameter, idempotencyKey } = command;
+  const address = [type, scope, service, key, handler];
+  return {
+    target: hashText(JSON.stringify(idempotencyKey === undefined ? address : [...address, idempotencyKey])),
+    input: cachedDigest(parameter)?.bytesHash ?? hashBytes(parameter),
+  };
+}
+
+/** The number of characters that the index occupies at the end of an awakeable id. */
+const AWAKEABLE_INDEX_LENGTH = 6;
+
+/** Returns the strings that differ in a restart: the invocation's id, and the common prefix of its awakeable ids. */
+export function restartSpecificIds(id: string): readonly [string, string] {
+  return [id, formatAwakeableId(id, FIRST_AWAKEABLE_SIGNAL).slice(0, -AWAKEABLE_INDEX_LENGTH)];
+}
+
+/**
+ * Returns a fingerprint that is the same in every restart, or undefined if the call contains none of its caller's own ids. Those
+ * include the id of the first invocation, which is the seed, because a kept result can contain it.
+ */
+export function stableFingerprint(
+  command: CallCommand | OneWayCallCommand,
+  { id, seedId }: Pick<Invocation, "id" | "seedId">,
+): InheritedCall["neutral"] {
+  const ids = [id, seedId.split(SUFFIX_MARK)[0] ?? id].flatMap((each) => restartSpecificIds(each));
+  const neutral = (text: string): string => ids.reduce((rest, each) => rest.replaceAll(each, "\0"), text);
+  const { key, idempotencyKey, parameter } = command;
+  const input = new TextDecoder().decode(parameter);
+  if ([key, idempotencyKey ?? "", input].every((text) => neutral(text) === text)) return undefined;
+  return callFingerprint({
+    ...command,
+    key: neutral(key),
+    ...(idempotencyKey !== undefined && { idempotencyKey: neutral(idempotencyKey) }),
+    parameter: new TextEncoder().encode(neutral(input)),
+  });
+}
+
+/** Returns the earlier invocation's call that this command repeats, and the callee to join if the input is the same. */
+export function findInheritedCall(
+  caller: Readonly<Invocation>,
+  command: CallCommand | OneWayCallCommand,
+): { readonly call: InheritedCall; readonly callee: string | undefined } | undefined {
+  const { inherited } = caller;
+  if (inherited === undefined || inherited.calls.length === 0) return undefined;
+  const { calls } = inherited;
+  const { target, input } = callFingerprint(command);
+  const neutral = calls.some((each) => "neutral" in each) ? stableFingerprint(command, caller) : undefined;
+  const hasTarget = (each: InheritedCall): boolean =>
+    each.target === target || (neutral !== undefined && each.neutral?.target === neutral.target);
+  const hasInput = (each: InheritedCall): boolean =>
+    each.input === input || (neutral !== undefined && each.neutral?.input === neutral.input);
+  const same = calls.find((each) => hasTarget(each) && hasInput(each));
+  const call = same ?? calls.find((each) => hasTarget(each) && each.takesAnyInput);
+  // An idempotency key identifies the callee by itself, but only until it expires.
+  if (command.idempotencyKey !== undefined && call?.isKept !== true) return undefined;
+  return call === undefined ? undefined : { call, callee: same?.callee };
+}
+
+/**
+ * Returns the in-flight invocation that receives the awakeable results and signals addressed to `row`. That is `row` itself
+ * or, once `row` has completed, the restart that continues its work.
+ */
+export function inFlightSuccessor(
+  tables: Tables,
+  row: Readonly<Invocation>,
+): Readonly<Invocation> | undefined {
+  let successor: Readonly<Invocation> | undefined = row;
+  while (successor?.status === "completed") {
+    const restart: string | undefined = latestRestartId(successor);
+    successor = restart === undefined ? undefined : tables.invocations.get(restart);
+    if (successor?.inherited?.takesSignals !== true || successor.source.kind !== "restart") return undefined;
+  }
+  return successor;
+}
+
+/** Returns the id of this invocation's latest restart. */
+export function latestRestartId({ events }: Readonly<Invocation>): string | undefined {
+  return events.findLast(({ kind }) => kind === "restarted")?.code;
+}
+
+/**
+ * Returns the id of the newest restart that has taken over this invocation's work, or undefined if there is none. That restart
+ * may no longer be retained. An aborted restart takes over nothing.
+ */
+export function findSuccessorId(tables: Tables, row: Readonly<Invocation>): string | undefined {
+  let successor: string | undefined;
+  for (let current: Readonly<Invocation> | undefined = row; current !== undefined;) {
+    const restart = latestRestartId(current);
+    if (restart === undefined || restart === current.extras?.outdatedRestart?.id) break;
+    const next: Readonly<Invocation> | undefined = tables.invocations.get(restart);
+    if (next !== undefined && isAbortedRestart(next)) break;
+    [successor, current] = [restart, next?.source.kind === "restart" ? next : undefined];
+  }
+  return successor;
+}
+
+/** Returns true for a restart that was outdated, or was stopped while its journal was being copied. Its handler never ran. */
+export function isAbortedRestart({ status, extras }: Readonly<Invocation>): boolean {
+  return status === "completed" && extras?.partial !== undefined;
+}

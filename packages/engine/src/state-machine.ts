@@ -1,0 +1,138 @@
+/**
+ * The state machine. Every change to a partition's state goes through `apply(record)`. It is synchronous and uses no clock,
+ * no random numbers, and no I/O other than reading rows of the latest checkpoint. The same records produce the same tables
+ * on every machine, so replaying the log after a crash restores the previous state.
+ */
+import type { Effect, ApplyOutcome } from "./effect.ts";
+import { isConfigurationRecord, type LogRecord, type RecordBody } from "./log-record.ts";
+import { applyAttemptLost } from "./records/attempt-lost.ts";
+import { applyAttemptMessages } from "./records/attempt-messages/attempt-messages.ts";
+import { breakDeadlock } from "./records/break-deadlock.ts";
+import { changeSchedule } from "./records/change-schedule.ts";
+import { completePromiseFromOutside } from "./records/complete-promise.ts";
+import { changeConfiguration } from "./records/configuration.ts";
+import { deleteEvents, removeExpiryMarkers } from "./records/delete-events.ts";
+import { emitEvent } from "./records/emit-event.ts";
+import { applyEngineStarted } from "./records/engine-started.ts";
+import { expireInvocations } from "./records/expire-invocations.ts";
+import { applyInvoke } from "./records/invoke.ts";
+import { moveInvocation } from "./records/move-invocation.ts";
+import { applyAction } from "./records/operator-actions.ts";
+import { patchState } from "./records/patch-state.ts";
+import { receiveMessages } from "./records/receive-messages.ts";
+import { redeliverEvent } from "./records/redeliver-event.ts";
+import { applyRestartSlice } from "./records/restart-slice.ts";
+import { fireSchedules } from "./records/schedules-due.ts";
+import { sendSignal } from "./records/signal.ts";
+import { storeDocuments } from "./records/store-documents.ts";
+import { fireTimers } from "./records/timers-fired.ts";
+import { trimStreams } from "./records/trim-streams.ts";
+import type { ApplyContext, ApplyObserver } from "./rules/core/apply-context.ts";
+import { recordBudget } from "./rules/core/work-budget.ts";
+import { serveBacklog } from "./rules/dispatch/backlog-drain.ts";
+import { countRunning, schedulePermitReports } from "./rules/dispatch/permit-reports.ts";
+import { syncLostSubscriptions } from "./rules/events/lost-subscriptions.ts";
+import { syncDeclaredSchedules } from "./rules/schedules/declared-schedules.ts";
+import type { Tables } from "./tables/tables.ts";
+
+const OK: ApplyOutcome = { ok: true };
+
+export type ApplyResult = { readonly outcome: ApplyOutcome; readonly effects: readonly Effect[] };
+
+export class StateMachine {
+  readonly tables: Tables;
+  readonly #context: ApplyContext;
+
+  constructor(tables: Tables, watcher?: ApplyObserver) {
+    this.tables = tables;
+    this.#context = {
+      tables,
+      watcher,
+      at: tables.meta.now,
+      effects: [],
+      budget: 0,
+      backlogged: 0,
+      dequeued: "",
+    };
+  }
+
+  /** Applies one record. The caller performs the effects once the record is durable, and discards them during replay. */
+  apply(record: LogRecord): ApplyResult {
+    const context = this.#context;
+    // The partition's clock never moves backward, even if the system clock does.
+    context.at = Math.max(record.at, this.tables.meta.now);
+    context.effects = [];
+    context.backlogged = 0;
+    context.budget = recordBudget(this.tables.settings);
+    if (context.at > this.tables.meta.now) this.tables.editMeta().now = context.at;
+    this.tables.begin();
+    const { services, subscribers } = this.tables;
+    const outcome = applyBody(context, record.body);
+    if (this.tables.services !== services) syncDeclaredSchedules(context);
+    if (this.tables.subscribers !== subscribers) syncLostSubscriptions(this.tables, subscribers);
+    if (record.documents !== undefined && outcome.ok && outcome.detail?.unchanged !== true)
+      storeDocuments(this.tables, record.documents);
+    serveBacklog(context);
+    schedulePermitReports(context);
+    this.tables.end();
+    return { outcome, effects: context.effects };
+  }
+}
+
+function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
+  switch (body.kind) {
+    case "engine-started":
+      applyEngineStarted(context, body);
+      return OK;
+    case "invoke":
+      return applyInvoke(context, body);
+    case "attempt-messages":
+      return applyAttemptMessages(context, body);
+    case "attempt-lost":
+      return applyAttemptLost(context, body);
+    case "timers-fired":
+      fireTimers(context, body.keys);
+      return OK;
+    case "signal":
+      return sendSignal(context, body, body.result, body.cause);
+    case "complete-promise":
+      return completePromiseFromOutside(context, body);
+    case "expire":
+      return expireInvocations(context, body);
+    case "trim-streams":
+      return trimStreams(context, body);
+    case "receive":
+      return receiveMessages(context, body);
+    case "set-placement":
+      context.tables.partitions.setPlacement(body.placement);
+      return OK;
+    case "count-running":
+      countRunning(context, body);
+      return OK;
+    case "patch-state":
+      return patchState(context, body);
+    case "move":
+      return moveInvocation(context, body);
+    case "change-schedule":
+      return changeSchedule(context, body);
+    case "schedules-due":
+      fireSchedules(context, body.ticks);
+      return OK;
+    case "restart-slice":
+      return applyRestartSlice(context, body);
+    case "emit-event":
+      return emitEvent(context, body);
+    case "delete-events":
+      return deleteEvents(context, body);
+    case "forget-events":
+      return removeExpiryMarkers(context, body);
+    case "redeliver-event":
+      return redeliverEvent(context, body);
+    case "break-deadlock":
+      return breakDeadlock(context, body);
+    case "keep-documents":
+      return OK;
+    default:
+      return isConfigurationRecord(body) ? changeConfiguration(context, body) : applyAction(context, body);
+  }
+}

@@ -1,0 +1,281 @@
+/** Admin API bodies for replay checks of new code, and the aggregation of verdicts into a report. */
+
+import type { InvocationFilter } from "../invocation-filter.ts";
+import type { EventQuery } from "../look-ahead-data.ts";
+import type { EndpointManifest } from "../manifest.ts";
+import { activeSchedules } from "../renames.ts";
+import type { ReplayBaseline } from "../replay-check-baseline.ts";
+import type { ReplayFinding, ReplayCheckSubject, Verdict } from "../replay-check-verdict.ts";
+
+/** The body of `POST /check`. Specify exactly one of `deployment` and `url`. */
+export type CheckRequest = {
+  readonly deployment?: string;
+  /** The URL of an endpoint, which does not have to be registered. */
+  readonly url?: string;
+  readonly additionalHeaders?: Readonly<Record<string, string>>;
+  /** Defaults to all in-flight invocations. */
+  readonly filter?: InvocationFilter;
+};
+
+export type CheckReport = {
+  /** The number of in-flight invocations that were checked. It is the sum of the next three fields. */
+  readonly total: number;
+  readonly compatible: number;
+  readonly incompatible: number;
+  readonly unknown: number;
+  /** Legacy names for `compatible`, `incompatible` and `unknown`. */
+  readonly goOn: number;
+  readonly stop: number;
+  readonly cannotTell: number;
+  /** The number of compatible invocations whose check stopped at a wait, because the awaited value is not known yet. */
+  readonly upToWait: number;
+  /** The kinds of change that a compatible verdict does not rule out. Absent if nothing is compatible. */
+  readonly notChecked?: readonly string[];
+  /** A legacy field that equals `compatible`, because no check compares the values that steps have used. */
+  readonly valuesNotCompared: number;
+  /** Compatible invocations that fail in the same way with their current code. At most 1,000 are listed. */
+  readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };
+  readonly schedules: ScheduleReport;
+  /**
+   * The invocations whose verdict is incompatible or unknown, in groups. Incompatible groups come before unknown ones, and
+   * each kind is sorted largest first.
+   */
+  readonly groups: readonly CheckGroup[];
+  /** For each service that the checked code does not serve, the number of in-flight invocations that were therefore skipped. */
+  readonly otherServices: Readonly<Record<string, number>>;
+};
+
+export type ScheduleReport = {
+  /** The number of schedules that were checked. It is the sum of the next three fields. */
+  readonly total: number;
+  readonly compatible: number;
+  readonly incompatible: number;
+  readonly unknown: number;
+  /** Compatible schedules whose next run fails in the same way with the current code. At most 1,000 are listed. */
+  readonly alreadyFailing: { readonly count: number; readonly names: readonly string[] };
+  /** At most 1,000 incompatible schedules, then at most 1,000 unknown ones. */
+  readonly findings: readonly ScheduleFinding[];
+  /** For each service that the checked code does not serve, the number of schedules that were therefore skipped. */
+  readonly otherServices: Readonly<Record<string, number>>;
+};
+
+type Finding = ReplayFinding & {
+  /** The user-facing form of `kind`. */
+  readonly verdict: "incompatible" | "unknown";
+  readonly service: string;
+  readonly handler: string;
+};
+
+export type ScheduleFinding = Finding & { readonly name: string };
+
+/** A group of invocations of one handler that failed the check for the same reason. `detail` comes from the first invocation. */
+export type CheckGroup = Finding & {
+  readonly count: number;
+  /** The invocations in the group, limited to 1,000. */
+  readonly invocations: readonly CheckedInvocation[];
+  readonly tags: TagCounts;
+};
+
+/** The values of each tag, most frequent first and limited to 1,000. `distinct` counts all values. */
+export type TagCounts = ReadonlyArray<{
+  readonly name: string;
+  readonly distinct: number;
+  readonly values: ReadonlyArray<{ readonly value: string; readonly count: number }>;
+}>;
+
+export type CheckedInvocation = {
+  readonly id: string;
+  /** The key, for an object or workflow. */
+  readonly key?: string;
+  readonly tags?: Readonly<Record<string, string>>;
+};
+
+/**
+ * A line in the response of `POST /journals`: an in-flight invocation with everything that a replay check needs. The last
+ * line is `JOURNAL_EXPORT_END`.
+ */
+export type JournalExportLine = CheckedInvocation &
+  ReplayCheckSubject & {
+    /** The frames of the Start message and the journal entries, in base64. */
+    readonly frames: string;
+    readonly baseline?: ReplayBaseline;
+  };
+
+/** The body of `POST /journals`, without its filter. */
+export type JournalExportOptions = {
+  /** Adds the stored state, promises and lists that a look-ahead needs, and a line for each schedule. */
+  readonly lookAhead?: boolean;
+  /** Replays each journal on its current deployment, and adds the result as `baseline`. */
+  readonly baselines?: boolean;
+  /** The retained events to add, by the `id` of a line. A baseline also adds the events that the current code waits for. */
+  readonly events?: Readonly<Record<string, readonly EventQuery[]>>;
+  /** Returns only these schedules, and no invocations. */
+  readonly schedules?: readonly string[];
+};
+
+/** Returns true for a declared schedule that would end if this code were registered, because the code no longer declares it. */
+export function isReplacedSchedule(manifest: EndpointManifest, subject: ReplayCheckSubject): boolean {
+  const { schedule } = subject;
+  if (schedule?.isDeclared !== true) return false;
+  return !activeSchedules(manifest.services).some(({ name, formerNames }) =>
+    [name, ...formerNames].includes(schedule.name),
+  );
+}
+
+export const JOURNAL_EXPORT_END = '{"end":true}';
+
+const LISTED_MAX = 1_000;
+
+const NOT_CHECKED: readonly string[] = [
+  "code inside steps or after the next step",
+  "values that completed steps have used",
+  "step results without an output schema",
+  "the order of unnamed random values and awakeables",
+  "errors that the handler catches",
+  "code that reads external state between steps",
+];
+
+type Subject = Pick<ReplayCheckSubject, "service" | "handler" | "schedule">;
+
+type FindingGroup = Finding & {
+  count: number;
+  readonly invocations: CheckedInvocation[];
+  readonly tags: TagCounter;
+};
+
+/** Aggregates verdicts into a report. */
+export class CheckReportBuilder {
+  #compatible = 0;
+  #upToWait = 0;
+  readonly #alreadyFailing = { count: 0, invocations: [] as CheckedInvocation[] };
+  readonly #groups = new Map<string, FindingGroup>();
+  readonly #otherServices = new Map<string, number>();
+  readonly #schedules = new ScheduleTally();
+
+  add(subject: Subject, invocation: CheckedInvocation, verdict: Verdict): void {
+    if (subject.schedule !== undefined) this.#schedules.add(subject, subject.schedule.name, verdict);
+    else if (verdict.kind === "goes-on") this.#addCompatible(invocation, verdict);
+    else this.#addFinding(invocation, toFinding(subject, verdict));
+  }
+
+  #addCompatible(invocation: CheckedInvocation, { outlook, failsAlready, replays }: Verdict): void {
+    this.#compatible += 1;
+    if (outlook?.isPartial === true || replays === true) this.#upToWait += 1;
+    if (failsAlready === true && (this.#alreadyFailing.count += 1) <= LISTED_MAX)
+      this.#alreadyFailing.invocations.push(invocation);
+  }
+
+  #addFinding(invocation: CheckedInvocation, finding: Finding): void {
+    const name = checkGroupName(finding);
+    const group: FindingGroup = this.#groups.get(name) ?? {
+      ...finding,
+      count: 0,
+      invocations: [],
+      tags: new TagCounter(),
+    };
+    this.#groups.set(name, group);
+    group.count += 1;
+    if (group.invocations.length < LISTED_MAX) group.invocations.push(invocation);
+    group.tags.add(invocation.tags);
+  }
+
+  /** Counts an invocation or a schedule of a service that the code does not serve. */
+  addOther({ service, schedule }: Subject): void {
+    increased(schedule === undefined ? this.#otherServices : this.#schedules.otherServices, service);
+  }
+
+  report(): CheckReport {
+    const groups = Array.from(this.#groups.values(), toCheckGroup).toSorted(
+      (a, b) => Number(b.kind === "stops") - Number(a.kind === "stops") || b.count - a.count,
+    );
+    const sum = (requested: ReplayFinding["kind"]): number =>
+      groups.reduce((total, { kind, count }) => total + (kind === requested ? count : 0), 0);
+    const [compatible, incompatible, unknown] = [this.#compatible, sum("stops"), sum("cannot-tell")];
+    const schedules = this.#schedules.report();
+    return {
+      total: compatible + incompatible + unknown,
+      compatible,
+      incompatible,
+      unknown,
+      goOn: compatible,
+      stop: incompatible,
+      cannotTell: unknown,
+      upToWait: this.#upToWait,
+      valuesNotCompared: compatible,
+      ...(compatible + schedules.compatible > 0 && { notChecked: NOT_CHECKED }),
+      alreadyFailing: { ...this.#alreadyFailing },
+      groups,
+      otherServices: Object.fromEntries(this.#otherServices),
+      schedules,
+    };
+  }
+}
+
+class ScheduleTally {
+  readonly otherServices = new Map<string, number>();
+  readonly #counts = { compatible: 0, incompatible: 0, unknown: 0 };
+  readonly #alreadyFailing = { count: 0, names: [] as string[] };
+  readonly #findings = { incompatible: [] as ScheduleFinding[], unknown: [] as ScheduleFinding[] };
+
+  add(subject: Subject, name: string, verdict: Verdict): void {
+    if (verdict.kind === "goes-on") {
+      this.#counts.compatible += 1;
+      if (verdict.failsAlready === true && (this.#alreadyFailing.count += 1) <= LISTED_MAX)
+        this.#alreadyFailing.names.push(name);
+      return;
+    }
+    const finding = toFinding(subject, verdict);
+    if ((this.#counts[finding.verdict] += 1) <= LISTED_MAX)
+      this.#findings[finding.verdict].push({ name, ...finding });
+  }
+
+  report(): ScheduleReport {
+    const { compatible, incompatible, unknown } = this.#counts;
+    return {
+      total: compatible + incompatible + unknown,
+      ...this.#counts,
+      alreadyFailing: { ...this.#alreadyFailing },
+      findings: [...this.#findings.incompatible, ...this.#findings.unknown],
+      otherServices: Object.fromEntries(this.otherServices),
+    };
+  }
+}
+
+/** Returns the name that all findings of one group share. */
+export function checkGroupName({ service, handler, kind, cause, at = "", place, reason }: Finding): string {
+  // Ignore digits when grouping, because steps in a loop often have a number in their name.
+  return JSON.stringify([service, handler, kind, cause, place, `${at} ${reason}`.replace(/\d+/g, "")]);
+}
+
+function toFinding({ service, handler }: Subject, verdict: Verdict & ReplayFinding): Finding {
+  const { since: _since, outlook: _outlook, replays: _replays, ...finding } = verdict;
+  return { verdict: finding.kind === "stops" ? "incompatible" : "unknown", ...finding, service, handler };
+}
+
+function increased(counts: Map<string, number>, name: string): Map<string, number> {
+  return counts.set(name, (counts.get(name) ?? 0) + 1);
+}
+
+function toCheckGroup(group: FindingGroup): CheckGroup {
+  return { ...group, tags: group.tags.counts() };
+}
+
+/** Counts the values of the tags of invocations. */
+export class TagCounter {
+  readonly #tags = new Map<string, Map<string, number>>();
+
+  add(tags: CheckedInvocation["tags"] = {}): void {
+    for (const [tag, value] of Object.entries(tags))
+      this.#tags.set(tag, increased(this.#tags.get(tag) ?? new Map<string, number>(), value));
+  }
+
+  counts(): TagCounts {
+    return Array.from(this.#tags, ([name, counts]) => ({
+      name,
+      distinct: counts.size,
+      values: Array.from(counts, ([value, count]) => ({ value, count }))
+        .toSorted((a, b) => b.count - a.count || (a.value < b.value ? -1 : 1))
+        .slice(0, LISTED_MAX),
+    }));
+  }
+}

@@ -1,0 +1,102 @@
+/** Implements `ctx.state.list`. */
+import { decodeListRange, MessageType, type ListRange, type NotificationResult } from "@holdfast/protocol";
+
+import { LIST_READ_OPTIONS } from "../definition/option-names.ts";
+import { formatValue, UsageError } from "../errors.ts";
+import type { EntryFunction } from "../replay/command-tracker.ts";
+import type { ValuePlace } from "../replay/environment.ts";
+import { CachedItem, type CachedRange } from "../replay/list-cache.ts";
+import { checkOptionNames } from "../replay/option-warnings.ts";
+import { readWithoutValue } from "../replay/session-codec.ts";
+import type { Session } from "../replay/session.ts";
+import type { List, ListRead } from "../stream-types.ts";
+
+type Selection = { readonly from: number; readonly isFromEnd: boolean; readonly limit: number };
+
+export class StateList implements List {
+  readonly #session: Session;
+  readonly #name: string;
+  readonly #place: ValuePlace;
+  readonly clear: () => void;
+
+  constructor(session: Session, name: string, clear: () => void) {
+    this.clear = clear;
+    this.#session = session;
+    this.#name = name;
+    this.#place = session.values.list(name);
+  }
+
+  append(...values: readonly unknown[]): void {
+    const session = this.#session;
+    session.assertOutsideStep("list.append");
+    const what = `item of the list ${JSON.stringify(this.#name)}`;
+    const items = values.map((value) => session.values.encode(value, what, this.#place));
+    session.issue({ type: MessageType.AppendList, key: this.#name, items }, this.append);
+  }
+
+  read(options?: ListRead): Promise<unknown[]> {
+    this.#session.assertOutsideStep("list.read");
+    checkOptionNames(this.#session, options, LIST_READ_OPTIONS, "list.read");
+    const { listCache } = this.#session.environment;
+    const key = JSON.stringify(this.#place);
+    // The engine omits the items of this range, so the read keeps it even if the cache drops it in the meantime.
+    const cached = listCache.get(key);
+    const decode = (bytes: Uint8Array): unknown => this.#session.values.decode(bytes, this.#place);
+    const read = (range: ListRange): unknown[] => {
+      const { from, to, hash } = range;
+      const known = cached?.items.slice(from - cached.from, to - range.items.length - cached.from) ?? [];
+      const received = range.items.map((bytes) => new CachedItem(bytes, decode));
+      const items = received.length < to - from ? [...known, ...received] : received;
+      if (received.length > 0) listCache.set(key, { from, hash, items });
+      return items.map((item) => item.copy(decode));
+    };
+    return this.#request(parseSelection(options), cached, read, this.read);
+  }
+
+  length(): Promise<number> {
+    this.#session.assertOutsideStep("list.length");
+    return this.#request(
+      { from: 0, isFromEnd: false, limit: 0 },
+      undefined,
+      ({ length }) => length,
+      this.length,
+    );
+  }
+
+  #request<Value>(
+    selection: Selection,
+    cached: CachedRange | undefined,
+    read: (range: ListRange) => Value,
+    entry: EntryFunction,
+  ): Promise<Value> {
+    const { from: cachedFrom = 0, hash: cachedHash = 0, items = [] } = cached ?? {};
+    const cache = { cachedFrom, cachedTo: cachedFrom + items.length, cachedHash };
+    const build = (completionId: number) =>
+      ({ type: MessageType.ReadList, key: this.#name, ...selection, ...cache, completionId }) as const;
+    const reader = (result: NotificationResult): Value =>
+      result.kind === "value" ? read(decodeListRange(result.value)) : (readWithoutValue(result) as never);
+    return this.#session.request("state", this.#name, build, reader, entry).promise;
+  }
+}
+
+function parseSelection(options: ListRead | undefined): Selection {
+  if (options !== undefined && typeof options !== "object")
+    throw new UsageError(`list.read takes options such as { last: 20 }, but got ${formatValue(options)}.`);
+  const [from, limit, last] = [
+    parseCount(options, "from"),
+    parseCount(options, "limit"),
+    parseCount(options, "last"),
+  ];
+  if (last === undefined)
+    return { from: from ?? 0, isFromEnd: false, limit: limit ?? Number.MAX_SAFE_INTEGER };
+  if ((from ?? limit) === undefined) return { from: last, isFromEnd: true, limit: last };
+  throw new UsageError("list.read takes either last, or from and limit.");
+}
+
+function parseCount(options: ListRead | undefined, name: keyof ListRead): number | undefined {
+  const count = options?.[name] ?? undefined;
+  if (count === undefined || (Number.isSafeInteger(count) && count >= 0)) return count;
+  throw new UsageError(
+    `The option ${name} of list.read must be a non-negative integer, but is ${formatValue(count)}.`,
+  );
+}

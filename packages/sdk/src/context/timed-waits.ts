@@ -1,0 +1,103 @@
+/** Implements waits with a timeout. The first notification wins: either the operation's result or the end of a sleep. */
+import { MessageType, type Duration } from "@holdfast/protocol";
+
+import type { Wait } from "../context.ts";
+import { toEpochMs, waitMs, roundUpMs } from "../definition/durations.ts";
+import { isTerminalError, safeString } from "../errors.ts";
+import type { EntryFunction } from "../replay/command-tracker.ts";
+import { derivePromise } from "../replay/derived-promise.ts";
+import type { Operation } from "../replay/operations.ts";
+import type { Session } from "../replay/session.ts";
+import { withRecordedDurations } from "./recorded-durations.ts";
+
+export class TimedWaits {
+  readonly #session: Session;
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  sleep(
+    duration: Duration,
+    name: string | undefined,
+    entry: EntryFunction,
+    what: "ctx.sleep" | "timeout" = "ctx.sleep",
+  ): Operation<void> {
+    const now = this.#session.environment.now();
+    const ms = waitMs(withRecordedDurations(this.#session, duration), what, now);
+    return this.#sleep(ms, now, safeString(duration), name, entry);
+  }
+
+  sleepUntil(
+    moment: Date | string | number,
+    name: string | undefined,
+    entry: EntryFunction,
+  ): Operation<void> {
+    const now = this.#session.environment.now();
+    const ms = roundUpMs(toEpochMs(moment, "ctx.sleepUntil") - now);
+    return this.#sleep(ms, now, safeString(moment), name, entry);
+  }
+
+  /** A replay uses the recorded wake-up time. The duration applies only when the command is new. */
+  #sleep(
+    afterMs: number,
+    now: number,
+    shownAs: string,
+    name: string | undefined,
+    entry: EntryFunction,
+  ): Operation<void> {
+    const named = name === undefined ? {} : { name };
+    const build = (completionId: number) =>
+      ({ type: MessageType.Sleep, wakeUpAt: now + afterMs, afterMs, completionId, ...named }) as const;
+    return this.#session.request("sleep", name ?? shownAs, build, noop, entry);
+  }
+
+  /** Returns the operation's own promise if there is no timeout, and the promise of `settle` otherwise. */
+  within(operation: Operation, timeout: Duration | undefined, entry: EntryFunction): Promise<unknown> {
+    return timeout === undefined || timeout === null
+      ? operation.promise
+      : this.settle(operation, timeout, entry);
+  }
+
+  /** Waits for the operation. Throws on cancellation. Returns a rejection or a timeout as a value. */
+  settle<Value>(
+    operation: Operation<Value>,
+    timeout: Duration | undefined,
+    entry: EntryFunction,
+  ): Promise<Wait<Value>> {
+    if (timeout === undefined || timeout === null)
+      return operation.promise.then(fulfilled, (error: unknown) => rejected<Value>(operation, error));
+    const clock = this.sleep(timeout, undefined, entry, "timeout");
+    const wait = new Promise<Wait<Value>>((resolve, reject) => {
+      operation.promise.then(
+        (value) => {
+          clock.withdraw();
+          resolve(fulfilled(value));
+        },
+        (error: unknown) => {
+          clock.withdraw();
+          resolve(rejected<Value>(operation, error));
+        },
+      );
+      clock.promise.then(() => {
+        operation.withdraw();
+        resolve({ ok: false, reason: "timeout" });
+      }, reject);
+    });
+    operation.timeout = clock as Operation;
+    return derivePromise(wait, operation, operation.uses);
+  }
+}
+
+function noop(): void {
+  // A sleep has no result.
+}
+
+function fulfilled<Value>(value: Value): Wait<Value> {
+  return { ok: true, value };
+}
+
+async function rejected<Value>(operation: Operation<Value>, error: unknown): Promise<Wait<Value>> {
+  if (operation.isCancelled || !isTerminalError(error)) throw error;
+  return { ok: false, reason: "rejected", error };
+}

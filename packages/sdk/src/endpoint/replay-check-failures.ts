@@ -1,0 +1,103 @@
+/** Describes an error that ends a replay check, and determines the verdict when there is no baseline. */
+import {
+  GUARD_ERROR_HINT,
+  INPUT_REJECTED,
+  SCHEMA_FIX_HINT,
+  truncateText,
+  type ErrorMessage,
+  type ReplayFinding,
+} from "@holdfast/protocol";
+
+import { isError, isPauseError, toReadableError, asTerminalError, safeString } from "../errors.ts";
+import { errorText, errorStack, firstUserFrame } from "../replay/error-conversion.ts";
+import type { SchemaMismatch } from "../replay/schema-notes.ts";
+import { NO_BASELINE_HINT, frameLocation } from "./incompatibilities.ts";
+import type { ThrownErrorInfo } from "./look-ahead.ts";
+
+export interface CheckFailure {
+  readonly thrown: ThrownErrorInfo;
+  /** False if the handler never sees the error, because the failure is a command that the server would reject. */
+  readonly isThrown: boolean;
+  /** The objection to use if the journal proves that earlier code got past this point. */
+  readonly certain: ReplayFinding;
+  /** The objection to use if the current code is not available for comparison, and might fail at this point too. */
+  readonly alone: ReplayFinding;
+}
+
+const MESSAGE_LENGTH_MAX = 1_000;
+/** The names of errors that indicate a programming mistake, which a retry cannot fix. */
+const MISTAKES: ReadonlySet<string> = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError"]);
+
+/** Describes an error that the handler threw. */
+export function thrownFailure(thrown: unknown): CheckFailure {
+  const terminal = asTerminalError(toReadableError(thrown));
+  const error = terminal ?? toReadableError(thrown);
+  const name = isError(error) ? safeString(error.name) : "an error";
+  const message = truncateText(errorText(error), MESSAGE_LENGTH_MAX);
+  const place = frameLocation(firstUserFrame(errorStack(error)));
+  const described = {
+    thrown: { name, message, ...place, isTerminal: terminal !== undefined },
+    isThrown: true,
+  };
+  const reason = `the new code throws ${name}`;
+  const edit =
+    terminal === undefined
+      ? "Change the code to accept inputs, results and state in the format in which they were stored"
+      : GUARD_ERROR_HINT;
+  const certain: ReplayFinding = { kind: "stops", cause: "throws", ...place, reason, edit, detail: message };
+  if (MISTAKES.has(name) || isPauseError(error)) return { ...described, certain, alone: certain };
+  const alone: ReplayFinding = {
+    ...certain,
+    kind: "cannot-tell",
+    cause: "no-baseline",
+    reason: `${reason}, and the current code is not available for comparison`,
+    edit: NO_BASELINE_HINT,
+  };
+  return { ...described, certain, alone };
+}
+
+/** Describes an error from the handler, or from the SDK when it rejects the input. */
+export function handlerFailure(error: unknown, isCalled: boolean): CheckFailure {
+  const failed = thrownFailure(error);
+  if (isCalled || asTerminalError(error)?.code !== INPUT_REJECTED) return failed;
+  return withSchema(failed, { what: "the input", detail: failed.thrown.message ?? "" });
+}
+
+/** Describes a failed attempt. `error` is absent if the session itself failed the attempt. */
+export function attemptFailure(
+  { message }: ErrorMessage,
+  error: unknown,
+  mismatch: SchemaMismatch | undefined,
+): CheckFailure {
+  const failed = thrownFailure(error ?? message);
+  return mismatch === undefined ? failed : withSchema(failed, mismatch);
+}
+
+function withSchema(failed: CheckFailure, { what, detail }: Omit<SchemaMismatch, "message">): CheckFailure {
+  const reason = `${what} does not match the new schema`;
+  const certain: ReplayFinding = { kind: "stops", cause: "schema", reason, edit: SCHEMA_FIX_HINT, detail };
+  return { ...failed, certain, alone: certain };
+}
+
+/**
+ * Describes a call that the callee would reject with status 400. If the call is a send, the calling handler never sees that
+ * failure.
+ */
+export function rejectedCall(
+  { service, handler }: { service: string; handler: string },
+  detail: string,
+): CheckFailure {
+  const reason = `the new code calls ${service}/${handler} with an input that does not match that handler's schema`;
+  const edit = `Update the call. ${SCHEMA_FIX_HINT}`;
+  const certain: ReplayFinding = { kind: "stops", cause: "schema", reason, edit, detail };
+  const thrown = { name: "InputRejected", message: reason, isTerminal: false };
+  return { thrown, isThrown: false, certain, alone: certain };
+}
+
+export function missingCallee({ service, handler }: { service: string; handler: string }): CheckFailure {
+  const reason = `the new code calls ${service}/${handler}, but does not define that handler`;
+  const edit = "Keep the handler under this name, or update the call";
+  const certain: ReplayFinding = { kind: "stops", cause: "handler-gone", reason, edit };
+  const thrown = { name: "HandlerNotFound", message: reason, isTerminal: false };
+  return { thrown, isThrown: false, certain, alone: certain };
+}

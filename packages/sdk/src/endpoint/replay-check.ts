@@ -1,0 +1,347 @@
+/**
+ * Runs a replay check, which determines whether an invocation is compatible with this code. A real session replays the
+ * journal in draining mode, so it never calls a step function. The session's messages go to a simulated engine, so no call,
+ * send or state write takes effect.
+ */
+import {
+  COMPATIBLE,
+  JOURNAL_MISMATCH,
+  isCommandType,
+  MessageType,
+  sinceSubject,
+  verdictMessage,
+  removedWaitFinding,
+  type CallCommand,
+  type Command,
+  type EngineSessionPort,
+  type EngineMessage,
+  type ErrorMessage,
+  type ReplayFinding,
+  type OneWayCallCommand,
+  type LookAheadResult,
+  type SdkSessionPort,
+  type SdkMessage,
+  type StartMessage,
+  type Verdict,
+} from "@holdfast/protocol";
+
+import type { Environment, ValueCodec } from "../replay/environment.ts";
+import { failureToError, errorText } from "../replay/error-conversion.ts";
+import { type JournalMismatch } from "../replay/journal-mismatch.ts";
+import { ListCache } from "../replay/list-cache.ts";
+import { queueMicrotask } from "../replay/microtask-drain.ts";
+import { inputLocation } from "../replay/session-codec.ts";
+import type { HandlerProgram } from "../replay/session.ts";
+import { OrphanedExecutions } from "../replay/step-executions.ts";
+import { describeIssues, validate, type StandardSchema } from "../standard-schema.ts";
+import {
+  inconclusiveFinding,
+  DISPLACED_SLEEP,
+  HANDLER_HANGS,
+  isFinalCommand,
+  MISSING_STORED_DATA,
+  HANDLER_LOOPS,
+  mismatchFinding,
+  rejectedValues,
+  selfDeadlock,
+  unconfirmedWait,
+  undecodableValue,
+} from "./incompatibilities.ts";
+import { LookAheadRun, listWaitIds } from "./look-ahead.ts";
+import { ObservedSession } from "./observed-session.ts";
+import {
+  thrownFailure,
+  handlerFailure,
+  attemptFailure,
+  missingCallee,
+  rejectedCall,
+  type CheckFailure,
+} from "./replay-check-failures.ts";
+import { SimulatedEngine } from "./simulated-engine.ts";
+
+/** How long a handler may wait for something that does not come from `ctx`, in milliseconds. */
+const PATIENCE_MS = 2_000;
+/** A replay check ends if the handler issues more new commands than this without waiting. */
+const NEW_COMMANDS_MAX = 100_000;
+
+/**
+ * Opens the SDK side of a session whose Start has `isTrial`. `decide` receives the whole journal once `waitForTurn` has
+ * resolved.
+ */
+export function openReplayCheck(
+  start: StartMessage,
+  engine: EngineSessionPort,
+  decide: (journal: readonly EngineMessage[]) => Promise<Verdict>,
+  waitForTurn?: () => Promise<void>,
+): SdkSessionPort {
+  const journal: EngineMessage[] = [];
+  let isAborted = false;
+  const respond = async (): Promise<void> => {
+    if (waitForTurn !== undefined) await waitForTurn();
+    const verdict = isAborted ? undefined : await decide(journal);
+    if (verdict !== undefined && !isAborted) engine.receive(verdictMessage(verdict));
+  };
+  return {
+    receive(message): void {
+      if (isAborted || journal.length === start.knownEntries || journal.push(message) < start.knownEntries)
+        return;
+      void respond();
+    },
+    abort(): void {
+      isAborted = true;
+    },
+  };
+}
+
+export interface ReplayCheck {
+  readonly start: StartMessage;
+  readonly program: HandlerProgram & { readonly input: StandardSchema | undefined };
+  readonly environment: Environment;
+  /** The handlers of each service that the code serves. */
+  readonly services: ReadonlyMap<string, ReadonlyMap<string, ReplayCheck["program"]>>;
+}
+
+export async function runReplayCheck(
+  check: ReplayCheck,
+  journal: readonly EngineMessage[],
+): Promise<Verdict> {
+  const replay = new Replay(check, journal);
+  const verdict = await replay.verdict;
+  if (replay.decodeError !== undefined) return undecodableValue(verdict, replay.decodeError);
+  return replay.since.size === 0 ? verdict : { ...verdict, since: [...replay.since] };
+}
+
+class Replay implements EngineSessionPort {
+  readonly verdict: Promise<Verdict>;
+  readonly since: Map<string, boolean> = new Map();
+  decodeError: unknown = undefined;
+  readonly #check: ReplayCheck;
+  readonly #engine: SimulatedEngine;
+  readonly #session: ObservedSession;
+  readonly #lookAhead: LookAheadRun;
+  readonly #stopTimer: () => void;
+  #resolve!: (verdict: Verdict) => void;
+  #mismatch: JournalMismatch | undefined = undefined;
+  #newCommands = 0;
+  #deadlock: LookAheadResult["doubt"] = undefined;
+  /** The first failure of the handler. `isEarly` is true if the journal still had commands to replay at that point. */
+  #failed: (CheckFailure & { readonly isEarly: boolean }) | undefined = undefined;
+
+  constructor(check: ReplayCheck, journal: readonly EngineMessage[]) {
+    const { start, program, environment } = check;
+    this.verdict = new Promise((resolve) => {
+      this.#resolve = resolve;
+    });
+    this.#check = check;
+    this.#engine = new SimulatedEngine(start.lookAhead, journal, environment.now);
+    const { trialTimers: timers, elapsed, codec } = environment;
+    // Real attempts of the same invocation may be in flight in this process, so the replay check shares no state with them.
+    const apart: Environment = {
+      ...environment,
+      now: () => this.#engine.now,
+      timers,
+      process: { startedAt: elapsed() },
+      left: new OrphanedExecutions(),
+      listCache: new ListCache(),
+      codec: this.#watchCodec(codec),
+      log: () => {},
+      callSites: false,
+      acknowledges: false,
+      onMismatch: (mismatch) => (this.#mismatch ??= mismatch),
+      wake: () => this.#failed === undefined && this.#lookAhead.wake(),
+    };
+    this.#stopTimer = timers.set(PATIENCE_MS, () => this.#cutOff(HANDLER_HANGS));
+    this.#session = new ObservedSession(
+      { ...start, stepDelays: [] },
+      this,
+      apart,
+      this.#observeProgram(program),
+    );
+    this.#lookAhead = new LookAheadRun(this.#session, this.#engine, journal);
+    this.#session.sinceAnswers = this.since;
+    if (start.lookAhead !== undefined) this.#session.notes.rejected = [];
+    this.#session.receive({ type: MessageType.SuspendRequest, drains: true });
+    for (const message of journal) this.#session.receive(message);
+  }
+
+  /**
+   * Wraps the program to observe the errors that the handler throws. The session's messages do not show them directly,
+   * because the session converts a TerminalError into undo steps and an output.
+   */
+  #observeProgram(program: HandlerProgram): HandlerProgram {
+    const threw = (error: unknown): never => {
+      if (this.#mismatch === undefined) this.#fail(handlerFailure(error, this.#session.hasCalledHandler));
+      throw error;
+    };
+    return {
+      ...program,
+      invoke(session, input): unknown {
+        try {
+          const result = Promise.resolve(program.invoke(session, input));
+          // Return the original promise, so that the session's microtasks run in the same order as in a real attempt.
+          result.catch(threw).catch(() => {});
+          return result;
+        } catch (error) {
+          return threw(error);
+        }
+      },
+    };
+  }
+
+  #fail(failed: CheckFailure): void {
+    this.#failed ??= { ...failed, isEarly: this.#session.peekRecorded() !== undefined };
+  }
+
+  #watchCodec(codec: ValueCodec): ValueCodec {
+    return {
+      ...codec,
+      decode: (bytes, place) => {
+        try {
+          const value = codec.decode(bytes, place);
+          // Without its codec, an encrypted value decodes as an array.
+          if (Array.isArray(value) && value[0] === "$encrypted")
+            this.decodeError ??= "the value is encrypted";
+          return value;
+        } catch (error) {
+          this.decodeError ??= error;
+          throw error;
+        }
+      },
+    };
+  }
+
+  receive(message: SdkMessage): void {
+    if (message.type === MessageType.End) this.#end(this.#conclusion(true));
+    else if (message.type === MessageType.Suspension) this.#end(this.#conclusion(false));
+    else if (message.type === MessageType.Error) this.#end(this.#errorVerdict(message));
+    else if (isCommandType(message.type)) this.#accept(message as Command);
+  }
+
+  #accept(command: Command): void {
+    if ((this.#newCommands += 1) > NEW_COMMANDS_MAX) {
+      this.#cutOff(HANDLER_LOOPS);
+      // Only an exception can break out of a loop that has no `await`.
+      throw new Error("the replay check has ended");
+    }
+    if (command.type === MessageType.Output && command.result.kind === "failure")
+      this.#fail(thrownFailure(failureToError(command.result.failure)));
+    this.#checkCallee(command);
+    if ("parameter" in command) this.#checkInput(command);
+    if (command.type === MessageType.Call) this.#checkLock(command);
+    this.#lookAhead.accept(command);
+  }
+
+  #checkCallee(command: Command): void {
+    const { start, services } = this.#check;
+    if (
+      start.lookAhead !== undefined &&
+      "handler" in command &&
+      services.get(command.service)?.has(command.handler) === false
+    )
+      this.#fail(missingCallee(command));
+  }
+
+  #checkLock(call: CallCommand): void {
+    const { start, program, services } = this.#check;
+    const isOwnKey = call.service === start.service && call.key === start.key;
+    const bothLock = program.isExclusive && services.get(call.service)?.get(call.handler)?.isExclusive;
+    if (start.lookAhead !== undefined && isOwnKey && bothLock === true) this.#deadlock ??= selfDeadlock(call);
+  }
+
+  /**
+   * Validates the input of a new call against the callee's schema. Recorded calls are not checked, because their callees are
+   * separate invocations that get their own verdicts.
+   */
+  #checkInput(command: CallCommand | OneWayCallCommand): void {
+    const { start, environment, services } = this.#check;
+    const schema = services.get(command.service)?.get(command.handler)?.input;
+    if (start.lookAhead === undefined || schema === undefined) return;
+    try {
+      const input = environment.codec.decode(command.parameter, inputLocation(command, command));
+      const result = validate(schema, input);
+      // An asynchronous schema may depend on external systems, so the replay check does not wait for it.
+      if (result instanceof Promise) result.catch(() => {});
+      else if (result.issues !== undefined) this.#fail(rejectedCall(command, describeIssues(result.issues)));
+    } catch (error) {
+      this.#fail(rejectedCall(command, errorText(error)));
+    }
+  }
+
+  /** Called when the session abandons the attempt because a step would have to run. */
+  closed(): void {
+    this.#end(this.#conclusion(false));
+  }
+
+  #errorVerdict(message: ErrorMessage): Verdict {
+    const mismatch = this.#mismatch;
+    if (message.code === JOURNAL_MISMATCH && mismatch !== undefined) {
+      // If the handler has thrown, the mismatched command is only a consequence of that error.
+      if (this.#failed?.isEarly === true && !isFinalCommand(mismatch.recorded)) return this.#failed.certain;
+      const renamed = "waitsFor" in mismatch.now ? this.#renamedSignal() : undefined;
+      return (
+        renamed ??
+        mismatchFinding(mismatch, {
+          hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
+        })
+      );
+    }
+    const failed = attemptFailure(message, this.#session.failure?.error, this.#session.notes.misfit);
+    if (mismatch !== undefined || this.#session.peekRecorded() !== undefined) return failed.certain;
+    this.#failed = { ...failed, isEarly: false };
+    return this.#conclusion(false);
+  }
+
+  /**
+   * Returns an objection if the new code appears to have renamed a signal. Such a replay keeps waiting for the new name, and
+   * never reaches the commands that followed the original signal.
+   */
+  #renamedSignal(): ReplayFinding | undefined {
+    const forecast = this.#lookAhead.outlook(false, undefined);
+    const untaken = forecast.untaken.filter(([wait]) => !forecast.ahead.includes(wait));
+    if (untaken.length === 0 || forecast.waits.length === 0) return undefined;
+    return removedWaitFinding({ ...forecast, untaken }, { current: [], waits: [], untaken: [] });
+  }
+
+  /** Returns the verdict for code that matched the journal. The verdict is final if there is no baseline to compare with. */
+  #conclusion(hasEnded: boolean): Verdict {
+    for (const command of this.#engine.recordedOpen.values()) this.#checkCallee(command);
+    const session = this.#session;
+    const { awaitedBefore, lookAhead } = session.start;
+    // Ignore an error that was thrown during the replay if the journal still matched afterward. Earlier code must have
+    // thrown an error there too, because it started the same undo steps.
+    const failed = this.#failed?.isEarly === true ? undefined : this.#failed;
+    // The old code replayed the same journal and suspended without throwing, so the error is certainly caused by the new
+    // code.
+    if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
+      return failed.certain;
+    if (failed === undefined && this.#engine.lacksData) return MISSING_STORED_DATA;
+    const forecast = this.#lookAhead.outlook(hasEnded, failed?.thrown);
+    if (awaitedBefore !== undefined) {
+      const waits = listWaitIds(awaitedBefore);
+      const finding = removedWaitFinding(forecast, { current: waits, waits, untaken: forecast.untaken });
+      if (finding !== undefined && failed?.alone.kind !== "stops") return finding;
+    }
+    if (failed === undefined && this.#lookAhead.hasDisplacedSleep(hasEnded)) return DISPLACED_SLEEP;
+    let objection: ReplayFinding | undefined = failed?.alone;
+    const isCancelled = session.isCancelAhead || session.isCancelDelivered;
+    const { rejected = [] } = session.notes;
+    if (rejected.length > 0 && !isCancelled && objection?.kind !== "stops")
+      objection = rejectedValues(rejected);
+    // A cancelled invocation terminates regardless of what its code throws.
+    if (failed?.isThrown === true && isCancelled) objection = undefined;
+    else if (lookAhead !== undefined)
+      objection ??= unconfirmedWait(forecast, awaitedBefore && listWaitIds(awaitedBefore));
+    const doubt = (session.positions.doubt && inconclusiveFinding(session.positions.doubt)) ?? this.#deadlock;
+    return { ...(objection ?? doubt ?? COMPATIBLE), outlook: { ...forecast, ...(doubt && { doubt }) } };
+  }
+
+  #cutOff(verdict: Verdict): void {
+    this.#end(verdict);
+    queueMicrotask(() => this.#session.abort("the replay check has ended"));
+  }
+
+  #end(verdict: Verdict): void {
+    this.#stopTimer();
+    this.#resolve(verdict);
+  }
+}

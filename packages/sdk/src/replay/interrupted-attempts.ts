@@ -1,0 +1,40 @@
+/** Determines whether an earlier attempt may have executed a step. See `StartMessage.lostEntries`. */
+import { MessageType, type EngineMessage, type StartMessage } from "@holdfast/protocol";
+
+import { isIncoming } from "./incoming-messages.ts";
+import { isSchemaNote } from "./schema-notes.ts";
+
+export class InterruptedAttempts {
+  readonly #failedEntries: number;
+  readonly #lostEntries: number;
+  #entries = 0;
+  /** The index of the last command that was recorded before an attempt failed or was lost. */
+  #lastCommand = 0;
+  /** The position of the last notification that a lost attempt can have received. */
+  #lastPosition = 0;
+
+  constructor({ failedEntries = 0, lostEntries, attempt, knownEntries }: StartMessage) {
+    // An older engine does not say how the earlier attempts ended.
+    this.#lostEntries = lostEntries ?? (attempt > 1 ? knownEntries : 0);
+    this.#failedEntries = Math.max(failedEntries, this.#lostEntries);
+  }
+
+  /** Call for each entry of the stored journal. */
+  load(message: EngineMessage): void {
+    this.#entries += 1;
+    if (this.#entries > this.#failedEntries || isSchemaNote(message) || message.type === MessageType.Input)
+      return;
+    if (!isIncoming(message)) this.#lastCommand += 1;
+    else if (this.#entries <= this.#lostEntries) this.#lastPosition += 1;
+  }
+
+  /** Returns true if an attempt failed or was lost after this command was recorded. */
+  follow(commandIndex: number): boolean {
+    return commandIndex <= this.#lastCommand;
+  }
+
+  /** Returns true if a lost attempt may have had every notification that the handler has received. */
+  mayHaveReached(receivedPosition: number): boolean {
+    return this.#lostEntries > 0 && receivedPosition <= this.#lastPosition;
+  }
+}

@@ -1,0 +1,384 @@
+/**
+ * Ends an invocation once its handler has returned or thrown. A failure waits for the cleanup, then for the callees, and then
+ * runs the undo steps. See docs/reference/stopping.md.
+ */
+import { MessageType, type Command, type Result } from "@holdfast/protocol";
+
+import {
+  asTerminalError,
+  CancelledError,
+  findInCauses,
+  PauseError,
+  type TerminalError,
+  toReadableError,
+  UnawaitedOperationError,
+} from "../errors.ts";
+import { describeIssues, type StandardSchema } from "../standard-schema.ts";
+import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
+import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
+import { cancelledOutcome, toStorableFailure, type Cancellations } from "./cancellations.ts";
+import type { CommandTracker, IssuedCommand } from "./command-tracker.ts";
+import { warnOfSwallowedCancellation } from "./development-warnings.ts";
+import {
+  toFailure,
+  handlerError,
+  logCancelledFailure,
+  logWarning,
+  errorText,
+  withFailedUndos,
+  type LogContext,
+} from "./error-conversion.ts";
+import type { OperationTable } from "./operation-table.ts";
+import { describeOperation, Operation, type OperationKind } from "./operations.ts";
+import type { PendingSteps } from "./pending-steps.ts";
+import type { RunStep } from "./run-step.ts";
+import type { SchemaNotes } from "./schema-notes.ts";
+import type { StrictCancellation } from "./strict-cancellation.ts";
+import { undoAll, type RunUndoStep, type UndoableStep } from "./undo.ts";
+
+// Finds an operation that a handler started but never awaited.
+
+/**
+ * Operations that must either finish or be awaited before the handler returns. Otherwise their outcome would be lost, and an
+ * `await` is probably missing.
+ */
+const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
+  "run",
+  "sleep",
+  "call",
+  "promise",
+  "signal",
+  "waitFor",
+  "attach",
+]);
+
+function findUnawaited(unsettled: readonly Operation[]): Operation | undefined {
+  return unsettled.find(
+    ({ kind, promise, isPaused }) => MUST_BE_AWAITED.has(kind) && !isPaused && !promise.awaited,
+  );
+}
+
+function throwIfUnawaited(forgotten: Operation | undefined): void {
+  if (forgotten === undefined) return;
+  const what = describeOperation(forgotten);
+  const instead =
+    forgotten.kind === "call" ? "add `await`, or use ctx.send if you do not need the result" : "add `await`";
+  throw new UnawaitedOperationError(
+    `the handler returned while ${what} was still running and had never been awaited: ${instead}.`,
+  );
+}
+
+/** The completion id of `EndCalls`. It is fixed, so that the ids and keys of undo steps do not depend on that command. */
+const END_CALLS_ID = 999_999_999;
+
+// Created once, because capturing a stack would cost more than the rest of an attempt.
+export const HANDLER_RETURNED: Error = new Error("the handler has returned");
+
+export interface FinalizerOptions {
+  readonly output: StandardSchema | undefined;
+  readonly warnings?: boolean | undefined;
+}
+
+/** The members of `Session` that an ending uses. */
+interface Host extends LogContext {
+  readonly notes: SchemaNotes;
+  readonly cancellations: Cancellations;
+  readonly strict: StrictCancellation | undefined;
+  readonly isOver: boolean;
+  readonly isCancelAhead: boolean;
+  readonly isCancelDelivered: boolean;
+  /** Checks that can reject the handler's result before it is first recorded. */
+  readonly successChecks: ReadonlyArray<() => Promise<void>> | undefined;
+  beforeOutput: (() => Promise<void>) | undefined;
+  issue(command: IssuedCommand): Command | undefined;
+  register(operation: Operation): void;
+  runUndo(undoes: RunStep, ...step: Parameters<RunUndoStep>): Promise<unknown>;
+  whenQuiet(): Promise<void>;
+  inTurn(work: Promise<void>): Promise<void>;
+  complete(): void;
+  failWith(error: unknown): void;
+}
+
+type Outcome =
+  | { readonly kind: "returned"; readonly value: unknown }
+  /** The invocation fails with this error. */
+  | { readonly kind: "failed"; readonly error: TerminalError }
+  /** The attempt fails. The invocation is retried or paused. */
+  | { readonly kind: "threw"; readonly error: unknown };
+
+export class InvocationFinalizer {
+  /** Steps with an undo function, in the order in which they started. */
+  readonly undoables: Array<UndoableStep<RunStep>> = [];
+  /** True once the handler has ended. Its remaining branches can then issue no commands, except for strict cleanup. */
+  hasBegun = false;
+  /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
+  reportsLateCall = false;
+  /** Cancels the wait for aborted steps. Call when the attempt ends. */
+  stopWaiting: (() => void) | undefined = undefined;
+  readonly #host: Host;
+  readonly #options: FinalizerOptions;
+  readonly #commands: CommandTracker;
+  readonly #operations: OperationTable;
+  readonly #steps: PendingSteps;
+  #hasCancelledCalls = false;
+  #hasEndedCalls = false;
+  #hasLoggedAbandonment = false;
+
+  constructor(
+    host: Host,
+    options: FinalizerOptions,
+    commands: CommandTracker,
+    operations: OperationTable,
+    steps: PendingSteps,
+  ) {
+    this.#host = host;
+    this.#options = options;
+    this.#commands = commands;
+    this.#operations = operations;
+    this.#steps = steps;
+  }
+
+  /** Undefined unless a cancellation has arrived. */
+  get #cancelled(): Cancellations | undefined {
+    return this.#host.isCancelAhead || this.#host.isCancelDelivered ? this.#host.cancellations : undefined;
+  }
+
+  /** True if the next recorded command belongs to the ending. */
+  get isRecorded(): boolean {
+    return this.#commands.peek()?.type === MessageType.Output || this.#host.cancellations.isUndoNext;
+  }
+
+  /** Call when the handler has returned or thrown. */
+  finish(result: Outcome): void {
+    if (this.#host.isOver || this.hasBegun) return;
+    const { strict } = this.#host;
+    if (result.kind === "returned" && strict?.isCleaningUp === true && strict.error === undefined) {
+      // The handler counts as running until its cleanup has finished, and no branch starts more. Nothing here rejects.
+      void strict
+        .whenIdle()
+        .then(() => this.#host.inTurn(Promise.resolve()))
+        .then(() => this.finish(result));
+      return;
+    }
+    this.hasBegun = true;
+    this.#conclude(this.#toOutcome(result)).catch((error: unknown) => this.#host.failWith(error));
+  }
+
+  /** Ends a stopped handler without waiting for its remaining branches. */
+  abandon(why?: string): void {
+    if (why !== undefined && !this.#hasLoggedAbandonment) {
+      this.#hasLoggedAbandonment = true;
+      this.#host.strict?.failures.push(`any remaining cleanup: the handler was abandoned, because ${why}`);
+      logWarning(
+        this.#host,
+        `the cancelled handler was abandoned, because ${why}. Its remaining cleanup may not run.`,
+      );
+    }
+    this.finish({ kind: "returned", value: undefined });
+  }
+
+  /** Ends the invocation with an outcome that the handler did not throw. */
+  fail(error: TerminalError): void {
+    this.#failTerminally(error).catch((thrown: unknown) => this.#host.failWith(thrown));
+  }
+
+  #toOutcome(result: Outcome): Outcome {
+    const stop = this.#host.strict?.error;
+    if (result.kind !== "threw") return stop === undefined ? result : { kind: "failed", error: stop };
+    const error = toReadableError(result.error);
+    const terminal = asTerminalError(error);
+    if (stop === undefined)
+      return terminal === undefined ? { kind: "threw", error } : { kind: "failed", error: terminal };
+    if (terminal === stop) return { kind: "failed", error: stop };
+    const cause = handlerError(error, undefined);
+    if (terminal === undefined && findInCauses(error, stop) === undefined)
+      logCancelledFailure(this.#host, cause);
+    return { kind: "failed", error: cancelledOutcome(cause, stop.cancelReason) };
+  }
+
+  async #conclude(outcome: Outcome): Promise<void> {
+    const host = this.#host;
+    if (outcome.kind === "threw") return host.failWith(outcome.error);
+    const { strict } = host;
+    if (outcome.kind === "failed") this.#steps.abandon(outcome.error);
+    else strict?.close();
+    this.reportsLateCall = strict?.isOpen !== true;
+    // An attempt may have been lost between its output and its End message. Schemas may give different results now, and a
+    // cancellation may arrive at a different point, so keep the recorded output.
+    const mayDiffer =
+      this.#options.output !== undefined || host.notes.hasJudged || (strict && this.#cancelled) !== undefined;
+    const recorded = mayDiffer ? this.#commands.peek() : undefined;
+    if (recorded?.type === MessageType.Output) {
+      host.issue(recorded);
+      host.complete();
+    } else if (outcome.kind === "returned") await this.#succeedOrCancel(outcome.value);
+    else await this.#failTerminally(outcome.error);
+  }
+
+  /** Records the result. If that fails and a cancellation has arrived, ends the invocation as cancelled. */
+  async #succeedOrCancel(value: unknown): Promise<void> {
+    try {
+      // If an earlier attempt started the undo steps, continue them, even if the result is now valid.
+      if (this.#cancelled?.isUndoNext !== true) return await this.#succeed(value);
+    } catch (error) {
+      if (this.#cancelled === undefined) throw error;
+      logWarning(
+        this.#host,
+        `ending as cancelled, because the result cannot be recorded: ${errorText(error)}`,
+      );
+    }
+    const { isEnding, reason } = this.#host.cancellations;
+    if (!this.#host.isOver && !isEnding)
+      await this.#conclude({ kind: "failed", error: new CancelledError(undefined, reason) });
+  }
+
+  async #succeed(value: unknown): Promise<void> {
+    const host = this.#host;
+    const { output, warnings } = this.#options;
+    if (
+      host.isCancelDelivered &&
+      host.strict === undefined &&
+      host.environment.isDevelopment === true &&
+      warnings !== false
+    )
+      warnOfSwallowedCancellation(host);
+    // Before reporting an unawaited operation, let runnable code finish. Another branch may be about to await it.
+    if (findUnawaited(this.#operations.unsettled()) !== undefined) await host.whenQuiet();
+    throwIfUnawaited(findUnawaited(this.#operations.unsettled()));
+    this.#withdrawWaits();
+    for (const { step } of this.undoables)
+      if (step.hasLostRace)
+        logWarning(
+          host,
+          `step ${JSON.stringify(step.name)} lost a race and may have taken effect. Its undo does not run, because the handler succeeded. Race a ctx.call that contains the step instead.`,
+        );
+    const { values } = this.#steps;
+    const checked = output === undefined ? value : (await validateOutput(host.notes, output, value)).value;
+    const bytes = values.encode(checked, "result of the handler", values.output());
+    if (host.successChecks !== undefined && this.#commands.remaining === 0)
+      for (const check of host.successChecks) await check();
+    if (this.#cancelled?.isEnding !== true) this.#output({ kind: "value", value: bytes });
+  }
+
+  async #failTerminally(error: TerminalError): Promise<void> {
+    const host = this.#host;
+    if (host.strict !== undefined) await this.#finishCleanup(host.strict, error);
+    this.#withdrawWaits();
+    const recorded = this.#cancelled?.skipToRecordedOutput();
+    if (recorded !== undefined) return this.#output(recorded.result);
+    const calls = !this.#hasEndedCalls && this.#needs(MessageType.EndCalls) ? this.#endCalls() : undefined;
+    // Await the steps first. Awaiting the calls can suspend the attempt, and another process cannot see these functions.
+    const aborted = this.#waitsForSteps ? abortedExecutions(this.#steps) : [];
+    if (aborted.length > 0)
+      await new Promise<void>(
+        (resolve) => void (this.stopWaiting = whenStepsStopped(this.#steps, aborted, resolve)),
+      );
+    if (calls !== undefined) await calls;
+    const { failed, skipped } = await undoAll(this.undoables, this.#steps.values, (...step) =>
+      host.runUndo(...step),
+    );
+    const notUndone = [...new Set(host.strict?.failures), ...failed];
+    if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
+    const cancelled = this.#cancelled;
+    const failure = cancelled === undefined ? toFailure(error) : toStorableFailure(error, cancelled.reason);
+    const extendsMessage = cancelled !== undefined && error instanceof CancelledError;
+    // A replay can know of more results than the attempt that recorded the message.
+    const next = extendsMessage || skipped.length > 0 ? this.#commands.peek() : undefined;
+    if (next?.type === MessageType.Output) return this.#output(next.result);
+    const reported = withSkippedUndos(withFailedUndos(failure, notUndone), skipped);
+    this.#output({
+      kind: "failure",
+      failure: withAbandonedSteps(reported, this.#steps.abandoned, extendsMessage),
+    });
+  }
+
+  /**
+   * True if the undo steps and the outcome wait for aborted step functions. Released programs rely on failing immediately after a
+   * `Promise.race` or a requested cancellation, so the default rule waits only for the other reasons.
+   */
+  get #waitsForSteps(): boolean {
+    if (
+      this.#commands.cancellation === undefined ||
+      this.#commands.remaining > 0 ||
+      this.#host.start.isTrial === true
+    )
+      return false;
+    return this.#host.strict !== undefined || (this.#cancelled?.reason ?? "request") !== "request";
+  }
+
+  async #finishCleanup(strict: StrictCancellation, error: TerminalError): Promise<void> {
+    // After a cancellation, the engine has already cancelled the calls.
+    this.#hasCancelledCalls = strict.error !== undefined;
+    if (strict.error === undefined) this.#host.cancellations.interrupt("failure");
+    await strict.finish(() => {
+      if (!this.#hasCancelledCalls && this.#needs(MessageType.CancelCalls))
+        this.#host.issue({ type: MessageType.CancelCalls, call: 0 });
+      this.#hasCancelledCalls = true;
+    });
+    this.reportsLateCall = true;
+    this.#steps.abandon(error, true);
+  }
+
+  /** Returns true if the command is due. A replay follows the journal, because the calls may have completed since then. */
+  #needs(type: typeof MessageType.CancelCalls | typeof MessageType.EndCalls): boolean {
+    const recorded = this.#commands.peek();
+    if (recorded !== undefined) return recorded.type === type && recorded.isCleanup !== true;
+    const { cancellation, pendingCalls } = this.#commands;
+    return pendingCalls > 0 && cancellation !== undefined && this.#host.start.endsCalls === true;
+  }
+
+  #endCalls(): Promise<unknown> {
+    this.#hasEndedCalls = true;
+    const operation = new Operation<unknown>(
+      "call",
+      "",
+      { kind: "completion", id: END_CALLS_ID },
+      () => undefined,
+    );
+    if (this.#host.issue({ type: MessageType.EndCalls, completionId: END_CALLS_ID }) !== undefined)
+      this.#host.register(operation);
+    return operation.promise;
+  }
+
+  /** Withdraws all waits. The handler has returned, so no code should resume when they complete. */
+  #withdrawWaits(): void {
+    for (const operation of this.#operations.unsettled()) operation.withdraw();
+  }
+
+  #output(result: Result): void {
+    const host = this.#host;
+    const { beforeOutput } = host;
+    const recorded = this.#cancelled?.skipToRecordedOutput();
+    // If the next recorded command is a step, the output is a mismatch and the undo steps will run. Skip `beforeOutput` in
+    // that case, because it deletes rows that the undo steps need.
+    const next = this.#commands.peek()?.type;
+    if (
+      beforeOutput === undefined ||
+      (this.#cancelled !== undefined && (next === MessageType.Run || next === MessageType.EndCalls))
+    ) {
+      if (host.issue(recorded ?? { type: MessageType.Output, result }) !== undefined) host.complete();
+    } else {
+      host.beforeOutput = undefined;
+      this.#steps.close(HANDLER_RETURNED, false);
+      beforeOutput()
+        .then(() => this.#output(result))
+        .catch((error: unknown) => host.failWith(error));
+    }
+  }
+}
+
+// Checks the result of a handler against its output schema.
+
+/** Resolves with the output of the schema. Rejects with a PauseError if the schema rejects the result. */
+async function validateOutput(
+  notes: SchemaNotes,
+  schema: StandardSchema,
+  value: unknown,
+): Promise<{ readonly value: unknown }> {
+  const result = notes.validate(schema, value);
+  const checked = await (result instanceof Promise ? notes.withTimeout(result, "the result") : result);
+  if (checked.issues === undefined) return checked;
+  throw new PauseError(
+    `the result does not match the handler's output schema: ${describeIssues(checked.issues)}`,
+  );
+}

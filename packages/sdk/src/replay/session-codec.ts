@@ -1,0 +1,135 @@
+/** Encodes and decodes the values of one session, passing each value's location to the codec. */
+import {
+  ValueDecodeError,
+  type CallCommand,
+  type FlowControl,
+  type NotificationResult,
+  type StartMessage,
+} from "@holdfast/protocol";
+
+import { MessageTooLargeError, PauseError, TerminalError } from "../errors.ts";
+import type { Environment, ValuePlace } from "./environment.ts";
+import { AttemptOver, failureToError } from "./error-conversion.ts";
+import type { ResultReader } from "./operations.ts";
+
+/**
+ * The kinds of values that come from other parties. A decoding error is permanent for these values, because they are never
+ * resent. State, in contrast, can be corrected.
+ */
+const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
+  "awakeable",
+  "signal",
+  "event",
+  "promise",
+  "output",
+]);
+
+export class SessionCodec {
+  readonly #start: StartMessage;
+  readonly #environment: Environment;
+  readonly #endAttempt: (error: PauseError) => void;
+  /**
+   * The random seed as a string, used as `ValuePlace.journal`. It is the same for an invocation and for restarts that keep
+   * part of its journal.
+   */
+  #journal: string | undefined = undefined;
+
+  constructor(start: StartMessage, environment: Environment, endAttempt: (error: PauseError) => void) {
+    this.#start = start;
+    this.#environment = environment;
+    this.#endAttempt = endAttempt;
+  }
+
+  /** Throws UnstorableValueError or MessageTooLargeError, with a message that starts with `root`. */
+  encode(value: unknown, root: string, place: ValuePlace): Uint8Array {
+    const { codec, messageBytesMax } = this.#environment;
+    const bytes = codec.encode(value, root, place);
+    if (bytes.length <= messageBytesMax) return bytes;
+    throw new MessageTooLargeError(
+      `${root} has ${bytes.length} bytes, more than the ${messageBytesMax} that one message may hold. ` +
+        "Store large data elsewhere, and record its address.",
+    );
+  }
+
+  /**
+   * Decodes a value. If the codec reports that the value is temporarily unreadable (e.g. a key is missing), this method ends
+   * the attempt and throws AttemptOver. Otherwise a handler that catches errors could mistake the codec's error for a step
+   * failure.
+   */
+  decode(bytes: Uint8Array, place: ValuePlace): unknown {
+    try {
+      return this.#environment.codec.decode(bytes, place);
+    } catch (error) {
+      if (error instanceof ValueDecodeError && COMES_FROM_OTHERS.has(place.kind)) {
+        throw new TerminalError(`The value of the ${place.kind} cannot be decoded: ${error.message}`, {
+          status: 400,
+          code: "payload-invalid",
+        });
+      }
+      if (!(error instanceof PauseError)) throw error;
+      this.#endAttempt(error);
+      throw new AttemptOver();
+    }
+  }
+
+  /** Returns a reader for results that contain a user value at this location. */
+  reader(place: ValuePlace): ResultReader<unknown> {
+    return (result) => {
+      if (result.kind === "failure") throw failureToError(result.failure, place.kind === "output");
+      return result.kind === "value" ? this.decode(result.value, place) : readWithoutValue(result);
+    };
+  }
+
+  step(completionId: number): ValuePlace {
+    this.#journal ??= this.#start.randomSeed.toString(16);
+    return { kind: "step", journal: this.#journal, completionId };
+  }
+
+  output(): ValuePlace {
+    const { invocationId, service, handler, key } = this.#start;
+    return { kind: "output", invocationId, service, handler, key, ...scopeField(this.#start) };
+  }
+
+  state(name: string): ValuePlace {
+    const { service, key } = this.#start;
+    return { kind: "state", service, key, name, ...scopeField(this.#start) };
+  }
+
+  list(name: string): ValuePlace {
+    const { service, key } = this.#start;
+    return { kind: "list", service, key, name, ...scopeField(this.#start) };
+  }
+
+  promise(name: string): ValuePlace {
+    const { service, key } = this.#start;
+    return { kind: "promise", service, key, name, ...scopeField(this.#start) };
+  }
+}
+
+/** Returns the scope in the form that `ValuePlace` uses. */
+export function scopeField({ scope }: FlowControl): { readonly scope?: string } {
+  return scope === undefined ? {} : { scope };
+}
+
+/** Returns the location of a call's input. */
+export function inputLocation(
+  { service, handler, key }: Pick<CallCommand, "service" | "handler" | "key">,
+  flow: FlowControl,
+): ValuePlace {
+  return { kind: "input", service, handler, key, ...scopeField(flow) };
+}
+
+/** The reader for results that contain no user value. */
+export const readWithoutValue: ResultReader<unknown> = (result: NotificationResult) => {
+  switch (result.kind) {
+    case "failure":
+      throw failureToError(result.failure);
+    case "invocation-id":
+      return result.id;
+    case "state-keys":
+      return result.keys;
+    case "value":
+    case "void":
+      return undefined;
+  }
+};

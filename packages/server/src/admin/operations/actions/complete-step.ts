@@ -1,0 +1,162 @@
+/**
+ * Finds the step for which an operator supplies a result, and validates that result. The result cannot be changed once it is
+ * in the journal.
+ */
+
+import {
+  runToCompletion,
+  deriveRandomSeed,
+  type ActionRecords,
+  type Invocation,
+  type JournalEntry,
+  type Tables,
+} from "@holdfast/engine";
+import { HoldfastError, MessageType, type RunCommand } from "@holdfast/protocol";
+
+import { invalidRequest, toEncodedValue } from "../../../base/index.ts";
+import type { ActionRequest } from "../invocations/action-request.ts";
+import { readHistory } from "../journal/command-history.ts";
+import { stepLabel, type Step } from "../journal/journal-step.ts";
+import { checkLargeNumbers } from "../values/large-numbers.ts";
+
+/** The default maximum message size of the SDKs, minus room for the other message fields. */
+const VALUE_BYTES_MAX = 32 * 1024 * 1024 - 1024;
+const STEPS_NAMED_MAX = 10;
+/** The prefix of values that `aesGcmCodec` stores. */
+const ENCRYPTED = /^\s*\[\s*"\$encrypted"/;
+
+type RunStep = Step & { readonly command: RunCommand };
+
+export function prepareCompleteStep(
+  { tables }: { readonly tables: Tables },
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): { readonly record: ActionRecords["complete-step"]; readonly reason?: string } {
+  const { json: value, oversized } = request.encodedValue ?? toEncodedValue(request.value);
+  checkLargeNumbers(tables, row.target.service, oversized);
+  const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
+  // The state machine rejects this record and reports the reason.
+  if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
+
+  const { steps } = runToCompletion(readHistory(tables, row));
+  const open = steps.filter(isOpenStep).filter(({ role }) => role !== "clock");
+  const step = stepOf(steps, open, request);
+  const earlier = alreadyCompleted(tables.journal(row), steps, request, value);
+  if (earlier !== undefined) {
+    const by = earlier.command.name === step.command.name ? "number" : "name";
+    const reason = `This value was already set as the result of ${formatStepNames([earlier])}. To use it for another step, specify that step's ${by}`;
+    throw new HoldfastError("step-not-open", { reason, open: formatStepNames(open) });
+  }
+  const limit = Math.max(0, Math.min(VALUE_BYTES_MAX, tables.settings.journalBytesMax - row.journalBytes));
+  if (value.length > limit) throw new HoldfastError("message-too-large", { size: value.length, limit });
+  if (request.unencrypted !== true) checkEncryption(row, steps, step.command, value);
+
+  // Stay paused if other steps are open. Resuming would execute them, and the operator may already have performed them
+  // manually.
+  const others = open.filter((each) => each !== step);
+  const next =
+    others.length === 0
+      ? "the invocation resumes"
+      : `the invocation stays paused until you resume it or set a result for ${formatStepNames(others)}`;
+  return {
+    record: { ...record, completionId: step.command.completionId, staysPaused: others.length > 0 },
+    reason: `${formatStepNames([step])}; ${next}`,
+  };
+}
+
+function isOpenStep(step: Step): step is RunStep {
+  return step.command.type === MessageType.Run && step.doneAt === Infinity;
+}
+
+function stepOf(
+  all: readonly Step[],
+  open: readonly RunStep[],
+  { step: name, command }: ActionRequest,
+): RunStep {
+  const named = all.filter(
+    (each) => each.index === command || (name !== undefined && each.command.name === name),
+  );
+  const candidates = name === undefined && command === undefined ? open : named.filter(isOpenStep);
+  const [step, other] = candidates;
+  if (other !== undefined) throw new HoldfastError("step-ambiguous", { steps: formatStepNames(candidates) });
+  if (step !== undefined) return step;
+
+  const last = named.findLast((each) => each.command.type === MessageType.Run) ?? named.at(-1);
+  const asked = name === undefined ? `command ${command}` : `step \`${name}\``;
+  let reason = `There is no ${asked} in the journal`;
+  if (name === undefined && command === undefined)
+    reason = all.some(isOpenStep)
+      ? "A step named `now` may belong to ctx.date.now. If it is your own step, specify it by name"
+      : "The invocation is not paused in a step";
+  else if (last?.command.type === MessageType.Run)
+    reason = `The ${formatStepNames([last])} already has a result`;
+  else if (last !== undefined) reason = `Command ${last.index} is not a ctx.run step`;
+  throw new HoldfastError("step-not-open", {
+    reason,
+    open: open.length === 0 ? "none" : formatStepNames(open),
+  });
+}
+
+/**
+ * Returns the step that an identical earlier request has already completed, if any. An operator who lost the response may
+ * retry the request. By then the invocation may be paused at its next step, which must not receive the same result.
+ */
+function alreadyCompleted(
+  journal: readonly JournalEntry[],
+  steps: readonly Step[],
+  { step: name, command: index }: ActionRequest,
+  value: Uint8Array,
+): Step | undefined {
+  if (index !== undefined) return undefined;
+  return steps.findLast(
+    ({ command, doneAt, value: stored }) =>
+      command.type === MessageType.Run &&
+      (name === undefined || command.name === name) &&
+      journal[doneAt]?.cause === "admin" &&
+      stored !== undefined &&
+      Buffer.compare(stored, value) === 0,
+  );
+}
+
+/** Formats steps, e.g. "step `charge` (command 3), step `mail` (command 4)". */
+export function formatStepNames(steps: readonly Step[]): string {
+  const names = steps.slice(0, STEPS_NAMED_MAX).map((step) => `${stepLabel(step)} (command ${step.index})`);
+  return [...names, ...(steps.length > names.length ? [`${steps.length - names.length} more`] : [])].join(
+    ", ",
+  );
+}
+
+/**
+ * Returns true if the handler appears to encrypt its values. The server does not know the handler's codec, so this checks
+ * the newest step result, or the input if there is none.
+ */
+function storesEncrypted(steps: readonly Step[]): boolean {
+  const [{ command: input } = { command: undefined }] = steps;
+  const newest = steps.findLast(({ command, value }) => command.type === MessageType.Run && value?.length);
+  const stored = newest?.value ?? (input?.type === MessageType.Input ? input.value : undefined);
+  return stored !== undefined && isEncrypted(stored);
+}
+
+function isEncrypted(value: Uint8Array): boolean {
+  return ENCRYPTED.test(new TextDecoder().decode(value.subarray(0, 64)));
+}
+
+/** Throws if the handler could not read `value` as the result of `command`, because it is not encrypted. */
+export function checkEncryption(
+  { seedId }: Readonly<Invocation>,
+  steps: readonly Step[],
+  command: RunCommand,
+  value: Uint8Array,
+): void {
+  if (!storesEncrypted(steps) || isEncrypted(value)) return;
+  const place = {
+    kind: "step",
+    journal: deriveRandomSeed(seedId).toString(16),
+    completionId: command.completionId,
+  };
+  throw invalidRequest(
+    `the handler encrypts its values and cannot read an unencrypted result. Encrypt the value with the place ${JSON.stringify(place)}, ` +
+      'or set "unencrypted" if the codec has acceptPlain: ["step"]',
+    { field: "value", place },
+  );
+}

@@ -1,0 +1,134 @@
+/** Operator actions on an invocation. Each action except a restart is one record, which the state machine accepts or rejects. */
+
+import {
+  runToCompletion,
+  neverReachedHandler,
+  previewRecord,
+  type ActionRecord,
+  type DocumentChange,
+  type Invocation,
+  type MoveRecord,
+  type ApplyOutcome,
+} from "@holdfast/engine";
+import {
+  formatDuration,
+  HoldfastError,
+  type InvocationAction,
+  type InvocationActionResponse,
+} from "@holdfast/protocol";
+
+import { TIME_MAX, truncateForList } from "../../../base/index.ts";
+import { rejectionError } from "../../../ingress/index.ts";
+import type { EngineAccess } from "../../../runtime/index.ts";
+import { resolveDeployment } from "../deployments/deployment-lookup.ts";
+import type { ActionRequest } from "../invocations/action-request.ts";
+import { withPauses } from "../journal/cooperative-work.ts";
+import { performRestart, previewRestart } from "../restart/perform-restart.ts";
+import { prepareCompleteStep } from "./complete-step.ts";
+import { unchangedMoveTarget, noopMoveResponse, prepareMove } from "./move.ts";
+import { prepareRecordOutcome } from "./record-outcome.ts";
+
+type Prepared = {
+  readonly record: ActionRecord | MoveRecord;
+  /** An explanation for the operator, returned with the outcome. */
+  readonly reason?: string;
+};
+
+type Prepare = (engine: EngineAccess, row: Readonly<Invocation>, request: ActionRequest) => Prepared;
+
+/**
+ * Builds the record for each action. Anything that needs a clock, a new id or a search is computed here, not in the state
+ * machine.
+ */
+const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> = {
+  cancel: (_, { id }) => ({ record: { kind: "cancel", id } }),
+  kill: (_, { id }) => ({ record: { kind: "kill", id } }),
+  pause: (_, { id }) => ({ record: { kind: "pause", id } }),
+  resume: ({ tables }, row, { deployment: wanted }) => {
+    // A deployment in the record counts as the operator's choice, which would pin a call that is still free to move.
+    const isFree =
+      wanted === undefined && neverReachedHandler(row) && row.extras?.hasRequestedDeployment !== true;
+    const deployment = isFree ? undefined : resolveDeployment(tables, row, wanted ?? "keep");
+    return { record: { kind: "resume", id: row.id, deployment } };
+  },
+  purge: (_, { id }, { journalOnly = false }) => ({ record: { kind: "purge", id, journalOnly } }),
+  reschedule: (engine, { id }, { at, delayMs }) => ({
+    record: { kind: "reschedule", id, startAt: engineTime(engine, at, delayMs) },
+  }),
+  "complete-step": prepareCompleteStep,
+  move: prepareMove,
+  "abandon-calls": (_, { id }) => ({ record: { kind: "abandon-calls", id } }),
+  "record-outcome": ({ tables }, { id }, request) =>
+    runToCompletion(prepareRecordOutcome(tables, id, request)),
+};
+
+/**
+ * Returns the engine time that corresponds to the wall-clock time `at`. If `at` is undefined, returns the engine time
+ * `afterMs` from now. A time beyond the range of `Date` cannot be shown or stored, so `at` is clamped to between 0 and
+ * `TIME_MAX`, and a delay that ends after `TIME_MAX` is rejected.
+ */
+function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): number {
+  if (at !== undefined) return Math.min(TIME_MAX, Math.max(0, at + engine.health().clockAheadMs));
+  const now = engine.now();
+  if (now + afterMs > TIME_MAX) throw new HoldfastError("delay-invalid", { delay: formatDuration(afterMs) });
+  return now + afterMs;
+}
+
+/**
+ * Proposes the action and returns its result. Throws if the state machine rejects it. `documents` are stored with the
+ * change.
+ */
+export async function performAction(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+  documents?: readonly DocumentChange[],
+): Promise<InvocationActionResponse> {
+  const { action, dryRun = false } = request;
+  if (action === "restart")
+    return dryRun
+      ? previewRestart(engine, row.id, request)
+      : performRestart(engine, row.id, request, { documents });
+  if (dryRun) return previewAction(engine, row, { ...request, action });
+  const done = noopMoveResponse(engine, row, request);
+  if (done !== undefined) return done;
+  const { record, reason } =
+    action === "record-outcome"
+      ? await withPauses(engine, () => prepareRecordOutcome(engine.tables, row.id, request))
+      : PREPARE[action](engine, row, request);
+  const place = unchangedMoveTarget(engine, row, request) === undefined ? {} : { onlyResumed: true };
+  return { ...toResponse(row, request, await engine.propose(record, documents), reason), ...place };
+}
+
+/** Returns the expected result without changing anything. Throws if the state machine would reject the action. */
+export function previewAction(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest & { readonly action: keyof typeof PREPARE },
+): InvocationActionResponse {
+  const done = noopMoveResponse(engine, row, request);
+  if (done !== undefined) return done;
+  const { record, reason } = PREPARE[request.action](engine, row, request);
+  const response = toResponse(row, request, previewRecord(engine.tables, record), reason);
+  return request.dryRun === true ? { ...response, outcome: "unchanged", dryRun: true } : response;
+}
+
+function toResponse(
+  { id }: Readonly<Invocation>,
+  { action, deployment }: ActionRequest,
+  outcome: ApplyOutcome,
+  reason: string | undefined,
+): InvocationActionResponse {
+  if (!outcome.ok)
+    throw rejectionError(outcome, {
+      invocationId: id,
+      ...(deployment === undefined ? {} : { deploymentId: deployment }),
+    });
+  const { pending, unchanged } = outcome.detail ?? {};
+  return {
+    id,
+    action,
+    outcome: pending === true ? "requested" : unchanged === true ? "unchanged" : "done",
+    ...(reason === undefined ? {} : { reason: truncateForList(reason) }),
+  };
+}

@@ -1,0 +1,30 @@
+/**
+ * Backs up and restores a data directory that no engine has open. These are the public wrappers of the storage package's
+ * functions.
+ */
+
+import {
+  backUpOffline,
+  restoreBackup as restore,
+  type BackupManifest,
+  type PackedBackup,
+} from "@holdfast/storage/backup";
+
+import packageJson from "../../../../package.json" with { type: "json" };
+import { readableOnce } from "./readable-once.ts";
+
+/**
+ * Returns a backup of a data directory. The directory stays locked until you dispose of the backup.
+ * Throws `DirectoryLockedError` if an engine has it open, and `DirectoryDamagedError` if its log or checkpoint is damaged.
+ */
+export async function backUpDirectory(dir: string): Promise<PackedBackup> {
+  return readableOnce(await backUpOffline(dir, packageJson.version));
+}
+
+/**
+ * Restores a backup into a new or empty directory.
+ * Throws `DirectoryNotEmptyError`, `BackupDamagedError`, or `BackupVersionError` if a newer version made the backup.
+ */
+export function restoreBackup(contents: AsyncIterable<Uint8Array>, dir: string): Promise<BackupManifest> {
+  return restore(contents, dir);
+}

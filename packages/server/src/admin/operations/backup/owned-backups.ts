@@ -1,0 +1,53 @@
+/**
+ * Records which scheduled backups an installation has created. The record is in the log, so it survives a failover. A copy of
+ * the data inherits the record, but has another owner and ignores it. Even a copy with the same owner, such as a disk image,
+ * never learns the names of the original's later backups.
+ */
+
+import { closeSync, openSync, statSync } from "node:fs";
+import { join } from "node:path";
+
+import { shape, StoredDocument } from "../../../base/index.ts";
+import { documentText, type EngineAccess } from "../../../runtime/index.ts";
+
+const KEY = "backups/owned";
+const OWNER_FILE = "backup-owner";
+const FILE_MODE = 0o600;
+
+type Owned = { readonly owner: string; readonly names: readonly string[] };
+
+const DOCUMENT = new StoredDocument<Owned>({
+  name: "list of scheduled backups",
+  shape: shape.object<Owned>({ owner: shape.string, names: shape.array(shape.string) }),
+});
+
+export type OwnedBackups = {
+  read(): readonly string[];
+  /** Resolves when the names are durable. */
+  write(names: readonly string[]): Promise<void>;
+};
+
+export type RecordingEngine = Pick<EngineAccess, "tables" | "propose">;
+
+export function ownedBackups(engine: RecordingEngine, getOwner: () => string): OwnedBackups {
+  return {
+    read() {
+      const text = documentText(engine.tables, KEY);
+      if (text === undefined) return [];
+      const { owner, names } = DOCUMENT.read(KEY, text);
+      return owner === getOwner() ? names : [];
+    },
+    async write(names) {
+      const text = DOCUMENT.write({ owner: getOwner(), names });
+      await engine.propose({ kind: "keep-documents" }, [{ key: KEY, text }]);
+    },
+  };
+}
+
+/** Identifies a data directory by the metadata of an empty file. A rename preserves the result, and a copy or restore does not. */
+export function directoryOwner(directory: string): string {
+  const path = join(directory, OWNER_FILE);
+  closeSync(openSync(path, "a", FILE_MODE));
+  const { ino, birthtimeNs, mtimeNs } = statSync(path, { bigint: true });
+  return `${ino}-${birthtimeNs}-${mtimeNs}`;
+}

@@ -1,0 +1,339 @@
+/** Tests bulk actions on partitions with arbitrary histories. A dry run must predict what the action then does. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+import type { LogRecord } from "@holdfast/engine";
+import {
+  ACTION_NAMES,
+  actionInfo,
+  encodeMessage,
+  MessageType,
+  type BulkProgress,
+  type Result,
+} from "@holdfast/protocol";
+import fc from "fast-check";
+
+import { calleesHistory } from "../../../../../engine/src/testing/callees-history.ts";
+import type { HistoryTheme } from "../../../../../engine/src/testing/history-theme.ts";
+import { playHistory } from "../../../../../engine/src/testing/random-history.ts";
+import { FakeEngine, manifestOf } from "../../../runtime/engine/testing/fake-engine.ts";
+import { resolveMoveTarget } from "../actions/move.ts";
+import { AuditLog } from "../audit/audit-log.ts";
+import { readAction } from "../invocations/action-request.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import { BulkActions, type BulkDeps } from "./bulk-actions.ts";
+import type { BulkJobSpec } from "./bulk-job.ts";
+
+/** Creates an engine that has applied these records. */
+async function engineAfter(records: readonly LogRecord[]): Promise<FakeEngine> {
+  const engine = await FakeEngine.open();
+  for (const { at, body, documents } of records) {
+    engine.time = at;
+    engine.submit(body, () => {}, "urgent", documents);
+  }
+  return engine;
+}
+
+function bulkActions(engine: FakeEngine): BulkActions {
+  const audit = new AuditLog(engine, { keptMs: 1_000, entriesMax: 10 });
+  const onInternalError = (error: unknown): void => {
+    throw error;
+  };
+  return new BulkActions({ engine, audit, onInternalError, onAction: () => {}, judgeMoves });
+}
+
+/** Treats two thirds of the journals as compatible with the new code. Like real verdicts, these are lost in a crash. */
+const judgeMoves: BulkDeps["judgeMoves"] = async (engine, request, ids, verdicts) => {
+  for (const id of ids) {
+    const row = engine.tables.invocations.get(id);
+    if (row === undefined || engine.tables.service(row.target.service) === undefined) continue;
+    const { journalLength, commandCount, target } = row;
+    const deployment = resolveMoveTarget(engine, row, request);
+    const revision = engine.tables.deployments.get(deployment)?.revisions[target.service] ?? 0;
+    const stops = { kind: "stops", cause: "inserted", reason: "it has another step" } as const;
+    const verdict = commandCount % 3 === 0 ? stops : ({ kind: "goes-on" } as const);
+    verdicts.set(id, { deployment, revision, journalLength, verdict });
+  }
+};
+
+type Order = Partial<BulkJobSpec> & Pick<BulkJobSpec, "request" | "filter">;
+
+async function finished(engine: FakeEngine, order: Order): Promise<BulkProgress> {
+  const progress = await bulkActions(engine).start({
+    dryRun: false,
+    limit: 1_000,
+    repeat: false,
+    operator: { name: "ada", role: "operator" },
+    ...order,
+  });
+  while (!progress.finished) await nextTurn();
+  return progress;
+}
+
+function comesTo({ matched, done, failedCount, failed, leftOutCount, leftOut }: BulkProgress): object {
+  return { matched, done, failedCount, failed, leftOutCount, leftOut };
+}
+
+const histories = fc.array(fc.noBias(fc.nat(99_999)), { minLength: 200, maxLength: 1_500, size: "max" });
+
+const SAMPLES = ACTION_NAMES.filter((action) => actionInfo(action).isBulk).map((action) =>
+  readAction(action, actionInfo(action).sample),
+);
+
+const requests = fc.constantFrom(
+  ...SAMPLES,
+  readAction("resume", { deployment: "latest" }),
+  readAction("resume", { deployment: "dp1" }),
+  readAction("move", { deployment: "dp1", resume: true }),
+  readAction("restart", { fromCommand: 1 }),
+  readAction("restart", { deployment: "keep" }),
+  readAction("purge", { journalOnly: true }),
+  readAction("reschedule", { delay: "1h" }),
+);
+
+const filters = fc.constantFrom<ParsedFilter>(
+  { createdAfter: 0 },
+  { result: "failure" },
+  { service: "mail" },
+  { service: "flow" },
+  { status: ["running", "suspended", "queued", "ready", "scheduled", "paused", "backing-off"] },
+  { status: ["completed"] },
+);
+
+test("a dry run predicts what the action then does, for any history", async () => {
+  await fc.assert(
+    fc.asyncProperty(
+      histories,
+      fc.noBias(fc.double({ min: 0.3, max: 1, noNaN: true })),
+      requests,
+      filters,
+      fc.boolean(),
+      async (numbers, share, request, filter, repeat) => {
+        const engine = await engineAfter(historyOf(numbers, share));
+        const order = { request, filter, repeat: repeat && request.action === "restart" };
+        const told = await finished(engine, { ...order, dryRun: true });
+        assert.deepEqual(comesTo(await finished(engine, order)), comesTo(told));
+      },
+    ),
+    { numRuns: 40 },
+  );
+});
+
+/** Returns the actions applied to invocations, independent of their order. */
+function actsIn(records: readonly LogRecord[]): readonly string[] {
+  return records.flatMap(({ body }) => ("id" in body ? [`${body.kind} ${body.id}`] : [])).toSorted();
+}
+
+/** Returns a prefix of a history, because every invocation has completed by the end of a full one. */
+function historyOf(numbers: readonly number[], share = 0.6, theme?: HistoryTheme): LogRecord[] {
+  const history: LogRecord[] = [];
+  playHistory(numbers, { monitored: false, watcher: { applied: (record) => history.push(record) } }, theme);
+  return history.slice(0, Math.ceil(history.length * share));
+}
+
+/** Runs the action once without a crash, and once with a crash after a fraction of its records. Returns the actions applied. */
+async function crashDuring(
+  history: readonly LogRecord[],
+  order: Order,
+  share: number,
+): Promise<readonly string[]> {
+  const engine = await engineAfter(history);
+  const whole = await finished(engine, order);
+  await nextTurn();
+  const { log } = engine;
+  // The request is the first record of the action.
+  const durable = history.length + 1 + Math.floor(share * (log.length - history.length - 1));
+  const next = await engineAfter(log.slice(0, durable));
+  const [again = assert.fail("it is forgotten")] = bulkActions(next).list();
+  while (!again.finished) await nextTurn();
+  assert.deepEqual(comesTo(again), comesTo(whole));
+  assert.deepEqual(actsIn(next.log), actsIn(log));
+  return actsIn(log.slice(history.length));
+}
+
+for (const request of SAMPLES) {
+  test(`${request.action} changes each of many invocations once, even with a crash partway through`, async () => {
+    const order = { request, filter: { status: actionInfo(request.action).appliesTo } };
+    const theme = request.action === "abandon-calls" ? calleesHistory : undefined;
+    for (const numbers of fc.sample(histories, { seed: 1, numRuns: 100 }))
+      if ((await crashDuring(historyOf(numbers, 0.6, theme), order, 0.6)).length > 1) return;
+    assert.fail("it changed nothing: see to `sample` and `appliesTo` in protocol/src/invocation-actions.ts");
+  });
+}
+
+test("an action resumes automatically after a crash at any point, with the same result and no repeated work", async () => {
+  await fc.assert(
+    fc.asyncProperty(
+      histories,
+      fc.noBias(fc.double({ min: 0, max: 1, noNaN: true })),
+      requests,
+      filters,
+      fc.boolean(),
+      async (numbers, share, request, filter, repeat) => {
+        const order: Order = { request, filter, repeat: repeat && request.action === "restart" };
+        await crashDuring(historyOf(numbers), order, share);
+      },
+    ),
+    { numRuns: 40 },
+  );
+});
+
+test("a stopped action stays stopped after a restart, and reports who requested it and why", async () => {
+  const engine = await shop();
+  await ordered(engine);
+  const actions = bulkActions(engine);
+  const operator = { name: "ada", role: "operator", reason: "a wrong price" } as const;
+  const order = { request: readAction("cancel", {}), filter: { createdAfter: 0 }, dryRun: false } as const;
+  const { id } = await actions.start({ ...order, limit: 10, repeat: false, operator });
+  await actions.stop(id);
+  const next = bulkActions(await engineAfter(engine.log));
+  while (!next.get(id).finished) await nextTurn();
+  const { stopped, done, by, reason, filter } = next.get(id);
+  assert.deepEqual([stopped, done, reason], ["stopped by an operator", 0, "a wrong price"]);
+  assert.deepEqual(by, { name: "ada", role: "operator" });
+  assert.deepEqual(filter, { createdAfter: "1970-01-01T00:00:00.000Z" });
+});
+
+const EMPTY = new Uint8Array(0);
+const NO: Result = { kind: "failure", failure: { code: 500, message: "payments are down" } };
+
+/** Creates an order that calls payments and waits for the result. Returns both invocation ids. */
+async function ordered(engine: FakeEngine): Promise<readonly [order: string, payment: string]> {
+  const target = { service: "orders", handler: "place", key: "", kind: "plain" } as const;
+  const order = engine.invocationIdFor({ ...target, isRun: false });
+  const input = encodeMessage({ type: MessageType.Input, headers: [], value: EMPTY });
+  const source = { kind: "ingress", id: "" } as const;
+  const rest = { input, inputHash: 0, idempotencyKey: undefined, startAt: 0, source };
+  await engine.propose({ kind: "invoke", id: order, target, ...rest });
+  const call = { service: "payments", handler: "charge", key: "", parameter: EMPTY, headers: [] };
+  engine.send(order, 1, [{ type: MessageType.Call, ...call, invocationIdCompletionId: 1, completionId: 2 }]);
+  const payment = engine.tables.invocations.get(order)?.open.get(2)?.detail;
+  return [order, payment ?? assert.fail("it called nobody")];
+}
+
+function fail(engine: FakeEngine, id: string): void {
+  engine.send(id, 1, [{ type: MessageType.Output, result: NO }, { type: MessageType.End }]);
+}
+
+async function shop(): Promise<FakeEngine> {
+  const engine = await FakeEngine.open();
+  const plain = (name: string, handler: string) =>
+    ({ name, kind: "service", handlers: [{ name: handler, kind: "plain" }] }) as const;
+  const manifest = manifestOf([plain("orders", "place"), plain("payments", "charge")]);
+  const rest = { metadata: {}, headers: {}, force: false, breaking: false, dryRun: false };
+  await engine.propose({ kind: "register-deployment", id: "dp", url: "http://shop", manifest, ...rest });
+  return engine;
+}
+
+test("restarting all failures skips callees that a restarted caller calls again, and already restarted invocations", async () => {
+  const engine = await shop();
+  const [order, payment] = await ordered(engine);
+  fail(engine, payment);
+  fail(engine, order);
+  const failed = { request: readAction("restart", {}), filter: { result: "failure" } } as const;
+  const first = await finished(engine, failed);
+  assert.deepEqual([first.matched, first.done, first.leftOutCount], [2, 1, 1]);
+  assert.equal(first.leftOut[0]?.id, payment);
+  assert.match(first.leftOut[0].reason, new RegExp(`^its upstream caller ${order} is also being restarted`));
+  const [again] = engine.proposed.flatMap((body) => (body.kind === "restart" ? [body.newId] : []));
+
+  const second = await finished(engine, failed);
+  assert.deepEqual([second.matched, second.done, second.leftOutCount], [2, 0, 2]);
+  const payments = await finished(engine, { ...failed, filter: { service: "payments" } });
+  assert.deepEqual(payments.leftOut, [
+    { id: payment, reason: `its upstream caller ${order} was already restarted as ${again}` },
+  ]);
+
+  const all = await finished(engine, { ...failed, repeat: true });
+  assert.deepEqual([all.matched, all.done, all.leftOutCount], [2, 2, 0]);
+});
+
+test("a callee that is cancelled together with its caller receives one cancellation", async () => {
+  const engine = await shop();
+  const [order, payment] = await ordered(engine);
+  const { done } = await finished(engine, { request: readAction("cancel", {}), filter: { createdAfter: 0 } });
+  assert.equal(done, 2);
+  for (const id of [order, payment]) {
+    const row = engine.tables.invocations.get(id) ?? assert.fail();
+    const signals = engine.tables.journal(row).filter(({ type }) => type === MessageType.Signal);
+    assert.equal(signals.length, 1, row.target.service);
+  }
+});
+
+test("a resume does not count an invocation that completes before it is processed as a failure", async (t) => {
+  const engine = await shop();
+  const [order, payment] = await ordered(engine);
+  const { store } = engine;
+  const search = store.searchInvocations.bind(store);
+  t.mock.method(store, "searchInvocations", (query: Parameters<typeof search>[0]) => {
+    fail(engine, payment);
+    // The next proposal stores the plan.
+    const propose = engine.propose.bind(engine);
+    t.mock.method(engine, "propose", (...proposal: Parameters<typeof propose>) => {
+      if (engine.tables.invocations.get(order)?.status !== "completed") fail(engine, order);
+      return propose(...proposal);
+    });
+    return search(query);
+  });
+  const { matched, done, failed } = await finished(engine, {
+    request: readAction("resume", {}),
+    filter: { createdAfter: 0 },
+  });
+  assert.deepEqual([matched, done, failed], [2, 2, []]);
+
+  const again = await finished(engine, { request: readAction("resume", {}), filter: { createdAfter: 0 } });
+  assert.deepEqual([again.matched, again.done, again.failedCount], [2, 0, 2]);
+});
+
+test("a move that only resumes rewrites its job only for listed invocations, and counts all of them after a crash", async () => {
+  const engine = await shop();
+  for (let count = 0; count < 200; count++)
+    await engine.propose({ kind: "pause", id: (await ordered(engine))[0] });
+  const order = { request: readAction("move", { resume: true }), filter: { service: "orders" } };
+  assert.equal((await crashDuring([...engine.log], order, 0.9)).length, 200);
+  const { id, leftOutCount, leftOut } = await finished(engine, order);
+  const rewrites = engine.log.filter(({ documents }) => documents?.some(({ key }) => key === `jobs/${id}`));
+  // The job is written when it is accepted, planned and finished, and after the two slices that it lists.
+  assert.deepEqual([leftOutCount, leftOut.length, rewrites.length], [200, 100, 5]);
+});
+
+/** Returns the log of a bulk restart of five orders up to its second restart, and the job's ID. */
+async function interruptedRestart(): Promise<{ log: LogRecord[]; id: string }> {
+  const engine = await shop();
+  for (let count = 0; count < 5; count++)
+    for (const id of (await ordered(engine)).toReversed()) fail(engine, id);
+  const order = { request: readAction("restart", {}), filter: { service: "orders" }, repeat: true };
+  const { id } = await finished(engine, order);
+  const second = engine.log.filter(({ body }) => body.kind === "restart")[1];
+  return { log: engine.log.slice(0, engine.log.indexOf(second) + 1), id };
+}
+
+test("resumes the job of an older server, which has a position within a slice and no links", async () => {
+  const { log, id } = await interruptedRestart();
+  const documents = [{ key: `job-places/${id}`, text: '{"next":2,"done":2,"failedCount":0}' }];
+  const engine = await engineAfter(
+    log.map((each) => (each.body.kind === "restart" ? { ...each, documents } : each)),
+  );
+  const progress = bulkActions(engine).get(id);
+  while (!progress.finished) await nextTurn();
+  const restarts = engine.log.flatMap(({ body }) => (body.kind === "restart" ? [body.id] : []));
+  assert.deepEqual([progress.done, restarts.length, new Set(restarts).size], [5, 5, 5]);
+  assert.deepEqual(
+    progress.restarted?.map((each) => each.id),
+    restarts,
+  );
+});
+
+test("a running job keeps its links after its audit entry is removed", async (t) => {
+  const { log, id } = await interruptedRestart();
+  const engine = await engineAfter(log);
+  const swept = Promise.withResolvers<void>();
+  t.mock.method(engine, "pause", (priority) => (priority === "urgent" ? swept.promise : undefined));
+  const actions = bulkActions(engine);
+  await new AuditLog(engine, { keptMs: 0, entriesMax: 0 }).sweep((entryId) => actions.isRunning(entryId));
+  swept.resolve();
+  while (!actions.get(id).finished) await nextTurn();
+  assert.equal(engine.log.filter(({ body }) => body.kind === "restart").length, 5);
+});

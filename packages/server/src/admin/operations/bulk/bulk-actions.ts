@@ -1,0 +1,330 @@
+/**
+ * Runs actions on all invocations that match a filter. A bulk action runs in slices between other work, and applies to the
+ * invocations that existed when it was requested. It can be monitored and stopped, and it resumes automatically after a
+ * server restart.
+ */
+
+import type { DocumentChange } from "@holdfast/engine";
+import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
+
+import { toIso } from "../../../base/index.ts";
+import { auditDocument, type EngineAccess } from "../../../runtime/index.ts";
+import { bulkOperatorAction, changeAction, type OperatorAction } from "../access/operator-actions.ts";
+import type { Operator } from "../access/operator-auth.ts";
+import type { AuditLog } from "../audit/audit-log.ts";
+import { describeBulkOptions } from "../audit/audit-text.ts";
+import {
+  filterText,
+  jobRemoval,
+  jobDocument,
+  leftoverRemovals,
+  cursorDocument,
+  planDocuments,
+  planRemovals,
+  readJobs,
+  readJobCursor,
+  readJobSteps,
+  toApiFilter,
+  type BulkJobSpec,
+  type BulkJob,
+  type JobSteps,
+} from "./bulk-job.ts";
+import { loadPlanGraph, planBulk, newestRestart } from "./bulk-plan.ts";
+import {
+  topReasons,
+  recordPreview,
+  recordRestart,
+  recordResults,
+  LISTED_RESULTS_MAX,
+  StepTally,
+} from "./bulk-progress.ts";
+import { namedSteps, requireMatches, SHUTDOWN_CODES, type SliceOptions } from "./bulk-steps.ts";
+import { PartitionedJob } from "./partitioned-job.ts";
+
+/** The number of records proposed at a time. */
+const SLICE = 50;
+const RUNNING_MAX = 4;
+const REMEMBERED_MAX = 100;
+
+export type BulkDeps = {
+  /** Replaces the replay checks of a move in this partition. */
+  readonly judgeMoves?: SliceOptions["checkMoves"];
+  readonly engine: EngineAccess;
+  readonly audit: AuditLog;
+  readonly onInternalError: (error: unknown) => void;
+  readonly onAction: (action: OperatorAction) => void;
+};
+
+export class BulkActions {
+  readonly #deps: BulkDeps;
+  readonly #engine: EngineAccess;
+  /** The jobs, in start order. */
+  readonly #jobs = new Map<string, BulkJob>();
+  /**
+   * The errors of jobs that have an unreadable document, by job id. These jobs do not run, and their documents are neither
+   * changed nor removed.
+   */
+  readonly #unreadable = new Map<string, HoldfastError>();
+
+  /** Resumes the jobs that an earlier process did not finish. */
+  constructor(deps: BulkDeps) {
+    this.#deps = deps;
+    this.#engine = deps.engine;
+    const { jobs, unreadable } = readJobs(this.#engine.tables);
+    for (const [id, error] of unreadable) this.#setAside(id, error);
+    for (const job of jobs) {
+      this.#jobs.set(job.progress.id, job);
+      if (!job.progress.finished) void this.#run(job);
+    }
+  }
+
+  #setAside(id: string, error: HoldfastError): void {
+    this.#unreadable.set(id, error);
+    this.#deps.onInternalError(error);
+  }
+
+  list(): readonly BulkProgress[] {
+    return [...this.#jobs.values()].map(({ progress }) => progress).toReversed();
+  }
+
+  get(id: string): BulkProgress {
+    return this.#job(id).progress;
+  }
+
+  /** Returns true if the job with this audit entry has not finished. */
+  isRunning(entryId: string): boolean {
+    return [...this.#jobs.values()].some(({ audit, progress }) => audit.id === entryId && !progress.finished);
+  }
+
+  /** Finds a job by its id or by a unique prefix of it. */
+  #job(id: string): BulkJob {
+    const [job, other] = [...this.#jobs.values()].filter(({ progress }) => progress.id.startsWith(id));
+    const [, error] = [...this.#unreadable].find(([each]) => each.startsWith(id)) ?? [];
+    if (job === undefined && error !== undefined) throw error;
+    if (job === undefined || other !== undefined) throw new HoldfastError("bulk-action-not-found", { id });
+    return job;
+  }
+
+  /** Starts the action, and returns its initial progress once the request is durable. */
+  async start(order: BulkJobSpec): Promise<BulkProgress> {
+    const running = [...this.#jobs.values()].filter(({ progress }) => !progress.finished).length;
+    if (running >= RUNNING_MAX) {
+      throw new HoldfastError("overloaded", {
+        reason: `${running} bulk actions are running`,
+        limit: RUNNING_MAX,
+      });
+    }
+    const job = this.#newJob(order);
+    const { progress } = job;
+    const forgotten = this.#forgetOldest();
+    this.#jobs.set(progress.id, job);
+    try {
+      const documents = order.dryRun ? [] : [jobDocument(job), auditDocument(job.audit)];
+      if (forgotten.length + documents.length > 0) await this.#store([...forgotten, ...documents]);
+    } catch (error) {
+      this.#jobs.delete(progress.id);
+      throw error;
+    }
+    void this.#run(job);
+    return progress;
+  }
+
+  #newJob(order: BulkJobSpec): BulkJob {
+    const { request, operator, filter, dryRun } = order;
+    const { name, role, reason } = operator;
+    const orderedAt = this.#engine.now();
+    // Reuse the deployment id generator to get a random id.
+    const id = this.#engine.deploymentId().replace("dp_", "bulk_");
+    const told = {
+      action: `${request.action} many`,
+      target: filterText(filter),
+      jobId: id,
+      ...describeBulkOptions(request),
+    };
+    return {
+      order: { ...order, request: this.#withFixedTime(order) },
+      orderedAt,
+      audit: this.#deps.audit.entryOf(operator, told, "begun"),
+      progress: {
+        id,
+        action: request.action,
+        filter: toApiFilter(filter),
+        by: name === undefined ? { role } : { name, role },
+        ...(reason === undefined ? {} : { reason }),
+        dryRun,
+        startedAt: toIso(orderedAt),
+        matched: 0,
+        done: 0,
+        failedCount: 0,
+        failed: [],
+        leftOutCount: 0,
+        leftOut: [],
+        finished: false,
+      },
+      isPlanned: false,
+      refusedTops: [],
+      hasNewLines: false,
+    };
+  }
+
+  /** Converts a delay to an absolute time, so that the delay is measured from the request even after a server restart. */
+  #withFixedTime({ request }: BulkJobSpec): BulkJobSpec["request"] {
+    const { delayMs, ...rest } = request;
+    if (delayMs === undefined) return request;
+    return { ...rest, at: this.#engine.now() - this.#engine.health().clockAheadMs + delayMs };
+  }
+
+  /** Stops the action. Completed changes are kept. */
+  async stop(id: string, operator: Operator): Promise<BulkProgress> {
+    const job = this.#job(id);
+    if (job.progress.finished) return job.progress;
+    job.progress.stopped = "stopped by an operator";
+    if (job.order.dryRun) return job.progress;
+    const told = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
+    const entry = this.#deps.audit.entryOf(operator, told);
+    await this.#store([jobDocument(job), auditDocument(entry)]);
+    this.#deps.onAction(changeAction(entry));
+    return job.progress;
+  }
+
+  async #run(job: BulkJob): Promise<void> {
+    const { progress, order } = job;
+    const executor = new PartitionedJob(this.#engine, job, this.#deps.judgeMoves);
+    let steps: JobSteps = { alone: [], through: [] };
+    try {
+      steps = await this.#stepsOf(job, executor);
+      if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
+      else await this.#follow(job, executor, steps);
+    } catch (error) {
+      // The next server process resumes the job.
+      if (error instanceof HoldfastError && SHUTDOWN_CODES.has(error.code)) return;
+      progress.stopped = error instanceof HoldfastError ? error.message : "internal server error";
+      if (!(error instanceof HoldfastError)) this.#deps.onInternalError(error);
+      else if (error.code === "document-unreadable") this.#setAside(progress.id, error);
+    }
+    progress.finished = true;
+    progress.finishedAt = toIso(this.#engine.now());
+    if (order.dryRun || this.#unreadable.has(progress.id)) return;
+    this.#deps.onAction(bulkOperatorAction(progress, order.filter, order.operator));
+    const { done, failedCount, stopped } = progress;
+    const rejected = failedCount === 0 ? "" : `, ${failedCount} rejected`;
+    const outcome = `${done} done${rejected}${stopped === undefined ? "" : `; ${stopped}`}`;
+    const documents = [jobDocument(job), auditDocument({ ...job.audit, outcome })];
+    // If this write fails, for example because the disk is full, the next server process resumes the job from its last
+    // stored position.
+    await this.#store([...documents, ...planRemovals(progress.id, steps)]).catch(() => undefined);
+  }
+
+  /** Creates the plan, or reads the plan that an earlier process created. */
+  async #stepsOf(job: BulkJob, executor: PartitionedJob): Promise<JobSteps> {
+    const { progress, order } = job;
+    const { tables } = this.#engine;
+    if (job.isPlanned) {
+      const { next: _, ...counters } = readJobCursor(tables, progress.id) ?? {};
+      Object.assign(progress, counters);
+      return readJobSteps(tables, progress.id);
+    }
+    // An earlier process may have stopped partway through planning, so discard its partial results.
+    progress.failed = [];
+    progress.failedCount = 0;
+    delete progress.questions;
+    progress.leftOut = [];
+    progress.leftOutCount = 0;
+    const leftovers = leftoverRemovals(tables, progress.id);
+    if (leftovers.length > 0) await this.#store(leftovers);
+    const found = await executor.find();
+    const reasons = new Map<string, number>();
+    const tally = order.dryRun ? new StepTally() : undefined;
+    const previews = { reasons, tally, unmatched: new Set(namedSteps(order.request)) };
+    let looked = 0;
+    const ids = new Set(found.keys());
+    const options = {
+      engine: this.#engine,
+      action: order.request.action,
+      repeat: order.repeat,
+      includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
+      keepsSends: typeof order.request.fromCommand === "string",
+    };
+    const graph = await executor.retrying(() => loadPlanGraph(ids, options));
+    const plan = await planBulk(ids, graph, {
+      ...options,
+      isRefused: async (id) => {
+        const wasOpen = found.get(id) !== "completed";
+        const result = await executor.preview(id);
+        return !(wasOpen && result.hasGoneOn === true) && recordPreview(job, id, result, previews);
+      },
+      pause: () => {
+        if (++looked % SLICE === 0) return this.#engine.pause();
+        return order.request.action === "restart" ? this.#engine.pause("urgent") : undefined;
+      },
+    });
+    if (reasons.size > 0) progress.reasons = topReasons(reasons);
+    if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
+    progress.leftOutCount += plan.leftOut.length;
+    progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, LISTED_RESULTS_MAX)];
+    if (plan.alone.length > 0) requireMatches(previews.unmatched);
+    const steps = { alone: plan.alone, through: plan.through };
+    if (order.dryRun) return steps;
+    for (const part of planDocuments(progress.id, steps)) await this.#store([part]);
+    job.isPlanned = true;
+    await this.#store([jobDocument(job)]);
+    return steps;
+  }
+
+  async #follow(job: BulkJob, executor: PartitionedJob, { alone, through }: JobSteps): Promise<void> {
+    const { progress, refusedTops } = job;
+    let next = readJobCursor(this.#engine.tables, progress.id)?.next ?? 0;
+    if (job.order.request.action === "restart") this.#findRestarted(job, alone.slice(0, next));
+    const below = new Map<string, number>();
+    for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
+    /** `offset` is the position of the first id in the whole plan. */
+    const performEach = async (ids: readonly string[], offset: number): Promise<void> => {
+      // A position becomes durable during the next slice. If a crash loses it, the links prevent repeated steps.
+      let storeErrors: Promise<unknown[]> = Promise.resolve([]);
+      while (next - offset < ids.length && progress.stopped === undefined) {
+        const slice = ids.slice(next - offset, next - offset + SLICE);
+        const { results, errors } = await executor.perform(slice);
+        const faults = [...errors, ...(await storeErrors), ...recordResults(job, results, below)];
+        if (faults.length > 0) throw faults[0];
+        next += slice.length;
+        const documents = [cursorDocument(progress, next), ...(job.hasNewLines ? [jobDocument(job)] : [])];
+        storeErrors = this.#store(documents).then(
+          () => [],
+          (error: unknown) => [error],
+        );
+      }
+      for (const error of await storeErrors) throw error;
+    };
+    await performEach(alone, 0);
+    // The action was meant to propagate to these invocations from their callers. Those callers have since completed, so act
+    // on the invocations directly.
+    const left = through.filter(({ top }) => refusedTops.includes(top)).map(({ id }) => id);
+    await performEach(left, alone.length);
+  }
+
+  /** Completes the list of restarts. Older servers with one partition did not store it with the position. */
+  #findRestarted({ progress }: BulkJob, ids: readonly string[]): void {
+    for (const id of ids) {
+      const { restarted = [], done } = progress;
+      if (restarted.length >= Math.min(done, LISTED_RESULTS_MAX)) return;
+      if (!restarted.some((each) => each.id === id))
+        recordRestart(progress, id, { newInvocationId: newestRestart(this.#engine.tables, id) });
+    }
+  }
+
+  #forgetOldest(): readonly DocumentChange[] {
+    const forgotten: DocumentChange[] = [];
+    for (const [id, { progress, order }] of this.#jobs) {
+      if (this.#jobs.size < REMEMBERED_MAX) break;
+      if (!progress.finished || this.#unreadable.has(id)) continue;
+      this.#jobs.delete(id);
+      if (!order.dryRun) forgotten.push(jobRemoval(id));
+    }
+    return forgotten;
+  }
+
+  async #store(documents: readonly DocumentChange[]): Promise<void> {
+    const outcome = await this.#engine.propose({ kind: "keep-documents" }, documents);
+    if (!outcome.ok) throw new HoldfastError("overloaded", { reason: outcome.message });
+  }
+}

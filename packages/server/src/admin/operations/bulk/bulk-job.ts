@@ -1,0 +1,290 @@
+/**
+ * The stored form of a bulk action, which lets it resume after a server restart without repeating any work.
+ *
+ * - The job: the request, the operator who made it, and its progress entries. It is written when the request is
+ *   accepted, and again whenever it has new entries.
+ * - The plan: the ordered list of invocations to act on. It is written before the first change, because repeating the
+ *   search after changes have been made would give different results.
+ * - The place: the current position in the plan. It is written after each slice. After a crash, the audit links show
+ *   which later steps were performed. See `bulk-steps.ts`.
+ */
+
+import type { DocumentChange, Tables } from "@holdfast/engine";
+import {
+  ACTION_NAMES,
+  formatDuration,
+  HoldfastError,
+  ROLES,
+  formatTags,
+  type AuditEntry,
+  type BulkProgress,
+  type InvocationFilter,
+} from "@holdfast/protocol";
+
+import { shape, type ShapeCheck, StoredDocument, toIso } from "../../../base/index.ts";
+import { AUDIT_ENTRY_SHAPE, documentText, listDocuments } from "../../../runtime/index.ts";
+import type { Operator } from "../access/operator-auth.ts";
+import type { ActionRequest } from "../invocations/action-request.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import type { BulkPlan } from "./bulk-plan.ts";
+
+export type BulkJobSpec = {
+  readonly request: ActionRequest;
+  readonly filter: ParsedFilter;
+  readonly dryRun: boolean;
+  readonly limit: number;
+  /** If true, restarts an invocation even if that would repeat work. */
+  readonly repeat: boolean;
+  /** Also restarts cancelled or killed invocations. Absent in requests stored by older servers. */
+  readonly includeCancelled?: boolean;
+  readonly operator: Operator;
+};
+
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+export type JobProgress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "reasons"> & {
+  reasons?: Array<{ readonly reason: string; count: number }>;
+  failed: Array<BulkProgress["failed"][number]>;
+  restarted?: Array<NonNullable<BulkProgress["restarted"]>[number]>;
+};
+
+export type BulkJob = {
+  readonly order: BulkJobSpec;
+  /** The time of the request, on the engine's clock. The action applies to the invocations that existed then. */
+  readonly orderedAt: number;
+  /** The job's audit log entry, as of the request. */
+  readonly audit: AuditEntry;
+  readonly progress: JobProgress;
+  isPlanned: boolean;
+  /**
+   * The callers for which the action was rejected, because they completed after planning. The action was meant to propagate
+   * from them to other invocations, which must now be handled directly.
+   */
+  readonly refusedTops: string[];
+  /** True if the progress has entries that have not been stored yet. */
+  hasNewLines: boolean;
+};
+
+/**
+ * The job's position and counters, updated for each slice. `next` is the plan position after the last processed
+ * invocation.
+ */
+export type JobCursor = Pick<BulkProgress, "done" | "failedCount" | "waitingForLock" | "skippedCallees"> & {
+  readonly next: number;
+  /** The number of skipped invocations. Absent in positions stored by older servers, which counted them only during planning. */
+  readonly leftOutCount?: number;
+};
+
+export type JobSteps = Pick<BulkPlan, "alone" | "through">;
+
+const JOBS = "jobs/";
+const CURSORS = "job-places/";
+const PLANS = "job-plans/";
+/** The number of ids per document, which keeps documents small. */
+const IDS_EACH = 1_000;
+/** An upper bound on the number of documents of one kind. */
+const ROWS_MAX = 100_000;
+const DIGITS = 6;
+
+const { array, boolean, number, object, opaque, optional, string } = shape;
+const action = shape.oneOf(...ACTION_NAMES);
+
+const ORDER = object<BulkJobSpec>({
+  // The other request fields and the filter fields are part of the admin API, so their names are stable.
+  request: object<Pick<ActionRequest, "action">>({ action }) as ShapeCheck<ActionRequest>,
+  filter: opaque(),
+  dryRun: boolean,
+  limit: number,
+  repeat: boolean,
+  includeCancelled: optional(boolean),
+  operator: object<Operator>({
+    name: optional(string),
+    role: shape.oneOf(...ROLES),
+    from: optional(string),
+    reason: optional(string),
+  }),
+});
+
+const PROGRESS = object<JobProgress>({
+  id: string,
+  action,
+  filter: optional(opaque()),
+  by: optional(opaque()),
+  reason: optional(string),
+  dryRun: boolean,
+  startedAt: string,
+  matched: number,
+  done: number,
+  failedCount: number,
+  failed: array(object({ id: string, code: string, message: string })),
+  leftOutCount: number,
+  leftOut: array(object({ id: string, reason: string })),
+  reasons: optional(array(object({ reason: string, count: number }))),
+  steps: optional(array(opaque())),
+  questions: optional(array(opaque())),
+  waitingForLock: optional(number),
+  skippedCallees: optional(number),
+  restarted: optional(array(object({ id: string, newInvocationId: string }))),
+  finished: boolean,
+  finishedAt: optional(string),
+  stopped: optional(string),
+});
+
+const JOB = new StoredDocument({
+  name: "bulk job",
+  hasUserValues: true,
+  shape: object<BulkJob>({
+    order: ORDER,
+    orderedAt: number,
+    audit: AUDIT_ENTRY_SHAPE,
+    progress: PROGRESS,
+    isPlanned: boolean,
+    refusedTops: array(string),
+    hasNewLines: boolean,
+  }),
+});
+
+const CURSOR = new StoredDocument({
+  name: "bulk job position",
+  shape: object<JobCursor>({
+    next: number,
+    done: number,
+    failedCount: number,
+    leftOutCount: optional(number),
+    waitingForLock: optional(number),
+    skippedCallees: optional(number),
+  }),
+});
+
+type PlanPart<Item> = StoredDocument<{ readonly items: readonly Item[] }>;
+
+function planPart<Item>(item: ShapeCheck<Item>): PlanPart<Item> {
+  return new StoredDocument({
+    name: "bulk job plan",
+    shape: object<{ readonly items: readonly Item[] }>({ items: array(item) }),
+    upgrades: [(items: unknown) => ({ items })],
+  });
+}
+
+const ALONE = planPart(string);
+/**
+ * The plan format for invocations that the action reaches through a caller. Each item is an invocation id and the caller's
+ * index in `alone`.
+ */
+const THROUGH = planPart(shape.tuple<readonly [string, number]>(string, number));
+
+export function jobDocument(job: BulkJob): DocumentChange {
+  job.hasNewLines = false;
+  return { key: JOBS + job.progress.id, text: JOB.write(job) };
+}
+
+export function jobRemoval(id: string): DocumentChange {
+  return removal(JOBS + id);
+}
+
+export function cursorDocument(progress: JobProgress, next: number): DocumentChange {
+  const { id, done, failedCount, leftOutCount, waitingForLock, skippedCallees } = progress;
+  const cursor = {
+    next,
+    done,
+    failedCount,
+    leftOutCount,
+    ...(waitingForLock === undefined ? {} : { waitingForLock }),
+    ...(skippedCallees === undefined ? {} : { skippedCallees }),
+  };
+  return { key: CURSORS + id, text: CURSOR.write(cursor) };
+}
+
+/** Yields the plan in parts, one at a time, because it may contain a million ids. */
+export function* planDocuments(id: string, { alone, through }: JobSteps): Generator<DocumentChange> {
+  yield* inParts(`${PLANS}${id}/alone/`, ALONE, alone);
+  if (through.length === 0) return;
+  const places = new Map(alone.map((each, index) => [each, index]));
+  const pairs = through.map((each) => [each.id, places.get(each.top) ?? -1] as const);
+  yield* inParts(`${PLANS}${id}/through/`, THROUGH, pairs);
+}
+
+function* inParts<Item>(
+  prefix: string,
+  format: PlanPart<Item>,
+  items: readonly Item[],
+): Generator<DocumentChange> {
+  for (const [part, key] of partKeys(prefix, items.length).entries()) {
+    const at = part * IDS_EACH;
+    yield { key, text: format.write({ items: items.slice(at, at + IDS_EACH) }) };
+  }
+}
+
+function partKeys(prefix: string, count: number): string[] {
+  const parts = Math.ceil(count / IDS_EACH);
+  return Array.from({ length: parts }, (_, part) => prefix + String(part).padStart(DIGITS, "0"));
+}
+
+/** Removes the documents that only a running job needs. */
+export function planRemovals(id: string, { alone, through }: JobSteps): readonly DocumentChange[] {
+  const keys = [
+    CURSORS + id,
+    ...partKeys(`${PLANS}${id}/alone/`, alone.length),
+    ...partKeys(`${PLANS}${id}/through/`, through.length),
+  ];
+  return keys.map(removal);
+}
+
+/** Removes the parts of a plan that an earlier process did not finish writing. */
+export function leftoverRemovals(tables: Tables, id: string): readonly DocumentChange[] {
+  return listDocuments(tables, `${PLANS}${id}/`, ROWS_MAX).map(({ key }) => removal(key));
+}
+
+function removal(key: string): DocumentChange {
+  return { key, text: undefined };
+}
+
+/** Returns all stored jobs, oldest first, and the errors for unreadable jobs by id. */
+export function readJobs(tables: Tables): {
+  readonly jobs: readonly BulkJob[];
+  readonly unreadable: ReadonlyMap<string, HoldfastError>;
+} {
+  const jobs: BulkJob[] = [];
+  const unreadable = new Map<string, HoldfastError>();
+  for (const { key, text } of listDocuments(tables, JOBS, ROWS_MAX)) {
+    const job = JOB.tryRead(key, text);
+    if (job instanceof HoldfastError) unreadable.set(key.slice(JOBS.length), job);
+    else jobs.push(job);
+  }
+  return { jobs: jobs.toSorted((a, b) => a.orderedAt - b.orderedAt), unreadable };
+}
+
+/** Returns the job's stored position, if any. Throws `document-unreadable` if the document cannot be read. */
+export function readJobCursor(tables: Tables, id: string): JobCursor | undefined {
+  const text = documentText(tables, CURSORS + id);
+  return text === undefined ? undefined : CURSOR.read(CURSORS + id, text);
+}
+
+/** Returns the job's stored plan. Throws `document-unreadable` if a part cannot be read. */
+export function readJobSteps(tables: Tables, id: string): JobSteps {
+  const itemsOf = <Item>(kind: string, format: PlanPart<Item>): Item[] =>
+    listDocuments(tables, `${PLANS}${id}/${kind}/`, ROWS_MAX).flatMap(
+      ({ key, text }) => format.read(key, text).items,
+    );
+  const alone = itemsOf("alone", ALONE);
+  const pairs = itemsOf("through", THROUGH);
+  return { alone, through: pairs.map(([each, top]) => ({ id: each, top: alone[top] ?? "" })) };
+}
+
+/** Converts a parsed filter back to its API form. */
+export function toApiFilter(filter: ParsedFilter): InvocationFilter {
+  const { createdAfter, createdBefore, longerThan, shorterThan, ...rest } = filter;
+  return {
+    ...rest,
+    ...(createdAfter === undefined ? {} : { createdAfter: toIso(createdAfter) }),
+    ...(createdBefore === undefined ? {} : { createdBefore: toIso(createdBefore) }),
+    ...(longerThan === undefined ? {} : { longerThan: formatDuration(longerThan) }),
+    ...(shorterThan === undefined ? {} : { shorterThan: formatDuration(shorterThan) }),
+  };
+}
+
+/** Formats a filter, e.g. "service cart, status paused". */
+export function filterText(filter: ParsedFilter): string {
+  const { tags, ...rest } = toApiFilter(filter);
+  const conditions = Object.entries(rest).map(([name, value]) => `${name} ${String(value)}`);
+  return [...conditions, ...formatTags(tags).map((tag) => `tag ${tag}`)].join(", ");
+}

@@ -1,0 +1,225 @@
+/**
+ * Plans a bulk action before anything is changed, like a dry run. Otherwise the first changes could affect the rest. For
+ * example, pausing one invocation can start another that was not meant to be paused.
+ *
+ * Some actions propagate between invocations. Cancelling or killing a caller also affects its callees, which must not
+ * receive the action twice. A restarted caller calls its callees again, except for workflows. For a workflow, the caller
+ * attaches to the newest run, so the workflow must be restarted before the caller.
+ */
+
+import {
+  latestRestartId as restartOfRow,
+  ROW_READ_COST,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
+import type { InvocationAction } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../../runtime/index.ts";
+import { withPauses } from "../journal/cooperative-work.ts";
+import { lostEditReason } from "../restart/outdated-restart.ts";
+import { loadCallGraph, type CallGraph, type CallNode } from "./call-graph.ts";
+
+export type BulkPlan = {
+  readonly alone: string[];
+  /** The invocations to which the action propagates from a caller, each with the id of that caller (`top`). */
+  readonly through: Array<{ readonly id: string; readonly top: string }>;
+  readonly leftOut: Array<{ readonly id: string; readonly reason: string }>;
+};
+
+export type BulkPlanOptions = {
+  readonly engine: EngineAccess;
+  readonly action: InvocationAction;
+  /** For "restart": restarts an invocation even if that would repeat work. */
+  readonly repeat: boolean;
+  /** For "restart": also restarts cancelled or killed invocations. */
+  readonly includeCancelled: boolean;
+  /** For "restart": a restarted invocation does not repeat its earlier sends. */
+  readonly keepsSends: boolean;
+  /** Returns true if the action would be rejected, and records the reason. */
+  readonly isRefused: (id: string) => Promise<boolean>;
+  /** Called after each invocation, to let other work run. */
+  readonly pause: () => Promise<void> | undefined;
+};
+
+/** Copies the graph that `planBulk` needs. With `needsNodes`, it has the nodes of `ids` for every action. */
+export async function loadPlanGraph(
+  ids: ReadonlySet<string>,
+  {
+    engine,
+    action,
+    includeCancelled,
+    keepsSends,
+  }: Pick<BulkPlanOptions, "engine" | "action" | "includeCancelled" | "keepsSends">,
+  needsNodes = false,
+): Promise<CallGraph> {
+  const isRestart = action === "restart";
+  const callers = needsNodes || isRestart || action === "cancel" || action === "kill";
+  return await loadCallGraph(engine, ids, {
+    callers,
+    sends: isRestart && keepsSends,
+    calledOff: isRestart && !includeCancelled,
+  });
+}
+
+/** `ids` must be ordered oldest first. */
+export async function planBulk(
+  ids: ReadonlySet<string>,
+  graph: CallGraph,
+  options: BulkPlanOptions,
+): Promise<BulkPlan> {
+  const { engine, action, isRefused, pause } = options;
+  const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
+  const joined: string[] = [];
+  const reached = await reachedThrough(ids, graph, options);
+  for (const id of ids) {
+    await pause();
+    const top = reached.get(id);
+    const reason =
+      action === "restart"
+        ? await withPauses(engine, () => exclusionReason(options, graph, ids, id))
+        : undefined;
+    if (reason !== undefined) plan.leftOut.push({ id, reason });
+    else if (await isRefused(id)) continue;
+    else if (top !== undefined) plan.through.push({ id, top });
+    else if (action === "restart" && isJoined(graph, ids, id)) joined.push(id);
+    else plan.alone.push(id);
+  }
+  // Handle the newest invocations first. Otherwise each queued invocation would start as soon as its predecessor was
+  // stopped.
+  if (action === "cancel" || action === "kill" || action === "pause") plan.alone.reverse();
+  // Restart the newest workflow first, because the others may call it.
+  return { ...plan, alone: [...joined.toReversed(), ...plan.alone] };
+}
+
+// -- restarting ------------------------------------------------------------------------------------------------------
+
+function* exclusionReason(
+  options: BulkPlanOptions,
+  graph: CallGraph,
+  ids: ReadonlySet<string>,
+  id: string,
+): PausableWork<string | undefined> {
+  const { repeat, includeCancelled, keepsSends } = options;
+  const calledOff = includeCancelled ? undefined : graph.cancelledReason(id);
+  if (calledOff !== undefined)
+    return `${calledOff}: to restart it anyway, pass its id or --include-cancelled`;
+  const original = graph.node(id)?.original;
+  if (original !== undefined && original.restart !== id)
+    return `it did not run, and its original was restarted again as ${original.restart}`;
+  if (original !== undefined && ids.has(original.id)) {
+    const isIncluded = (yield* exclusionReason(options, graph, ids, original.id)) === undefined;
+    if (isIncluded) return `it did not run, and its original ${original.id} is restarted instead`;
+  }
+  return repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends);
+}
+
+/** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */
+function* whyRepeated(
+  graph: CallGraph,
+  ids: ReadonlySet<string>,
+  id: string,
+  keepsSends: boolean,
+): PausableWork<string | undefined> {
+  const node = graph.node(id);
+  if (node?.outdatedRestart?.isEdited === true) return lostEditReason(node.outdatedRestart);
+  if (node?.restart !== undefined && node.outdatedRestart === undefined)
+    return `it was already restarted as ${node.restart}`;
+  if (node?.isRun === true) return undefined;
+  const isDoneAgain = (each: string): boolean => ids.has(each) || graph.node(each)?.restart !== undefined;
+  const caller = yield* findCaller(graph, id, keepsSends, isDoneAgain);
+  if (caller === undefined) return undefined;
+  const callersRestart = graph.node(caller)?.restart;
+  const does =
+    callersRestart === undefined
+      ? "is also being restarted and will repeat this call"
+      : `was already restarted as ${callersRestart}`;
+  const reason = `its upstream caller ${caller} ${does}`;
+  if (keepsSends || node?.hasIdempotencyKey !== true) return reason;
+  return `${reason}. A call with the same idempotency key returns the old outcome until this invocation is purged`;
+}
+
+/** Finds the nearest upstream caller that matches. With `keepsSends`, the search ends at a one-way send. */
+function* findCaller(
+  graph: CallGraph,
+  id: string,
+  keepsSends: boolean,
+  isFound: (id: string) => boolean,
+): PausableWork<string | undefined> {
+  const seen = new Set([id]);
+  for (const each of seen) {
+    yield ROW_READ_COST;
+    const caller = graph.node(each)?.firstSource;
+    if (caller === undefined || (keepsSends && graph.hasSent(caller, each))) break;
+    if (caller !== id && isFound(caller)) return caller;
+    seen.add(caller);
+  }
+  return undefined;
+}
+
+/** Returns true for a workflow that another invocation in the set has called. */
+function isJoined(graph: CallGraph, ids: ReadonlySet<string>, id: string): boolean {
+  const above: FindCallers = ({ firstSource }) => (firstSource === undefined ? [] : [firstSource]);
+  return graph.node(id)?.isRun === true && search(graph, id, above, (each) => ids.has(each)) !== undefined;
+}
+
+/** Returns the newest invocation that replaced this one in a restart. */
+export function newestRestart(tables: Tables, id: string): string | undefined {
+  const row = tables.invocations.get(id);
+  return row === undefined ? undefined : restartOfRow(row);
+}
+
+// -- cancelling and killing ------------------------------------------------------------------------------------------
+
+/** Returns the callers from which a cancellation or kill propagates to an invocation. */
+type FindCallers = (node: CallNode) => readonly string[];
+
+/**
+ * Finds the invocations to which the action propagates from other invocations in the set, and maps each one to its topmost
+ * caller in the set. In a cycle of calls, one invocation is treated as the topmost.
+ */
+async function reachedThrough(
+  ids: ReadonlySet<string>,
+  graph: CallGraph,
+  { action, pause }: BulkPlanOptions,
+): Promise<ReadonlyMap<string, string>> {
+  const reached = new Map<string, string>();
+  if (action !== "cancel" && action !== "kill") return reached;
+  // A kill also reaches invocations that a handler using Restate's SDK started with a send.
+  const above: FindCallers = ({ callers, source }) =>
+    action === "kill" && source !== undefined && graph.node(source)?.killsSends === true
+      ? [...callers, source]
+      : callers;
+  const below: string[] = [];
+  const tops = new Set<string>();
+  for (const id of ids) {
+    await pause();
+    if (search(graph, id, above, (each) => ids.has(each)) === undefined) tops.add(id);
+    else below.push(id);
+  }
+  for (const id of below) {
+    await pause();
+    const found = search(graph, id, above, (each) => tops.has(each) || reached.has(each));
+    if (found === undefined) tops.add(id);
+    else reached.set(id, reached.get(found) ?? found);
+  }
+  return reached;
+}
+
+/** Finds the nearest caller that matches. */
+function search(
+  graph: CallGraph,
+  id: string,
+  above: FindCallers,
+  isFound: (id: string) => boolean,
+): string | undefined {
+  const seen = new Set([id]);
+  for (const each of seen) {
+    const node = graph.node(each);
+    for (const next of node === undefined ? [] : above(node)) {
+      if (next !== id && isFound(next)) return next;
+      seen.add(next);
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,162 @@
+/** The relations between invocations that the plan of a bulk action depends on. */
+
+import {
+  type Invocation,
+  isAbortedRestart,
+  latestRestartId,
+  type Tables,
+  usesRestateSdk,
+} from "@holdfast/engine";
+
+import { callOwner, callOwners, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { newestSuccessor } from "../journal/command-history.ts";
+import { withPauses } from "../journal/cooperative-work.ts";
+import { Sends, cancelledReason } from "../restart/bulk-exclusions.ts";
+import { type OutdatedRestart, outdatedRestartOf } from "../restart/outdated-restart.ts";
+
+export type CallNode = {
+  readonly createdAt: number;
+  readonly isRun: boolean;
+  readonly hasIdempotencyKey: boolean;
+  /** The callers that are waiting for the result. */
+  readonly callers: readonly string[];
+  /** The invocation that called or sent this one. */
+  readonly source: string | undefined;
+  /** Like `source`, but for a restart, it is the source of the original invocation. */
+  readonly firstSource: string | undefined;
+  /** The newest invocation that replaced this one in a restart. */
+  readonly restart: string | undefined;
+  /** Set if that restart did not run, because its state had changed. */
+  readonly outdatedRestart: OutdatedRestart | undefined;
+  /** For an aborted restart: the invocation that is restarted in its place, and that invocation's newest restart. */
+  readonly original: { readonly id: string; readonly restart: string | undefined } | undefined;
+  /** True if a kill also reaches the invocations that this one has sent, as it does with Restate's SDKs. */
+  readonly killsSends: boolean;
+};
+
+export type CallGraph = {
+  node(id: string): CallNode | undefined;
+  hasSent(sender: string, id: string): boolean;
+  cancelledReason(id: string): string | undefined;
+};
+
+/** The facts that a plan needs besides the nodes. */
+type Needs = { readonly callers: boolean; readonly sends: boolean; readonly calledOff: boolean };
+type Ids = { readonly ids: readonly string[] };
+
+/** The number of invocations that are read with one request. */
+const BATCH = 200;
+
+function nodeOf({ invocations }: Tables, id: string): CallNode | undefined {
+  const row = invocations.get(id);
+  if (row === undefined) return undefined;
+  let first: Readonly<Invocation> | undefined = row;
+  while (first?.source.kind === "restart") first = invocations.get(first.source.id);
+  const original = isAbortedRestart(row) ? invocations.get(row.source.id) : undefined;
+  return {
+    createdAt: row.createdAt,
+    isRun: row.target.kind === "run",
+    hasIdempotencyKey: row.idempotencyKey !== undefined,
+    callers: row.waiters.filter(({ kind }) => kind === "call").map((waiter) => waiter.id),
+    source: row.source.kind === "invocation" ? row.source.id : undefined,
+    firstSource: first?.source.kind === "invocation" ? first.source.id : undefined,
+    restart: latestRestartId(row),
+    outdatedRestart: outdatedRestartOf(row),
+    original: original && { id: original.id, restart: latestRestartId(original) },
+    killsSends: row.status !== "completed" && usesRestateSdk(row),
+  };
+}
+
+export const READ_CALL_NODES: Procedure<Ids, ReadonlyMap<string, CallNode | undefined>> = {
+  name: "admin.call-nodes",
+  async run(engine, { ids }) {
+    const nodes = new Map<string, CallNode | undefined>();
+    for (const id of ids) {
+      await engine.pause("urgent");
+      nodes.set(id, nodeOf(engine.tables, id));
+    }
+    return nodes;
+  },
+};
+
+export const READ_SENDS: Procedure<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
+  name: "admin.sent",
+  async run(engine, { ids }) {
+    const sends = new Sends(engine.tables);
+    const sent = new Map<string, ReadonlySet<string>>();
+    for (const id of ids) {
+      await engine.pause("urgent");
+      sent.set(id, await withPauses(engine, () => sends.of(id)));
+    }
+    return sent;
+  },
+};
+
+type CancelledWork = { readonly reason: string | undefined; readonly remote: readonly string[] };
+
+/** Searches from `from`, which is the invocation `id` or one of its callees, up to the border of the partition. */
+export const FIND_CANCELLED: Procedure<{ readonly id: string; readonly from: string }, CancelledWork> = {
+  name: "admin.called-off",
+  async run(engine, { id, from }) {
+    const { tables } = engine;
+    const callee = from === id ? undefined : tables.invocations.get(from);
+    const start = callee === undefined ? from : newestSuccessor(tables, callee).id;
+    const remote: string[] = [];
+    return { reason: await withPauses(engine, () => cancelledReason(tables, id, start, remote)), remote };
+  },
+};
+
+/** Copies the invocations and all of their upstream callers from their partitions. */
+export async function loadCallGraph(
+  engine: EngineAccess,
+  ids: ReadonlySet<string>,
+  needs: Needs,
+): Promise<CallGraph> {
+  const nodes = new Map<string, CallNode | undefined>();
+  const senders = new Set<string>();
+  const wanted = new Set(needs.callers ? ids : []);
+  await inBatches(wanted, async (batch) => {
+    for (const [id, node] of await callOwners(engine, batch, READ_CALL_NODES, {})) {
+      nodes.set(id, node);
+      if (node === undefined) continue;
+      for (const above of [...node.callers, node.source, node.firstSource])
+        if (above !== undefined) wanted.add(above);
+      if (needs.sends && node.firstSource !== undefined) senders.add(node.firstSource);
+    }
+  });
+  const sent = new Map<string, ReadonlySet<string>>();
+  await inBatches(senders, async (batch) => {
+    for (const [id, sends] of await callOwners(engine, batch, READ_SENDS, {})) sent.set(id, sends);
+  });
+  const reasons = new Map<string, string>();
+  for (const id of needs.calledOff ? ids : []) {
+    await engine.pause("urgent");
+    const seen = new Set([id]);
+    for (const from of seen) {
+      const { reason, remote } = await callOwner(engine, from, FIND_CANCELLED, { id, from });
+      if (reason !== undefined) reasons.set(id, reason);
+      if (reason !== undefined) break;
+      for (const callee of remote) seen.add(callee);
+    }
+  }
+  return {
+    node: (id) => nodes.get(id),
+    hasSent: (sender, id) => sent.get(sender)?.has(id) === true,
+    cancelledReason: (id) => reasons.get(id),
+  };
+}
+
+/** `read` may add to `ids`. */
+async function inBatches(
+  ids: ReadonlySet<string>,
+  read: (batch: readonly string[]) => Promise<void>,
+): Promise<void> {
+  let batch: string[] = [];
+  let seen = 0;
+  for (const id of ids) {
+    batch.push(id);
+    if (++seen < ids.size && batch.length < BATCH) continue;
+    await read(batch);
+    batch = [];
+  }
+}

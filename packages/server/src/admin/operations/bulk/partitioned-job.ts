@@ -1,0 +1,143 @@
+/** Runs a bulk action in partition 0, for the invocations of all partitions. See `bulk-steps.ts` for their side. */
+
+import { HoldfastError } from "@holdfast/protocol";
+
+import {
+  callAllPartitions,
+  callOwner,
+  type EngineAccess,
+  groupByOwner,
+  LONG_TIMEOUT,
+  PING,
+  SHORT_TIMEOUT,
+} from "../../../runtime/index.ts";
+import { compareStrings } from "../pagination/merge-pages.ts";
+import type { BulkJob } from "./bulk-job.ts";
+import {
+  FIND_BULK_MATCHES,
+  RUN_BULK_STEPS,
+  SHUTDOWN_CODES,
+  isInterruption,
+  type BulkStepResult,
+  type BulkSlice,
+  type SliceOptions,
+  runBulkSteps,
+} from "./bulk-steps.ts";
+
+const PREVIEWS = 200;
+const RETRY_MS = 500;
+
+export class PartitionedJob {
+  readonly #engine: EngineAccess;
+  readonly #job: BulkJob;
+  readonly #steps: typeof RUN_BULK_STEPS;
+  #previews: ReadonlyMap<string, BulkStepResult> = new Map();
+  /** The matches that have not been previewed yet, oldest first. */
+  #ahead: Iterator<string, undefined> = [].values();
+
+  constructor(engine: EngineAccess, job: BulkJob, checkMoves: SliceOptions["checkMoves"]) {
+    this.#engine = engine;
+    this.#job = job;
+    const options = { verdicts: new Map(), checkMoves, isStopped: () => job.progress.stopped !== undefined };
+    this.#steps = { ...RUN_BULK_STEPS, run: (_, slice) => runBulkSteps(engine, slice, options) };
+  }
+
+  /** Returns the matches with their statuses, oldest first. Beyond the limit, only the newest are kept. */
+  async find(): Promise<ReadonlyMap<string, string>> {
+    const { order, orderedAt } = this.#job;
+    const { limit } = order;
+    const createdBefore = Math.min(orderedAt + 1, order.filter.createdBefore ?? Number.POSITIVE_INFINITY);
+    const filter = { ...order.filter, createdBefore };
+    const all = await this.retrying(() =>
+      callAllPartitions(this.#engine, FIND_BULK_MATCHES, { filter, limit }),
+    );
+    const newest = all
+      .flat()
+      .sort((a, b) => b.createdAt - a.createdAt || compareStrings(a.id, b.id))
+      .slice(0, limit);
+    const found = new Map(newest.reverse().map(({ id, status }) => [id, status]));
+    this.#job.progress.matched = found.size;
+    this.#ahead = found.keys();
+    return found;
+  }
+
+  /** Previews the matches in batches, so they must be requested in order. */
+  async preview(id: string): Promise<BulkStepResult> {
+    const request = { ...this.#job.order.request, dryRun: this.#job.order.dryRun };
+    // A batch includes matches that the plan leaves out, and previewing a restart costs more than a request.
+    if (request.action === "restart") return (await this.#callOwners([id], { request })).get(id) ?? {};
+    if (!this.#previews.has(id)) {
+      const ids = [id];
+      for (let next = this.#ahead.next(); next.done !== true; next = this.#ahead.next())
+        if (next.value !== id && ids.push(next.value) === PREVIEWS) break;
+      const asked = groupByOwner(this.#engine, ids).map((own) => this.#callOwners(own, { request }));
+      this.#previews = new Map((await Promise.all(asked)).flatMap((results) => [...results]));
+    }
+    return this.#previews.get(id) ?? {};
+  }
+
+  /** Performs a slice of the plan. If a partition fails, the results of the others are returned with the error. */
+  async perform(
+    ids: readonly string[],
+  ): Promise<{ readonly results: ReadonlyMap<string, BulkStepResult>; readonly errors: readonly unknown[] }> {
+    const {
+      order: { request },
+      audit: entry,
+      progress,
+    } = this.#job;
+    const results = new Map<string, BulkStepResult>();
+    const errors: unknown[] = [];
+    const run = async (own: readonly string[]): Promise<void> => {
+      try {
+        for (const [id, result] of await this.#callOwners(own, { request, entry })) results.set(id, result);
+      } catch (error) {
+        errors.push(error);
+      }
+    };
+    if (request.action !== "restart") await Promise.all(groupByOwner(this.#engine, ids).map(run));
+    // Restarts follow the order of the plan, because a restarted caller attaches to the newest run of a workflow.
+    else
+      for (const batch of this.#restartBatches(ids))
+        if (errors.length === 0 && progress.stopped === undefined) await run(batch);
+    return { results, errors };
+  }
+
+  /** Groups consecutive IDs of this partition. Other partitions get one at a time, because they do not notice a stop. */
+  #restartBatches(ids: readonly string[]): string[][] {
+    const batches: string[][] = [[]];
+    for (const id of ids)
+      if (this.#engine.tables.partitions.remoteOwnerOf(id) === undefined) batches.at(-1)?.push(id);
+      else batches.push([id], []);
+    return batches.filter((batch) => batch.length > 0);
+  }
+
+  #callOwners(
+    ids: readonly string[],
+    steps: Omit<BulkSlice, "ids">,
+  ): Promise<ReadonlyMap<string, BulkStepResult>> {
+    const [first = ""] = ids;
+    return this.retrying(async () => {
+      await callOwner(this.#engine, first, PING, undefined, SHORT_TIMEOUT);
+      return callOwner(this.#engine, first, this.#steps, { ...steps, ids }, LONG_TIMEOUT);
+    });
+  }
+
+  /** Waits for partitions that are unavailable, unless the job is a dry run or has been stopped. */
+  async retrying<Output>(ask: () => Promise<Output>): Promise<Output> {
+    const { order, progress } = this.#job;
+    for (;;) {
+      try {
+        return await ask();
+      } catch (error) {
+        if (!(error instanceof HoldfastError) || !isInterruption(error)) throw error;
+        if (order.dryRun || progress.stopped !== undefined)
+          throw SHUTDOWN_CODES.has(error.code)
+            ? new HoldfastError("partition-unavailable", {}, { message: "A partition has stopped" })
+            : error;
+      }
+      // This record is rejected if this partition has stopped. Its next leader then resumes the job.
+      await this.#engine.propose({ kind: "keep-documents" }, []);
+      await this.#engine.delay(RETRY_MS);
+    }
+  }
+}

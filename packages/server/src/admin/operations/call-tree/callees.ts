@@ -1,0 +1,163 @@
+/** Reads the callees of invocations from their journals, within a budget for one request. */
+
+import type { JournalEntry } from "@holdfast/engine";
+import { readCancelReason, MessageType } from "@holdfast/protocol";
+
+import { callOwner, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { decodeEntry } from "../journal/journal-view.ts";
+
+/** The limits for one request. A journal is read in chunks, so the last chunk can exceed them. */
+const ENTRIES_MAX = 20_000;
+const BYTES_MAX = 32 * 1024 * 1024;
+/** The share of the remaining budget that one journal may use. */
+const JOURNAL_SHARE = 1 / 4;
+/** A call needs the input, the command, and the completion with the callee's id. */
+const CALLER_ENTRIES_MIN = 3;
+const STEP_ENTRIES = 200;
+
+/** A lower value is shown first if not all callees fit. */
+export const CALLEE_PRIORITY = { failed: 0, inFlight: 1, other: 2 } as const;
+
+export type Callee = {
+  readonly id: string;
+  /** Sorts callees in call order: the id of a completion of the command, or infinity if that is unknown. */
+  readonly order: number;
+  readonly via?: "call" | "send";
+  priority: number;
+};
+
+export type Callees = {
+  readonly byId: Map<string, Callee>;
+  /** The number of callees that are known to exist. It is at least the size of `byId`. */
+  readonly count: number;
+  /** True if the journal was read to its end. */
+  readonly isComplete: boolean;
+};
+
+/** What remains of the limits of a request. */
+export type CalleeReadBudget = { entriesLeft: number; bytesLeft: number };
+type CalleeRequest = { readonly id: string; readonly openMax: number; readonly budget: CalleeReadBudget };
+
+export const READ_CALLEES: Procedure<
+  CalleeRequest,
+  { readonly callees: Callees; readonly budget: CalleeReadBudget }
+> = {
+  name: "admin.callees",
+  run: async (engine, { id, openMax, budget }) => ({
+    callees: await new JournalReader(engine, budget).read(id, openMax),
+    budget,
+  }),
+};
+
+/** Reads each journal in the partition of its invocation. */
+export class CalleeReader {
+  readonly #engine: EngineAccess;
+  #budget: CalleeReadBudget = { entriesLeft: ENTRIES_MAX, bytesLeft: BYTES_MAX };
+
+  constructor(engine: EngineAccess) {
+    this.#engine = engine;
+  }
+
+  async read(id: string, openMax: number): Promise<Callees> {
+    const { callees, budget } = await callOwner(this.#engine, id, READ_CALLEES, {
+      id,
+      openMax,
+      budget: this.#budget,
+    });
+    this.#budget = budget;
+    return callees;
+  }
+}
+
+class JournalReader {
+  readonly #engine: EngineAccess;
+  readonly #budget: CalleeReadBudget;
+
+  constructor(engine: EngineAccess, budget: CalleeReadBudget) {
+    this.#engine = engine;
+    this.#budget = budget;
+  }
+
+  /** Returns the callees in the first part of the journal, and up to `openMax` calls that are still open. */
+  async read(id: string, openMax: number): Promise<Callees> {
+    const calls = new JournalCalls();
+    const isComplete = await this.#readJournal(id, calls);
+    const { byId } = calls;
+    const open = this.#engine.tables.invocations.get(id)?.open ?? new Map<never, never>();
+    let seen = 0;
+    for (const [order, { kind, detail }] of open) {
+      if (kind !== "call") continue;
+      if (seen++ >= openMax) continue;
+      const known = byId.get(detail);
+      if (known === undefined)
+        byId.set(detail, { id: detail, order, via: "call", priority: CALLEE_PRIORITY.inFlight });
+      else known.priority = CALLEE_PRIORITY.inFlight;
+    }
+    return { byId, count: isComplete ? byId.size : Math.max(byId.size, seen), isComplete };
+  }
+
+  /** Returns true if it has reached the end of the journal. */
+  async #readJournal(id: string, calls: JournalCalls): Promise<boolean> {
+    const { tables } = this.#engine;
+    const entriesMin = Math.max(0, this.#budget.entriesLeft * (1 - JOURNAL_SHARE));
+    const bytesMin = Math.max(0, this.#budget.bytesLeft * (1 - JOURNAL_SHARE));
+    for (let index = 0; ;) {
+      // Read the row for each chunk. During a pause, a checkpoint can move the entries, and retention can remove them.
+      const row = tables.invocations.get(id);
+      if (row === undefined || row.journalLength < CALLER_ENTRIES_MIN || index >= row.journalLength)
+        return true;
+      if (this.#budget.entriesLeft <= entriesMin || this.#budget.bytesLeft <= bytesMin) return false;
+      const { first, entries } = tables.journalPart(row, index);
+      for (const entry of entries.slice(index - first)) {
+        calls.see(entry);
+        this.#budget.entriesLeft -= 1;
+        this.#budget.bytesLeft -= entry.body.length;
+        if (++index % STEP_ENTRIES === 0) await this.#engine.pause();
+      }
+      await this.#engine.pause();
+    }
+  }
+}
+
+/** Pairs each call with the completions that carry its callee's id and its result. */
+class JournalCalls {
+  readonly byId: Map<string, Callee> = new Map();
+  /** The completion id of the result of each call, by the completion id of its callee's id. A send has no result. */
+  readonly #resultIds = new Map<number, number>();
+  readonly #byResultId = new Map<number, Callee>();
+
+  see(entry: JournalEntry): void {
+    if (!CALL_TYPES.has(entry.type)) return;
+    const message = decodeEntry(entry);
+    if (message?.type === MessageType.Call) {
+      this.#resultIds.set(message.invocationIdCompletionId, message.completionId);
+    } else if (message?.type === MessageType.CallCompletion) {
+      const callee = this.#byResultId.get(message.completionId);
+      // A callee that ended with its caller must not displace the one that caused the failure.
+      if (
+        callee !== undefined &&
+        message.result.kind === "failure" &&
+        readCancelReason(message.result.failure) !== "caller"
+      )
+        callee.priority = CALLEE_PRIORITY.failed;
+    } else if (message?.type === MessageType.CallInvocationIdCompletion) {
+      const { result, completionId: order } = message;
+      if (result.kind !== "invocation-id" || this.byId.has(result.id)) return;
+      const resultId = this.#resultIds.get(order);
+      const callee: Callee = {
+        id: result.id,
+        order,
+        via: resultId === undefined ? "send" : "call",
+        priority: CALLEE_PRIORITY.other,
+      };
+      this.byId.set(callee.id, callee);
+      if (resultId !== undefined) this.#byResultId.set(resultId, callee);
+    }
+  }
+}
+
+const CALL_TYPES: ReadonlySet<number> = new Set([
+  MessageType.Call,
+  MessageType.CallCompletion,
+  MessageType.CallInvocationIdCompletion,
+]);

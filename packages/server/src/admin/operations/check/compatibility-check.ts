@@ -1,0 +1,214 @@
+/** Checks whether in-flight invocations are compatible with code that may take them over. */
+
+import type { Invocation } from "@holdfast/engine";
+import {
+  CheckReportBuilder,
+  finalVerdict,
+  isReplacedSchedule,
+  needsBaseline,
+  OPEN_STATUSES,
+  verdictOfManifest,
+  type ReplayBaseline,
+  type CheckReport,
+  type Verdict,
+} from "@holdfast/protocol";
+
+import type { DeployedCode, EngineAccess, PartitionJob, ReplayChecker } from "../../../runtime/index.ts";
+import { eachMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
+import { batchCases } from "./batch-cases.ts";
+import { ReplayBaselines } from "./replay-baselines.ts";
+import {
+  replayBytes,
+  invocationCase,
+  runReplayCheck,
+  scheduleCases,
+  type ReplayCase,
+  type ReplayInput,
+} from "./replay-cases.ts";
+
+export { checkedInvocation } from "./replay-cases.ts";
+
+/**
+ * The maximum number of replay checks in flight. It is high because the SDK waits briefly before some verdicts.
+ * `REPLAY_BYTES_MAX` limits the size of their journals.
+ */
+const REPLAYS_MAX = 500;
+/** The maximum number of replay checks in flight when each one is an HTTP request to an app. */
+export const HTTP_CHECKS_MAX = 20;
+const REPLAY_BYTES_MAX: number = 16 * 1024 * 1024;
+
+export type CheckOptions = {
+  /** Default: all in-flight invocations. */
+  readonly filter?: ParsedFilter;
+  /**
+   * Receives every verdict. A verdict applies to the first `journalLength` entries, and the invocation may have continued
+   * since.
+   */
+  readonly onVerdict?: (judged: { id: string; journalLength: number; verdict: Verdict }) => void;
+  /** Returns true for an invocation that should be neither checked nor counted. */
+  readonly isLeftOut?: (row: Readonly<Invocation>) => boolean;
+  /** Returning true ends the check early. The report then covers the invocations checked so far. */
+  readonly isStopped?: () => boolean;
+  /** Replays the journals without a look-ahead and without baselines. See `matchesJournal`. */
+  readonly isReplayOnly?: boolean;
+  /** Also checks the schedules and the open batches. Their verdicts appear only in the report. */
+  readonly withSchedules?: boolean;
+  /**
+   * True if different code may have served the deployment `code.id` until now, so `code` cannot be the baseline for its
+   * invocations.
+   */
+  readonly mayBeReplaced?: boolean;
+};
+
+/**
+ * Returns true if a replay-only check replayed the whole journal. An error thrown after that point is ignored, because the
+ * earlier code might also have thrown it.
+ */
+export function matchesJournal(verdict: Verdict): boolean {
+  if (verdict.kind !== "cannot-tell") return verdict.kind === "goes-on";
+  return verdict.outlook !== undefined;
+}
+
+/**
+ * Checks `code` against the in-flight invocations of its services, and against any invocations pinned to its deployment id.
+ * The check changes nothing, and runs when the engine is idle. The verdict is unknown if the code does not support replay
+ * checks or does not respond.
+ *
+ * @param code A registered deployment, or an unregistered endpoint. For an endpoint, use the manifest from `engine.discover`
+ * and a new id from `engine.deploymentId`.
+ */
+export async function checkInvocations(
+  engine: EngineAccess,
+  code: DeployedCode,
+  options: CheckOptions = {},
+): Promise<CheckReport> {
+  const { filter = {}, onVerdict, isLeftOut, isStopped } = options;
+  const services = new Set(code.manifest.services.map(({ name }) => name));
+  const check = new Check(engine, code, options);
+  try {
+    const batches = new Set<string>();
+    for await (const each of options.withSchedules === true ? batchCases(engine, filter) : []) {
+      if (isStopped?.() === true) break;
+      batches.add(each.invocation.id);
+      if (services.has(each.subject.service) || each.current === code.id) await check.add(each);
+      else check.tally.addOther(each.subject);
+    }
+    for await (const row of eachOpenInvocation(engine, filter)) {
+      if (isStopped?.() === true) break;
+      if (isLeftOut?.(row) === true || batches.has(row.id)) continue;
+      const { id, journalLength, target } = row;
+      if (services.has(target.service) || row.deployment === code.id)
+        await check.add(invocationCase(engine, row, options.isReplayOnly !== true), (verdict) =>
+          onVerdict?.({ id, journalLength, verdict }),
+        );
+      else check.tally.addOther(target);
+    }
+    for await (const each of options.withSchedules === true ? scheduleCases(engine, filter) : []) {
+      if (isStopped?.() === true) break;
+      if (!services.has(each.subject.service) && each.current !== code.id) check.tally.addOther(each.subject);
+      else if (!isReplacedSchedule(code.manifest, each.subject)) await check.add(each);
+    }
+    return await check.report();
+  } finally {
+    check.close();
+  }
+}
+
+/** Runs the individual replay checks of one check request. */
+class Check {
+  readonly tally = new CheckReportBuilder();
+  readonly #engine: EngineAccess;
+  readonly #code: DeployedCode;
+  readonly #options: CheckOptions;
+  readonly #checker: ReplayChecker;
+  readonly #baselines: ReplayBaselines;
+  readonly #inFlight = { count: 0, bytes: 0, onEnd: (): void => {} };
+  readonly #defects: unknown[] = [];
+  #countMax = REPLAYS_MAX;
+
+  constructor(engine: EngineAccess, code: DeployedCode, options: CheckOptions) {
+    this.#engine = engine;
+    this.#code = code;
+    this.#options = options;
+    this.#checker = engine.trialsOn(code);
+    this.#baselines = new ReplayBaselines(engine);
+  }
+
+  /** Starts a replay check, and resolves when there is capacity for the next one. */
+  async add(replayCase: ReplayCase, onVerdict?: (verdict: Verdict) => void): Promise<void> {
+    const inFlight = this.#inFlight;
+    const current = this.#engine.tables.deployments.get(replayCase.current ?? "");
+    if ([this.#code, current].some((code) => code?.manifest.wires[0] === "request-response"))
+      this.#countMax = HTTP_CHECKS_MAX;
+    const known = verdictOfManifest(this.#code.manifest, replayCase.subject);
+    const count = (verdict: Verdict): void => {
+      this.tally.add(replayCase.subject, replayCase.invocation, verdict);
+      onVerdict?.(verdict);
+    };
+    if (known !== undefined) return count(known);
+    const input = replayCase.input();
+    const bytes = replayBytes(input);
+    inFlight.count += 1;
+    inFlight.bytes += bytes;
+    void this.#evaluate(replayCase, input)
+      .then(count)
+      .catch((error: unknown) => this.#defects.push(error))
+      .finally(() => {
+        inFlight.count -= 1;
+        inFlight.bytes -= bytes;
+        inFlight.onEnd();
+      });
+    await this.#checker.room();
+    await this.#baselines.room();
+    await this.#until(() => inFlight.count < this.#countMax && inFlight.bytes < REPLAY_BYTES_MAX);
+  }
+
+  async #evaluate(replayCase: ReplayCase, input: ReplayInput): Promise<Verdict> {
+    const { id } = this.#code;
+    const verdict = await runReplayCheck(this.#checker, input, id);
+    if (this.#options.isReplayOnly === true) return verdict;
+    let baseline: ReplayBaseline | undefined;
+    if (replayCase.current === id)
+      baseline = this.#options.mayBeReplaced === true ? undefined : this.#baselines.from(replayCase, verdict);
+    else if (needsBaseline(verdict)) baseline = await this.#baselines.of(replayCase, input);
+    const concluded = finalVerdict(verdict, baseline, replayCase.subject);
+    return baseline === "unreachable" ? { ...concluded, isProvisional: true } : concluded;
+  }
+
+  async #until(isDone: () => boolean): Promise<void> {
+    while (!isDone()) await new Promise<void>((resolve) => (this.#inFlight.onEnd = resolve));
+    if (this.#defects.length > 0) throw this.#defects[0];
+  }
+
+  async report(): Promise<CheckReport> {
+    await this.#until(() => this.#inFlight.count === 0);
+    return this.tally.report();
+  }
+
+  close(): void {
+    this.#checker.close();
+    this.#baselines.close();
+  }
+}
+
+/** Yields the current row of each matching in-flight invocation, pausing for other engine work in between. */
+export async function* eachOpenInvocation(
+  engine: EngineAccess,
+  filter: ParsedFilter,
+): AsyncGenerator<Readonly<Invocation>, void, void> {
+  for await (const matches of eachMatch(engine, { status: OPEN_STATUSES, ...filter })) {
+    for (const { id } of matches) {
+      await engine.pause();
+      const row = engine.tables.invocations.get(id);
+      if (row !== undefined && row.status !== "completed") yield row;
+    }
+  }
+}
+
+export const COMPATIBILITY_JOB: PartitionJob<
+  { readonly code: DeployedCode; readonly options: CheckOptions },
+  CheckReport
+> = {
+  job: "check",
+  run: (engine, { code, options }, isStopped) => checkInvocations(engine, code, { ...options, isStopped }),
+};

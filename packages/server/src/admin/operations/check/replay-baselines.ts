@@ -1,0 +1,50 @@
+/** Runs replay checks on the current code of invocations, to determine what they would do if nothing changed. */
+
+import { releaseHistory, type Tables } from "@holdfast/engine";
+import { toBaseline, verdictOfManifest, type ReplayBaseline, type Verdict } from "@holdfast/protocol";
+
+import type { EngineAccess, ReplayChecker } from "../../../runtime/index.ts";
+import { runReplayCheck, type ReplayCase, type ReplayInput } from "./replay-cases.ts";
+
+export class ReplayBaselines {
+  readonly #engine: EngineAccess;
+  readonly #checkers = new Map<string, ReplayChecker>();
+
+  constructor(engine: EngineAccess) {
+    this.#engine = engine;
+  }
+
+  /** Resolves with undefined if there is no current code, or if that code cannot look ahead. Never rejects. */
+  async of(replayCase: ReplayCase, input: ReplayInput): Promise<ReplayBaseline | undefined> {
+    const { current, subject } = replayCase;
+    const code = this.#engine.tables.deployments.get(current ?? "");
+    if (code === undefined) return current === undefined ? undefined : "unreachable";
+    const known = verdictOfManifest(code.manifest, subject);
+    if (known !== undefined) return toBaseline(known);
+    const checker = this.#checkers.get(code.id) ?? this.#engine.trialsOn(code);
+    this.#checkers.set(code.id, checker);
+    return this.from(replayCase, await runReplayCheck(checker, input, code.id));
+  }
+
+  /** Extracts the baseline from a verdict of the current code. */
+  from(replayCase: ReplayCase, verdict: Verdict): ReplayBaseline | undefined {
+    const { outlook } = verdict;
+    if (outlook === undefined || !wasReplaced(this.#engine.tables, replayCase)) return toBaseline(verdict);
+    return { ...outlook, isReplacement: true };
+  }
+
+  /** Resolves when every deployment can accept another replay check. */
+  async room(): Promise<void> {
+    for (const checker of this.#checkers.values()) await checker.room();
+  }
+
+  close(): void {
+    for (const checker of this.#checkers.values()) checker.close();
+  }
+}
+
+function wasReplaced(tables: Tables, { subject, current, createdAt }: ReplayCase): boolean {
+  const releases = releaseHistory(tables, subject.service)?.releases ?? [];
+  const [, ...replacements] = releases.filter(({ deployment }) => deployment === current);
+  return replacements.some(({ registeredAt }) => registeredAt >= createdAt);
+}

@@ -1,0 +1,256 @@
+/** Builds the input of replay checks, for in-flight invocations and for the next runs of schedules. */
+
+import {
+  scheduledRunKey,
+  toObjectKey,
+  deriveRandomSeed,
+  scheduleSettings,
+  replayCheckStart,
+  withListItems,
+  usesRestateSdk,
+  type Invocation,
+  type JournalEntry,
+  type ScheduleRow,
+  type Tables,
+  type HandlerTarget,
+} from "@holdfast/engine";
+import {
+  encodeMessage,
+  EVENT_LOOKUP_ROUNDS_MAX,
+  FIRST_AWAKEABLE_SIGNAL,
+  pickFlowControl,
+  formatInvocationId,
+  MISSING_EVENTS_FINDING,
+  MessageType,
+  RAW_INVOCATION_ID_BYTES,
+  SCHEDULE_DUE_HEADER,
+  SCHEDULE_HEADER,
+  type CheckedInvocation,
+  type Header,
+  type Result,
+  type StartMessage,
+  type ReplayCheckSubject,
+  type Verdict,
+} from "@holdfast/protocol";
+
+import type { EngineAccess, ReplayChecker } from "../../../runtime/index.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import { EventLookups, listTails, REPLAY_DATA_BYTES_MAX } from "./retained-data.ts";
+
+/** A placeholder for the id of a schedule's next run. */
+const NEXT_RUN_ID = formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES));
+const utf8 = new TextEncoder();
+
+export type ReplayInput = {
+  readonly start: StartMessage;
+  readonly journal: readonly JournalEntry[];
+  /** Absent without a look-ahead. */
+  readonly events?: EventLookups;
+};
+
+export type ReplayCase = {
+  readonly subject: ReplayCheckSubject;
+  readonly invocation: CheckedInvocation;
+  /** The deployment that runs the invocation if nothing changes. */
+  readonly current: string | undefined;
+  readonly createdAt: number;
+  /** Reads the journal. The rows may change, so call this before any `await`. */
+  readonly input: () => ReplayInput;
+};
+
+export function invocationCase(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  looksAhead: boolean,
+): ReplayCase {
+  const { tables } = engine;
+  const { service, handler, kind } = row.target;
+  return {
+    subject: {
+      service,
+      handler,
+      kind,
+      usesRestateSdk: usesRestateSdk(row),
+      ...(isAtCommand(row) && { isAtCommand: true }),
+    },
+    invocation: checkedInvocation(row),
+    current: row.deployment ?? tables.service(service)?.deployment,
+    createdAt: row.createdAt,
+    input() {
+      const journal = tables.journal(row).map((entry) => withListItems(tables, entry));
+      const start = replayCheckStart(tables, row, journal, engine.now());
+      if (!looksAhead) return { start, journal };
+      const now = Math.max(engine.now(), row.status === "scheduled" ? row.scheduledAt : 0);
+      const stored = lookAheadData(tables, row.target, now);
+      const sleeps = [...row.open].flatMap(([id, open]) =>
+        open.kind === "sleep" ? [[id, open.since] as const] : [],
+      );
+      const events = new EventLookups(() => engine.tables, row);
+      return { start: { ...start, ...stored, lookAhead: { ...stored.lookAhead, sleeps } }, journal, events };
+    },
+  };
+}
+
+function isAtCommand({ status, awaiting, open, namedSignals }: Readonly<Invocation>): boolean {
+  if (namedSignals.size > 0) return false;
+  if (status !== "suspended" || awaiting === undefined)
+    return [...open.values()].some(({ kind }) => kind === "run");
+  return (
+    awaiting.namedSignals.length === 0 && awaiting.signals.every((index) => index < FIRST_AWAKEABLE_SIGNAL)
+  );
+}
+
+/** Returns the Start message with the events that have been looked up so far. */
+export function replayStartMessage({ start, events }: ReplayInput): StartMessage {
+  return start.lookAhead && events
+    ? { ...start, lookAhead: { ...start.lookAhead, events: events.all } }
+    : start;
+}
+
+/** Runs a replay check, and repeats it for as long as the handler waits for retained events that it has not received. */
+export async function runReplayCheck(
+  checker: ReplayChecker,
+  input: ReplayInput,
+  deployment: string,
+): Promise<Verdict> {
+  for (let round = 0; round <= EVENT_LOOKUP_ROUNDS_MAX; round++) {
+    const verdict = await checker.judge({ ...replayStartMessage(input), deployment }, input.journal);
+    const outcome = input.events?.add(verdict.outlook?.eventQueries ?? []) ?? "none";
+    if (outcome === "none") return verdict;
+    if (outcome === "full") break;
+  }
+  return MISSING_EVENTS_FINDING;
+}
+
+export function checkedInvocation({ id, target, extras }: Readonly<Invocation>): CheckedInvocation {
+  const tags = extras?.tags;
+  return {
+    id,
+    ...(target.kind === "plain" ? {} : { key: target.key }),
+    ...(tags === undefined ? {} : { tags }),
+  };
+}
+
+/** Returns the Start fields that enable the look-ahead. */
+export function lookAheadData(
+  tables: Tables,
+  target: HandlerTarget,
+  now: number,
+): Pick<StartMessage, "state" | "partialState"> & Required<Pick<StartMessage, "lookAhead">> {
+  if (target.kind === "plain") return { state: [], partialState: true, lookAhead: { now } };
+  const lists = listTails(tables, target);
+  const object = tables.objects.get(toObjectKey(target));
+  const state: Array<readonly [string, Uint8Array]> = [];
+  let stateBytes = 0;
+  for (const entry of object?.state ?? []) {
+    stateBytes += entry[0].length + entry[1].length;
+    if (stateBytes > REPLAY_DATA_BYTES_MAX) break;
+    state.push(entry);
+  }
+  const promises: Array<readonly [string, Result]> = [];
+  let promiseBytes = 0;
+  for (const [name, { result }] of object?.promises ?? []) {
+    if (result !== undefined) promises.push([name, result]);
+    promiseBytes += name.length + (result?.kind === "value" ? result.value.length : 0);
+  }
+  return {
+    state,
+    partialState: stateBytes > REPLAY_DATA_BYTES_MAX,
+    lookAhead: promiseBytes > REPLAY_DATA_BYTES_MAX ? { now, lists } : { now, lists, promises },
+  };
+}
+
+/** Returns the approximate size of a replay check's messages. */
+export function replayBytes({ start, journal }: ReplayInput): number {
+  let bytes = journal.reduce((sum, { body }) => sum + body.length, 0);
+  for (const [, value] of start.state) bytes += value.length;
+  for (const [, result] of start.lookAhead?.promises ?? [])
+    if (result.kind === "value") bytes += result.value.length;
+  for (const { items } of start.lookAhead?.lists ?? []) for (const item of items) bytes += item.length;
+  return bytes;
+}
+
+/**
+ * Yields the schedules that a check with this filter covers, pausing for other engine work in between. A filter with
+ * conditions other than service and handler matches no schedule.
+ */
+export async function* scheduleCases(
+  engine: EngineAccess,
+  { service, handler, ...others }: ParsedFilter,
+  names?: ReadonlySet<string>,
+): AsyncGenerator<ReplayCase, void, void> {
+  if (Object.values(others).some((value) => value !== undefined)) return;
+  if (!engine.tables.partitions.isCoordinator) return;
+  const { schedules } = engine.tables;
+  for (const { name } of schedules.all()) {
+    await engine.pause();
+    const row = names?.has(name) === false ? undefined : schedules.get(name);
+    if (row === undefined || row.ended !== undefined) continue;
+    // Skip a schedule that is declared in code, because the new code replaces it. The exception is an input set by an
+    // operator, which is kept and must be checked.
+    if (row.declared !== undefined && row.set.input === undefined) continue;
+    const found = scheduleCase(engine, row);
+    const { subject } = found;
+    if ((service ?? subject.service) === subject.service && (handler ?? subject.handler) === subject.handler)
+      yield found;
+  }
+}
+
+function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): ReplayCase {
+  const { tables } = engine;
+  const { name } = row;
+  const settings = scheduleSettings(row);
+  const { service, handler } = settings;
+  const hasKey = (settings.key ?? "") !== "";
+  const served = tables.service(service);
+  const kind = served?.handlers.get(handler)?.kind ?? (hasKey ? "exclusive" : "plain");
+  const schedule = { name, hasKey, isDeclared: row.declared !== undefined };
+  return {
+    subject: { service, handler, kind, usesRestateSdk: false, schedule },
+    invocation: { id: `schedule ${name}` },
+    current: served?.deployment,
+    createdAt: row.createdAt,
+    input() {
+      const due = Math.max(engine.now(), row.next?.due ?? 0);
+      const flow = pickFlowControl(settings);
+      const target = { service, handler, kind, key: scheduledRunKey(tables, name, settings, due), ...flow };
+      const headers: Header[] = [
+        [SCHEDULE_HEADER, name],
+        [SCHEDULE_DUE_HEADER, new Date(due).toISOString()],
+      ];
+      const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
+      const body = encodeMessage({ type: MessageType.Input, headers, value });
+      const journal = [{ type: MessageType.Input, body, at: due, attempt: 0, deployment: "", cause: "" }];
+      const start = { ...firstStartMessage(target, name), ...flow, ...lookAheadData(tables, target, due) };
+      return {
+        start,
+        journal,
+        events: new EventLookups(() => engine.tables, { createdAt: due, extras: undefined }),
+      };
+    },
+  };
+}
+
+export function firstStartMessage(
+  { service, handler, key }: HandlerTarget,
+  seed: string,
+): Omit<StartMessage, "state" | "partialState"> {
+  return {
+    type: MessageType.Start,
+    invocationId: NEXT_RUN_ID,
+    knownEntries: 1,
+    service,
+    handler,
+    key,
+    attempt: 1,
+    retryCount: 0,
+    sinceLastEntryMs: 0,
+    randomSeed: deriveRandomSeed(seed),
+    stepFailures: [],
+    recordedOn: "",
+    deployment: "",
+    takesSchemaNotes: true,
+    endsCalls: true,
+    isTrial: true,
+  };
+}

@@ -1,0 +1,81 @@
+/** Finds deployments: all of them, or one by its id or a prefix of it. */
+
+import type { DeploymentRow, Invocation, Tables, ApplyOutcome } from "@holdfast/engine";
+import { HoldfastError, type ServiceManifest } from "@holdfast/protocol";
+
+import { findService, rejectionError } from "../../../ingress/index.ts";
+import { releasesOf, type ReleaseSource, type ServiceReleases } from "../history/releases.ts";
+
+const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
+
+export function allDeployments(tables: Tables): ReadonlyArray<Readonly<DeploymentRow>> {
+  const rows: Array<Readonly<DeploymentRow>> = [];
+  for (const [, row] of tables.deployments.loaded()) if (row !== undefined) rows.push(row);
+  return rows.toSorted((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? -1 : 1));
+}
+
+/** Returns the deployments that serve the service, newest first. */
+export function deploymentsOf(tables: Tables, service: string): ReadonlyArray<Readonly<DeploymentRow>> {
+  return allDeployments(tables).filter(({ revisions }) => Object.hasOwn(revisions, service));
+}
+
+/** Finds a deployment by id or by a prefix of it. */
+export function requireDeployment(tables: Tables, id: string): Readonly<DeploymentRow> {
+  const row = tables.deployments.get(expandDeploymentId(tables, id));
+  if (row !== undefined) return row;
+  const code = ID_PREFIX.test(id) ? "deployment-not-found" : "deployment-id-invalid";
+  throw new HoldfastError(code, { deploymentId: id.slice(0, 100) });
+}
+
+/**
+ * Expands an id prefix to the full id, or returns `input` if nothing matches. `removed` lists the ids of removed deployments
+ * that invocations still refer to.
+ */
+export function expandDeploymentId(tables: Tables, input: string, removed: readonly string[] = []): string {
+  if (!ID_PREFIX.test(input)) return input;
+  const known = new Set([...allDeployments(tables).map(({ id }) => id), ...removed]);
+  if (known.has(input)) return input;
+  const candidates = [...known].filter((id) => id.startsWith(input));
+  if (candidates.length > 1)
+    throw new HoldfastError("deployment-id-ambiguous", { prefix: input, candidates });
+  return candidates[0] ?? input;
+}
+
+/** `requested` is "keep", "latest" or an id. Returns undefined for "keep" if the invocation has no deployment yet. */
+export function resolveDeployment(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  requested: string,
+): string | undefined {
+  if (requested === "keep") return row.deployment;
+  if (requested !== "latest") return expandDeploymentId(tables, requested);
+  const { service } = row.target;
+  const latest = tables.service(service)?.deployment;
+  if (latest === undefined) throw new HoldfastError("service-not-found", { service });
+  return latest;
+}
+
+/** Returns the names of the handlers with `versioning: "newest"`. */
+export function autoUpgradeHandlers({ handlers, versioning: ofService }: ServiceManifest): readonly string[] {
+  return handlers.filter(({ versioning = ofService }) => versioning === "newest").map(({ name }) => name);
+}
+
+export function requireReleases(engine: ReleaseSource, name: string): ServiceReleases {
+  const service = findService(engine.tables, name).manifest.name;
+  const history = releasesOf(engine, service);
+  if (history === undefined) throw new HoldfastError("service-not-found", { service });
+  return history;
+}
+
+/**
+ * Returns the error for a rejected rollback or activation. It replaces the usual hint, which suggests a forced registration,
+ * because that would mark the release as overwritten.
+ */
+export function activationError(
+  outcome: ApplyOutcome & { readonly ok: false },
+  details: Readonly<Record<string, unknown>>,
+): HoldfastError {
+  if (outcome.code !== "breaking-change") return rejectionError(outcome, details);
+  const hint = "Nothing was changed. To accept these changes, repeat the command with --breaking.";
+  return new HoldfastError(outcome.code, details, { message: outcome.message, hint });
+}

@@ -1,0 +1,122 @@
+/** Collects how all partitions use the deployments. Each partition counts only its own invocations and their outcomes. */
+
+import { releaseHistory, type DeploymentRow, type ApplyOutcome, type StoredRelease } from "@holdfast/engine";
+import { countNoun, HoldfastError } from "@holdfast/protocol";
+import type { InvocationCount } from "@holdfast/storage";
+
+import { type EngineAccess, type PartitionJob, tryJob } from "../../../runtime/index.ts";
+import type { ReleaseSource } from "../history/releases.ts";
+import { reactivatedNameProblem } from "../triggers/reactivated-names.ts";
+import { allDeployments } from "./deployment-lookup.ts";
+
+type PartitionUsage = {
+  readonly live: ReadonlyMap<string, number>;
+  readonly away: ReadonlySet<string>;
+  readonly releases: ReadonlyMap<string, readonly StoredRelease[]>;
+  readonly groups: readonly InvocationCount[];
+};
+
+/** The input is true if the caller also needs the release outcomes and the invocation counts. */
+export const READ_DEPLOYMENT_USAGE: PartitionJob<boolean, PartitionUsage> = { job: "deployment-use" };
+
+export async function localDeploymentUsage(
+  engine: EngineAccess,
+  unreachable: ReadonlySet<string> | undefined,
+  withReleases: boolean,
+): Promise<PartitionUsage> {
+  const { tables, store } = engine;
+  const services = withReleases ? [...tables.services.keys()] : [];
+  const usage = {
+    live: new Map(allDeployments(tables).map(({ id, live }) => [id, live])),
+    away: unreachable ?? new Set<string>(),
+    releases: new Map(services.map((name) => [name, releaseHistory(tables, name)?.releases ?? []])),
+    groups: withReleases ? store.countInvocations() : [],
+  };
+  // A crash could undo the completion of the last invocation on a deployment.
+  await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
+  return usage;
+}
+
+/** Combines the current rows of this partition with a snapshot of the other partitions. */
+export class DeploymentUsage implements ReleaseSource {
+  readonly tables: ReleaseSource["tables"];
+  readonly store: ReleaseSource["store"];
+  /** The partitions that did not respond. */
+  readonly unavailable: readonly number[];
+  readonly #engine: EngineAccess;
+  readonly #others: readonly PartitionUsage[];
+
+  /** `responses` has an element for each other partition. */
+  constructor(engine: EngineAccess, responses: ReadonlyArray<PartitionUsage | undefined>) {
+    const others = responses.filter((usage) => usage !== undefined);
+    this.tables = engine.tables;
+    this.store = {
+      countInvocations: () => [...engine.store.countInvocations(), ...others.flatMap(({ groups }) => groups)],
+    };
+    this.unavailable = engine.tables.partitions.others.filter((_, index) => responses[index] === undefined);
+    this.#engine = engine;
+    this.#others = others;
+  }
+
+  /** Returns the number of in-flight invocations that are pinned to a deployment. */
+  live({ id, live }: Readonly<DeploymentRow>): number {
+    return this.#others.reduce((sum, usage) => sum + (usage.live.get(id) ?? 0), live);
+  }
+
+  isUnreachableElsewhere(id: string): boolean {
+    return this.#others.some(({ away }) => away.has(id));
+  }
+
+  releasesElsewhere(service: string): readonly StoredRelease[] {
+    return this.#others.flatMap(({ releases }) => releases.get(service) ?? []);
+  }
+
+  health(): ReturnType<EngineAccess["health"]> {
+    return this.#engine.health();
+  }
+
+  /** Throws unless all partitions have responded. */
+  whole(): this {
+    const [partition] = this.unavailable;
+    if (partition === undefined) return this;
+    const hint = "Nothing was changed. Run holdfast health to find the cause, and then retry.";
+    throw new HoldfastError("partition-unavailable", { partition }, { hint });
+  }
+}
+
+export async function deploymentUsage(engine: EngineAccess, withReleases = false): Promise<DeploymentUsage> {
+  const responses = engine.tables.partitions.others.map((each) =>
+    tryJob(engine, each, READ_DEPLOYMENT_USAGE, withReleases),
+  );
+  return new DeploymentUsage(engine, await Promise.all(responses));
+}
+
+/** Returns the use that a removal must respect. Without force, it throws unless all partitions respond. */
+export async function usageBeforeRemoval(engine: EngineAccess, force: boolean): Promise<DeploymentUsage> {
+  for (;;) {
+    const { configVersion } = engine.tables.partitions;
+    const usage = await deploymentUsage(engine);
+    if (force) return usage;
+    usage.whole();
+    // A deployment that was replaced in the meantime may have received calls after it was counted.
+    if (engine.tables.partitions.configVersion === configVersion) return usage;
+  }
+}
+
+/** Proposes the removal of a deployment. The state machine checks only the invocations of this partition. */
+export async function proposeRemoval(
+  engine: EngineAccess,
+  usage: DeploymentUsage,
+  id: string,
+  force: boolean,
+): Promise<ApplyOutcome> {
+  const row = engine.tables.deployments.get(id);
+  // Without force, the state machine rejects the removal of any deployment that receives new calls.
+  const problem = force && row !== undefined ? await reactivatedNameProblem(engine, row) : undefined;
+  if (problem !== undefined) return { ok: false, code: "deployment-in-use", message: problem };
+  if (force || row === undefined || usage.live(row) === row.live)
+    return await engine.propose({ kind: "remove-deployment", id, force });
+  const pinned = countNoun(usage.live(row), "in-flight invocation is", "in-flight invocations are");
+  const message = `${id} is in use: ${pinned} pinned to it, and would be paused if it were removed. First wait for it to drain or resume its invocations on another deployment. To remove it anyway, use force`;
+  return { ok: false, code: "deployment-in-use", message };
+}

@@ -1,0 +1,334 @@
+/** Registers deployments, and describes a deployment and the changes that its registration makes. */
+
+import { validateHeaderName, validateHeaderValue } from "node:http";
+
+import {
+  findDeploymentByUrl,
+  IN_PROCESS_SCHEME,
+  releaseHistory,
+  deployedRelease,
+  type DeploymentRow,
+  type ReleaseRequest,
+  type StoredRelease,
+  type Tables,
+} from "@holdfast/engine";
+import {
+  HoldfastError,
+  type DeploymentInfo,
+  type EndpointManifest,
+  type RegisterDeploymentResponse,
+  type ServiceChange,
+  type ServiceManifest,
+  type TriggerChange,
+  redactAddress,
+} from "@holdfast/protocol";
+
+import { invalidRequest, isConnectionHeader, toIso } from "../../../base/index.ts";
+import { rejectionError } from "../../../ingress/index.ts";
+import { declaredWarnings, type EngineAccess } from "../../../runtime/index.ts";
+import { releasesOf, type ReleaseSource } from "../history/releases.ts";
+import { compareTriggers } from "../triggers/compare.ts";
+import { declaredRenames, renamedRuleWarnings } from "../triggers/renamed-rules.ts";
+import { callsWithoutHandler } from "./calls-without-handler.ts";
+import { DeploymentChanges } from "./deployment-changes.ts";
+import { autoUpgradeHandlers, activationError } from "./deployment-lookup.ts";
+import { deploymentUsage, type DeploymentUsage } from "./deployment-usage.ts";
+
+export type Registration = {
+  readonly additionalHeaders?: ReadonlyMap<string, string> | undefined;
+  readonly metadata?: ReadonlyMap<string, string> | undefined;
+  readonly force?: boolean | undefined;
+  readonly breaking?: boolean | undefined;
+  readonly dryRun?: boolean | undefined;
+  readonly release?: ReleaseRequest;
+};
+
+export async function registerEndpoint(
+  engine: EngineAccess,
+  deployments: DeploymentChanges,
+  url: string,
+  input: Registration,
+  onCodeReplaced: (deployment: string) => void,
+): Promise<RegisterDeploymentResponse> {
+  const ownHeaders = input.additionalHeaders ?? new Map<string, string>();
+  requireHeaders(ownHeaders, "additionalHeaders");
+  const { force = false, breaking = false, dryRun = false, release } = input;
+  const usage = await deploymentUsage(engine, true);
+  // A real registration proceeds without a partition, and its response then reports that partition.
+  if (dryRun) usage.whole();
+  const { outcome, changes, triggers, before } = await deployments.change(
+    () => findDeploymentByUrl(engine.tables, url),
+    async (known) => {
+      // Omitted options keep their values, so registering the same address again changes nothing.
+      const headers =
+        input.additionalHeaders === undefined ? (known?.headers ?? {}) : Object.fromEntries(ownHeaders);
+      const metadata =
+        input.metadata === undefined ? (known?.metadata ?? {}) : Object.fromEntries(input.metadata);
+      const manifest = await engine.discover(url, headers, {
+        isLambda: known?.manifest.restate?.lambda !== undefined,
+      });
+      return async () => ({
+        ...changesOf(
+          usage,
+          manifest,
+          known?.id,
+          await compareTriggers(engine, { services: manifest.services, deployment: known?.id }),
+        ),
+        before: known && releaseOf(engine.tables, known),
+        outcome: await engine.propose({
+          kind: "register-deployment",
+          id: engine.deploymentId(),
+          url,
+          manifest,
+          metadata,
+          headers,
+          force,
+          breaking,
+          dryRun,
+          ...(release && { release }),
+        }),
+      });
+    },
+  );
+  if (!outcome.ok) {
+    const details =
+      outcome.code === "breaking-change" ? { url, changes, ...(triggers && { triggers }) } : { url };
+    throw release?.intent === undefined
+      ? rejectionError(outcome, details)
+      : activationError(outcome, details);
+  }
+  const row = engine.tables.deployments.get(outcome.detail?.id ?? "");
+  const replaced =
+    row !== undefined && before !== undefined && releaseOf(engine.tables, row)?.number !== before.number;
+  if (row !== undefined && !dryRun && (replaced || (force && outcome.detail?.existed === true)))
+    onCodeReplaced(row.id);
+  const created = outcome.detail?.existed !== true && !dryRun;
+  return {
+    ...(row === undefined ? {} : { deployment: deploymentInfo(usage, row) }),
+    created,
+    ...(replaced && { replaced }),
+    dryRun,
+    ...(row !== undefined && outcome.detail?.unchanged === true
+      ? { changes: noChanges(usage, row) }
+      : { changes, ...(triggers && { triggers }) }),
+  };
+}
+
+/** Returns the deployment's release. All services of a deployment share the same release names, so the first service is used. */
+function releaseOf(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): StoredRelease | undefined {
+  return deployedRelease(releaseHistory(tables, manifest.services[0]?.name ?? ""), id);
+}
+
+/** `unreachable` is the set of unreachable deployments. */
+export function deploymentInfo(
+  usage: DeploymentUsage,
+  row: Readonly<DeploymentRow>,
+  unreachable: ReadonlySet<string> = new Set(usage.health().deploymentsUnreachable),
+): DeploymentInfo {
+  const { manifest } = row;
+  const isInProcess = row.url.startsWith(IN_PROCESS_SCHEME);
+  const isLatest = manifest.services.some(({ name }) => usage.tables.service(name)?.deployment === row.id);
+  const headers = Object.keys(row.headers);
+  const { label, reported } = releaseOf(usage.tables, row) ?? {};
+  const release = label ?? reported;
+  return {
+    id: row.id,
+    ...(isInProcess ? {} : { url: row.url }),
+    wire: isInProcess ? "in-process" : (manifest.wires[0] ?? "native"),
+    ...(release !== undefined && { release }),
+    sdk: manifest.sdk,
+    runtime: manifest.runtime,
+    createdAt: toIso(row.createdAt),
+    status: isLatest
+      ? "active"
+      : usage.live(row) > 0 || usage.unavailable.length > 0
+        ? "draining"
+        : "drained",
+    services: manifest.services.map(({ name, handlers }) => ({
+      name,
+      revision: row.revisions[name] ?? 0,
+      handlers: handlers.map((handler) => handler.name).toSorted(),
+    })),
+    activeInvocations: usage.live(row),
+    reachability: {
+      status: unreachable.has(row.id) || usage.isUnreachableElsewhere(row.id) ? "unreachable" : "reachable",
+    },
+    ...(headers.length === 0 ? {} : { additionalHeaders: headers }),
+    ...(Object.keys(row.metadata).length === 0 ? {} : { metadata: row.metadata }),
+  };
+}
+
+/**
+ * Builds the response to a repeated registration. Such a registration does not route calls back to an older deployment,
+ * because a replica of that version may register itself whenever it starts. The response includes a warning that explains
+ * how to switch back.
+ */
+function noChanges(
+  engine: ReleaseSource,
+  { id, manifest, revisions }: Readonly<DeploymentRow>,
+): ServiceChange[] {
+  return manifest.services.map((service) => {
+    const { name } = service;
+    return {
+      service: name,
+      change: "unchanged",
+      revision: revisions[name] ?? 0,
+      handlersAdded: [],
+      handlersRemoved: [],
+      warnings: standbyWarnings(engine, name, id),
+      ...scheduleWarningsOf(service),
+    };
+  });
+}
+
+/** Warns if new calls go to another deployment. The warning does not suggest activating a release that is known to be broken. */
+function standbyWarnings(engine: ReleaseSource, service: string, id: string): string[] {
+  const current = engine.tables.service(service)?.deployment ?? id;
+  if (current === id) return [];
+  const info = releasesOf(engine, service)?.releases.findLast(({ stored }) => stored.deployment === id)?.info;
+  const advice =
+    info?.health === "rolled-back" || info?.health === "failing"
+      ? `Release ${info.name} at this address stays on standby: ${info.healthReason}`
+      : `To route them to this address: holdfast deployments activate ${id}`;
+  return [`new calls still go to deployment ${current}. ${advice}`];
+}
+
+/** Describes the changes. The first service also gets the warnings about the triggers of services that the release lacks. */
+function changesOf(
+  engine: ReleaseSource,
+  { services }: EndpointManifest,
+  deployment: string | undefined,
+  triggers: readonly TriggerChange[],
+): Pick<RegisterDeploymentResponse, "changes" | "triggers"> {
+  const names = new Set(services.map(({ name }) => name));
+  const byService = Map.groupBy(triggers, ({ service }) =>
+    names.has(service) ? service : services[0]?.name,
+  );
+  const changes = services.map((service) => {
+    const change = changeOf(engine, service, deployment);
+    const warnings = byService.get(service.name)?.flatMap(({ warning }) => warning ?? []) ?? [];
+    return { ...change, warnings: [...change.warnings, ...warnings] };
+  });
+  return { changes, ...(triggers.length > 0 && { triggers }) };
+}
+
+/**
+ * Describes how the registration changes a service, compared with its newest revision. A different deployment counts as
+ * different code, even if it has the same handlers. `deployment` is the deployment that is currently registered at the
+ * address.
+ */
+function changeOf(
+  engine: ReleaseSource,
+  service: ServiceManifest,
+  deployment: string | undefined,
+): ServiceChange {
+  const known = engine.tables.service(service.name);
+  const names = service.handlers.map(({ name }) => name);
+  const knownNames = known === undefined ? [] : [...known.handlers.keys()];
+  const handlersAdded = names.filter((name) => !knownNames.includes(name));
+  const handlersRemoved = knownNames.filter((name) => !names.includes(name));
+  const isSame =
+    known !== undefined &&
+    known.deployment === deployment &&
+    JSON.stringify(known.manifest) === JSON.stringify(service);
+  return {
+    service: service.name,
+    change: known === undefined ? "added" : isSame ? "unchanged" : "updated",
+    revision: (known?.revision ?? 0) + 1,
+    handlersAdded,
+    handlersRemoved,
+    ...(autoUpgradeHandlers(service).length === 0 ? {} : { takingOver: autoUpgradeHandlers(service) }),
+    warnings: [
+      ...warningsOf(known?.manifest, service, handlersRemoved),
+      ...(handlersRemoved.length === 0 ? [] : callsWithoutHandler(engine, service)),
+      ...renameWarnings(engine, service, handlersAdded),
+      ...renamedRuleWarnings(engine.tables, declaredRenames(service)),
+    ],
+    ...scheduleWarningsOf(service),
+  };
+}
+
+/**
+ * An invocation's ID and its partition are derived from the name that was called, so two names cannot share a key. A
+ * verified delivery is looked up under each name, but only within one partition.
+ */
+function renameWarnings(
+  { tables }: ReleaseSource,
+  service: ServiceManifest,
+  handlersAdded: readonly string[],
+): string[] {
+  const isServed = (name: string): boolean => {
+    const [former = "", handler = ""] = name.split("/");
+    return tables.service(former)?.handlers.has(handler) === true;
+  };
+  const renamed = service.handlers
+    .filter(({ name, renamedFrom = [] }) => handlersAdded.includes(name) && renamedFrom.some(isServed))
+    .filter(({ verifies }) => verifies !== true || tables.partitions.placement !== undefined)
+    .map(({ name }) => `${service.name}/${name}`);
+  if (renamed.length === 0) return [];
+  return [
+    `a rename does not transfer idempotency keys to ${renamed.join(", ")}, so a call or webhook delivery that a former name ` +
+      "accepted runs again if it is retried under the new name. Switch a sender to the new name only when it has nothing to retry",
+  ];
+}
+
+function scheduleWarningsOf(service: ServiceManifest): Pick<ServiceChange, "scheduleWarnings"> {
+  const scheduleWarnings = declaredWarnings([service]);
+  return scheduleWarnings.length === 0 ? {} : { scheduleWarnings };
+}
+
+function warningsOf(
+  known: ServiceManifest | undefined,
+  service: ServiceManifest,
+  handlersRemoved: readonly string[],
+): readonly string[] {
+  const warnings = handlersRemoved.map((name) => `calls to ${service.name}/${name} would fail`);
+  if (known !== undefined && known.kind !== service.kind) {
+    warnings.push(`the kind of "${service.name}" would change from ${known.kind} to ${service.kind}`);
+  }
+  return warnings;
+}
+
+/**
+ * Validates a base URL. It must use http or https, and have no credentials or other parts that would be sent by accident.
+ * Removes trailing slashes from the path.
+ */
+export function readUrl(input: string, field = "url", isQueryAllowed = false): string {
+  const url = URL.parse(input);
+  if (url === null) throw invalidUrl(field, input, "must be a URL, such as http://localhost:9080");
+  if (url.protocol !== "http:" && url.protocol !== "https:")
+    throw invalidUrl(field, input, "must start with http:// or https://");
+  if (url.username !== "" || url.password !== "") {
+    const reason =
+      "must not contain a username or password; send credentials in an additional header instead";
+    throw invalidUrl(field, url.origin, reason);
+  }
+  if (url.hash !== "" || (url.search !== "" && !isQueryAllowed))
+    throw invalidUrl(field, input, `must not contain a ${isQueryAllowed ? "" : "query string or "}fragment`);
+  let end = url.pathname.length;
+  // A regular expression would take quadratic time for many slashes.
+  while (url.pathname[end - 1] === "/") end -= 1;
+  return url.origin + url.pathname.slice(0, end) + url.search;
+}
+
+function invalidUrl(field: string, url: string, reason: string): HoldfastError {
+  return invalidRequest(`"${field}" ${reason}`, {
+    field,
+    url: redactAddress(url.slice(0, 2_000)).slice(0, 200),
+  });
+}
+
+/** `field` is the name of the request field, for use in the error. */
+export function requireHeaders(headers: ReadonlyMap<string, string>, field: string): void {
+  for (const [name, value] of headers) {
+    if (isConnectionHeader(name)) {
+      throw invalidRequest(`"${field}.${name}" is a connection header, which only the server can set`);
+    }
+    try {
+      validateHeaderName(name);
+      validateHeaderValue(name, value);
+    } catch {
+      throw invalidRequest(`"${field}.${name}" is not a valid HTTP header`);
+    }
+  }
+}

@@ -1,0 +1,137 @@
+/** Detects problems with a running server, for `/health` and for the log. */
+
+import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
+import { formatDuration } from "@holdfast/protocol";
+
+import {
+  type MetricSample,
+  type ReloadingCertificate,
+  sample,
+  type ServerProblem,
+  toIso,
+} from "../../../base/index.ts";
+import type { EngineAccess } from "../../../runtime/index.ts";
+
+/** The minimum clock offset that is reported, in milliseconds. Users are unlikely to notice a smaller offset. */
+const CLOCK_AHEAD_MS_MIN = 60_000;
+const SERVICES_SHOWN = 5;
+const CERTIFICATE_ENDS_MS_MAX = 14 * 86_400_000;
+/**
+ * Short-lived certificates are renewed with a third of their lifetime left. With less than this fraction left, the renewal
+ * is overdue.
+ */
+const CERTIFICATE_ENDS_SHARE_MAX = 1 / 4;
+
+export function serverProblems(
+  engine: EngineAccess,
+  certificates: readonly ReloadingCertificate[] = [],
+): readonly ServerProblem[] {
+  const { status, reason, deploymentsUnreachable, deploymentRefusals, clockAheadMs } = engine.health();
+  const problems: ServerProblem[] =
+    status === "ok" || reason === undefined ? [] : [{ code: status, message: reason }];
+  for (const id of deploymentsUnreachable) {
+    const row = engine.tables.deployments.get(id);
+    // An unreachable deployment without in-flight invocations is not a problem. It may be an old version that was shut down.
+    if (row !== undefined && row.live > 0) problems.push(unreachable(row, deploymentRefusals?.get(id)));
+  }
+  problems.push(...rejectingWebhooks(engine));
+  if (clockAheadMs >= CLOCK_AHEAD_MS_MIN) problems.push(clockAhead(clockAheadMs));
+  for (const certificate of certificates) problems.push(...certificateProblems(certificate, Date.now()));
+  return problems;
+}
+
+/**
+ * Returns a key that identifies a problem. Most messages are excluded from the key, because they contain changing numbers.
+ * The message of a "degraded" problem is included, because it identifies the cause.
+ */
+export function problemKey({
+  code,
+  message,
+  deployment = "",
+  certificate = "",
+  receiver = "",
+  subscription,
+  partition,
+  webhook,
+}: ServerProblem): string {
+  if (webhook !== undefined) return `${code} ${webhook.service}/${webhook.handler}`;
+  return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : (subscription ?? partition ?? receiver)}`;
+}
+
+/** Returns the number of problems with each code. */
+export function measureProblems(problems: readonly ServerProblem[]): MetricSample[] {
+  // Always include one sample, so that a server without problems can be distinguished from one that is not being scraped.
+  const counts = new Map([["degraded", 0]]);
+  for (const { code } of problems) counts.set(code, (counts.get(code) ?? 0) + 1);
+  return [...counts].map(([code, count]) => sample("holdfast_problems", count, code));
+}
+
+/** `now` is the machine's time rather than the engine's, because clients compare with their own clocks. */
+export function certificateProblems(
+  { files, current, failure }: Pick<ReloadingCertificate, "files" | "current" | "failure">,
+  now: number,
+): readonly ServerProblem[] {
+  const { certFile } = files;
+  const { validFrom, validUntil } = current;
+  const problems: ServerProblem[] = [];
+  if (failure !== undefined) {
+    const message = `The new certificate was not loaded, so the previous one is still in use: ${failure}`;
+    problems.push({ code: "certificate-invalid", message, certificate: certFile });
+  }
+  const leftMs = validUntil - now;
+  const warnMs = Math.min(CERTIFICATE_ENDS_MS_MAX, (validUntil - validFrom) * CERTIFICATE_ENDS_SHARE_MAX);
+  const when = leftMs <= 0 ? "has expired, so clients reject it" : `expires in ${formatDuration(leftMs, 1)}`;
+  if (leftMs < warnMs) {
+    const message = `The certificate in ${certFile} ${when} (${toIso(validUntil)}). Renew it; the server reloads it automatically`;
+    problems.push({ code: "certificate-ends", message, certificate: certFile });
+  }
+  if (validFrom > now) {
+    const message = `The certificate in ${certFile} is not valid until ${toIso(validFrom)}. Clients reject it until then`;
+    problems.push({ code: "certificate-not-yet-valid", message, certificate: certFile });
+  }
+  return problems;
+}
+
+function unreachable(
+  { id, url, live, manifest }: Readonly<DeploymentRow>,
+  rejection: string | undefined,
+): ServerProblem {
+  const names = manifest.services.map(({ name }) => name);
+  const shown = names.slice(0, SERVICES_SHOWN).join(", ");
+  const services = names.length > SERVICES_SHOWN ? `${shown}, …` : shown;
+  const [where, wayOut] = url.startsWith(IN_PROCESS_SCHEME)
+    ? ["that ran in the engine's process", "Resume the invocations on another deployment"]
+    : [`at ${url}`, "Start their process, or change the deployment's address"];
+  const waiting = `${live} ${live === 1 ? "invocation needs" : "invocations need"} them`;
+  return {
+    code: "deployment-unavailable",
+    message:
+      rejection === undefined
+        ? `The handlers ${where} (${services}) are unreachable; ${waiting}. ${wayOut}`
+        : `The handlers ${where} (${services}) are running but reject requests from this server; ${waiting}. ${rejection}`,
+    deployment: id,
+  };
+}
+
+function rejectingWebhooks(engine: EngineAccess): ServerProblem[] {
+  return engine.verifications.rejections
+    .persistent(engine.now())
+    .filter(
+      ({ service, handler }) => engine.tables.service(service)?.handlers.get(handler)?.verifies === true,
+    )
+    .map(({ service, handler, count, firstAt, message }) => ({
+      code: "webhook-deliveries-rejected",
+      message: `The webhook ${service}/${handler} has rejected the last ${count} deliveries, and has accepted none since ${toIso(firstAt)}. Last error: ${message}`,
+      since: toIso(firstAt),
+      webhook: { service, handler },
+    }));
+}
+
+function clockAhead(aheadMs: number): ServerProblem {
+  return {
+    code: "clock-ahead",
+    message:
+      `The engine's clock is ${formatDuration(aheadMs, 1)} ahead of the system clock, because the system clock was set back ` +
+      "and the engine's clock never moves backward. Timers keep their full duration, but displayed times are ahead by that amount",
+  };
+}

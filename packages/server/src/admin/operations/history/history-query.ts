@@ -1,0 +1,89 @@
+/** Translates between the labels of the `/history` API and the names of stored series. */
+
+import {
+  SERIES_KINDS,
+  type HistoryFilter,
+  type HistoryPoint,
+  type HistorySeries,
+  type ReleaseMarker,
+  type SeriesKind,
+} from "@holdfast/protocol";
+
+import { OTHER_LABEL } from "../../../base/index.ts";
+import { SUMMED_KINDS } from "./interval.ts";
+import { LIVE_TIER, type Period } from "./resolution-tiers.ts";
+import type { SeriesSelector, Series } from "./series-reader.ts";
+import type { HistoryReading } from "./time-series-store.ts";
+import { forecastDepletion, findSlowdownRelease } from "./trends.ts";
+
+/** The number of characters of a key or step name that are used to distinguish series. */
+export const SERIES_NAME_LENGTH_MAX = 200;
+/** Programs that predate "backlog" do not expect it, so a request must ask for it. */
+const DEFAULT_KINDS = SERIES_KINDS.filter((kind) => kind !== "backlog");
+
+export type HistoryQuery = ({ readonly lastMs: number } | Pick<Period, "from" | "to">) & {
+  readonly [Name in "kinds" | "service" | "handler" | "key" | "by" | "points"]?:
+    | HistoryFilter[Name]
+    | undefined;
+};
+
+export function seriesSelector({
+  kinds = DEFAULT_KINDS,
+  service,
+  handler,
+  key,
+  by,
+}: HistoryQuery): SeriesSelector {
+  const shortKey = key?.slice(0, SERIES_NAME_LENGTH_MAX);
+  return (name) => {
+    const [kind = "", of = "", second] = name;
+    if (!kinds.includes(kind as SeriesKind) || (service !== undefined && of !== service)) return undefined;
+    if (shortKey !== undefined && (kind !== "queue" || second !== shortKey)) return undefined;
+    if (handler !== undefined && (kind === "queue" || second !== handler)) return undefined;
+    if (!SUMMED_KINDS.has(kind)) return name;
+    if (by === "server") return [kind];
+    if (by === "service") return [kind, of];
+    // As in `/metrics`, the handlers without their own series share one series.
+    return second === OTHER_LABEL && service === undefined ? [kind, OTHER_LABEL, OTHER_LABEL] : name;
+  };
+}
+
+export function seriesInfo(
+  { name, points, quantiles, overall }: Series,
+  releases: readonly ReleaseMarker[],
+  range: Omit<HistoryReading, "series">,
+): HistorySeries {
+  const [kind, service, second, third] = name as readonly [SeriesKind, ...string[]];
+  if (kind === "disk-free") {
+    const at = forecastDepletion(points);
+    return { kind, points, ...(at === undefined ? {} : { emptyAt: at }) };
+  }
+  const labels = { kind, ...(service !== undefined && { service }) };
+  if (kind === "queue") return { ...labels, key: second ?? "", ...(third ? { scope: third } : {}), points };
+  const series = {
+    ...labels,
+    ...(second !== undefined && { handler: second }),
+    ...(third !== undefined && { step: third }),
+    points: kind === "backlog" ? withAllSamples(points, range) : points,
+    ...(quantiles && { quantiles }),
+    ...(overall && { overall }),
+  };
+  if (kind !== "step" && kind !== "duration") return series;
+  const times = releases.flatMap((release) => (release.service === service ? [release.at] : []));
+  const slower = findSlowdownRelease(points, times, range.stepMs);
+  return slower === undefined ? series : { ...series, slower };
+}
+
+/**
+ * Sets each count to the number of sampling times in the interval. Samples of zero are not stored, and merged handlers share
+ * their sampling times, so the stored count would give a wrong mean.
+ */
+function withAllSamples(
+  points: readonly HistoryPoint[],
+  { now, stepMs }: Omit<HistoryReading, "series">,
+): HistoryPoint[] {
+  return points.map(([at, , sum]) => {
+    const elapsed = Math.floor(Math.max(0, now - at) / LIVE_TIER.stepMs) + 1;
+    return [at, Math.min(stepMs / LIVE_TIER.stepMs, elapsed), sum];
+  });
+}

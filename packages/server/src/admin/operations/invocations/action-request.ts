@@ -1,0 +1,144 @@
+/** Parses the body of an action request, using the action's entry in the protocol's action table. */
+
+import {
+  actionFields,
+  actionInfo,
+  HoldfastError,
+  isJsonObject,
+  parseDuration,
+  ACTION_NAMES,
+  KNOWN_OUTCOMES,
+  type ActionFieldKinds,
+  type ActionValues,
+  type InvocationAction,
+  type Verdict,
+} from "@holdfast/protocol";
+
+import {
+  boolean,
+  count,
+  type EncodedValue,
+  type FieldParser,
+  instant,
+  invalidRequest,
+  list,
+  oneOf,
+  readFields,
+  required,
+  storableValue,
+  text,
+  truncateForList,
+} from "../../../base/index.ts";
+
+/** The verdict of a deployment's code on each invocation's journal, by invocation id. */
+export type ReplayVerdicts = Map<
+  string,
+  {
+    readonly deployment: string;
+    readonly revision: number;
+    readonly journalLength: number;
+    readonly verdict: Verdict;
+  }
+>;
+
+/** The parsed type of each field kind. Times and durations are in milliseconds. */
+type ReadValues = Omit<ActionValues, "time" | "duration"> & {
+  readonly time: number;
+  readonly duration: number;
+};
+
+/**
+ * An action with its validated fields. The name of a duration field has the suffix "Ms". Bulk actions are stored in this
+ * form.
+ */
+export type ActionRequest = {
+  readonly action: InvocationAction;
+  /** If true, restarts from the failed step even if the invocation was restarted before. */
+  readonly repeat?: boolean;
+  /** For a move, the verdicts from `judgeMoves`. Never stored. */
+  readonly verdicts?: ReplayVerdicts;
+  /** For a large step result, the JSON that replaces `value`. Never stored. */
+  readonly encodedValue?: EncodedValue | undefined;
+} & {
+  readonly [
+    Each in ActionFieldKinds as Each["kind"] extends "duration" ? `${Each["name"]}Ms` : Each["name"]
+  ]?: ReadValues[Each["kind"]];
+};
+
+const READERS: { readonly [Kind in keyof ActionValues]: FieldParser<ReadValues[Kind]> } = {
+  text,
+  flag: boolean,
+  count,
+  time: instant,
+  duration: (value, path) => {
+    const delay = text(value, path);
+    const ms = parseDuration(delay);
+    if (ms === undefined) throw new HoldfastError("delay-invalid", { delay });
+    return ms;
+  },
+  value: storableValue,
+  deployment: text,
+  restartPoint: (value, path) =>
+    typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path),
+  step: readStep,
+  steps: list(readStep),
+  outcome: oneOf(...KNOWN_OUTCOMES),
+  stepChoice: oneOf("keep", "rerun"),
+  editedResult: (input, path) => {
+    const { command, step } = readFields(input, { command: count, step: text, value: storableValue }, path);
+    const value = required((input as { readonly value?: unknown }).value, `${path}.value`);
+    if (step === undefined) return { command: required(command, `${path}.command`), value };
+    if (command === undefined) return { step, value };
+    throw invalidRequest(`specify "${path}.command" or "${path}.step", not both`, { field: path });
+  },
+  patch: (value, path) => {
+    if (isJsonObject(value)) return storableValue(value, path) as ReadValues["patch"];
+    throw notPatch(path);
+  },
+};
+
+function readStep(step: unknown, path: string): string | number {
+  return typeof step === "string" ? step : count(step, path);
+}
+
+function notPatch(path: string): HoldfastError {
+  return invalidRequest(`"${path}" must be an object with the fields to change`, { field: path });
+}
+
+/** Returns the parsers for an action's fields, for use with `readFields`. */
+export function actionShape(
+  action: InvocationAction,
+  about: "one" | "many",
+): Readonly<Record<string, FieldParser<unknown>>> {
+  return Object.fromEntries(actionFields(action, about).map(([name, { kind }]) => [name, READERS[kind]]));
+}
+
+export function readAction(action: InvocationAction, body: unknown): ActionRequest {
+  oneOf(...ACTION_NAMES)(action, "action");
+  const read = readFields(body, actionShape(action, "one"));
+  const request: Record<string, unknown> = { action };
+  for (const [name, { kind, isRequired = false }] of actionFields(action, "one")) {
+    const input = (body as Record<string, unknown> | undefined)?.[name];
+    // A "value" field accepts null, which other fields treat as absent. Reject a null patch, so that this mistake does not
+    // restart the invocation with unchanged input.
+    if (kind === "patch" && input === null) throw notPatch(name);
+    const value = kind === "value" ? input : read[name];
+    if (isRequired) required(value, name);
+    if (value !== undefined) request[kind === "duration" ? `${name}Ms` : name] = value;
+  }
+  const [one = "", other = "", why] = actionInfo(action).notBoth ?? [];
+  if (one in read && other in read)
+    throw invalidRequest(`specify "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
+  if ("input" in request && "patch" in request) throw invalidRequest('specify "input" or "patch", not both');
+  const { keep, rerun = [], repeatSteps = [] } = request as ActionRequest;
+  const kept = new Set(keep);
+  const both = [...rerun, ...repeatSteps].find((step) => kept.has(step));
+  if (both !== undefined)
+    throw invalidRequest(
+      `specify step ${truncateForList(JSON.stringify(both))} in "keep" or "rerun", not both`,
+      {
+        field: "rerun",
+      },
+    );
+  return request as ActionRequest;
+}

@@ -1,0 +1,178 @@
+/** Groups the failures of a period, and finds the release that introduced each group. */
+
+import { releaseHistory, deployedRelease, type StoredRelease, type Tables } from "@holdfast/engine";
+import {
+  maskMessageValues,
+  type EndpointManifest,
+  type FailureGroupInfo,
+  type FailureReport,
+} from "@holdfast/protocol";
+import {
+  mergeFailures,
+  type FailureGroup,
+  type FailureQuery,
+  type FoundFailures,
+  type InvocationCount,
+} from "@holdfast/storage";
+
+import { toIso } from "../../../base/index.ts";
+import { callAllPartitions, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { refreshStore } from "./invocation-counts.ts";
+
+const PARTS = 24;
+/**
+ * The maximum number of invocations examined. The store caches what it has read, so requests after the first take about a
+ * tenth of a second.
+ */
+const SCANNED_MAX = 50_000;
+
+type OwnFailures = {
+  readonly isUpToDate: boolean;
+  readonly found: FoundFailures;
+  readonly counts: readonly InvocationCount[];
+};
+
+export const GROUP_FAILURES: Procedure<FailureQuery, OwnFailures> = {
+  name: "admin.failures",
+  run: async (engine, query) => ({
+    isUpToDate: await refreshStore(engine),
+    found: await engine.store.findFailures(query),
+    counts: engine.store.countInvocations(),
+  }),
+};
+
+export async function failureReport(
+  engine: EngineAccess,
+  query: Omit<FailureQuery, "parts" | "limit">,
+): Promise<FailureReport> {
+  const { after, until } = query;
+  const all = await callAllPartitions(engine, GROUP_FAILURES, {
+    ...query,
+    parts: PARTS,
+    limit: SCANNED_MAX,
+    ...(engine.partitions === undefined ? {} : { isWhole: true }),
+  });
+  const [own, other] = all;
+  const found =
+    own !== undefined && other === undefined ? own.found : mergeFailures(all.map((each) => each.found));
+  const beginning = new FailureOrigins(
+    engine.tables,
+    found,
+    all.flatMap(({ counts }) => counts),
+  );
+  const last = latestRelease(engine.tables);
+  return {
+    after: toIso(after),
+    until: toIso(until),
+    // Do not attribute a failure to a release when filtering by tag. A subset, such as one customer's failures, does not
+    // show when the failure began.
+    items: found.groups.map((group) =>
+      groupInfo(group, query.tags === undefined ? beginning.of(group) : undefined),
+    ),
+    ...(last === undefined ? {} : { lastDeployment: { id: last.deployment, at: toIso(last.registeredAt) } }),
+    ...(found.completeFrom > after ? { completeSince: toIso(found.completeFrom) } : {}),
+    ...(all.every(({ isUpToDate }) => isUpToDate) ? {} : { isOld: true }),
+  };
+}
+
+/** Returns the newest release of any service, or undefined if there has been only one registration. */
+function latestRelease(tables: Tables): StoredRelease | undefined {
+  const releases = [...tables.services.keys()]
+    .flatMap((name) => releaseHistory(tables, name)?.releases ?? [])
+    .toSorted((a, b) => a.registeredAt - b.registeredAt);
+  const last = releases.at(-1);
+  const isEarlier = ({ deployment, registeredAt }: StoredRelease): boolean =>
+    deployment !== last?.deployment || registeredAt !== last.registeredAt;
+  return releases.some(isEarlier) ? last : undefined;
+}
+
+function groupInfo(group: FailureGroup, began: StoredRelease | undefined): FailureGroupInfo {
+  const { where, first, newest, deployments, ...same } = group;
+  return {
+    ...same,
+    ...(where === "" ? {} : { where }),
+    since: toIso(first),
+    newest: toIso(newest),
+    deployments: deployments
+      .filter(({ id }) => id !== "")
+      .toSorted((a, b) => a.first - b.first)
+      .map(({ id, count, first: since }) => ({ id, count, since: toIso(since) })),
+    ...(began === undefined ? {} : { newWith: { id: began.deployment, at: toIso(began.registeredAt) } }),
+  };
+}
+
+/**
+ * Finds the release that introduced a failure. Reports none unless the handler is known to have run without that failure
+ * before.
+ */
+class FailureOrigins {
+  readonly #tables: Tables;
+  readonly #completeFrom: number;
+  /** For each handler, the deployments on which it has completed invocations that are still retained. */
+  readonly #ran = new Map<string, Set<string>>();
+  /**
+   * Failure groups by handler and message. The command is ignored, because it is no longer known once the journal has been
+   * removed.
+   */
+  readonly #alike: ReadonlyMap<string, readonly FailureGroup[]>;
+
+  constructor(tables: Tables, { groups, completeFrom }: FoundFailures, counts: readonly InvocationCount[]) {
+    this.#tables = tables;
+    this.#completeFrom = completeFrom;
+    for (const { service, handler, status, deployment } of counts)
+      if (status === "completed") add(this.#ran, `${service}/${handler}`, deployment);
+    this.#alike = Map.groupBy(groups, messageOf);
+  }
+
+  of(group: FailureGroup): StoredRelease | undefined {
+    const { service, handler, first, byRequest } = group;
+    const history = releaseHistory(this.#tables, service);
+    if (byRequest === true || history === undefined) return undefined;
+    const seenOn = (this.#alike.get(messageOf(group)) ?? [])
+      .flatMap(({ deployments }) => deployments.filter(({ id }) => id !== ""))
+      .map((seen) =>
+        history.releases.findLastIndex(
+          ({ deployment, registeredAt }) => deployment === seen.id && registeredAt <= seen.first,
+        ),
+      );
+    // This is -1 if the failure also occurred on a release that is not in the history.
+    const index = Math.min(...seenOn);
+    const began = history.releases[index];
+    if (began === undefined || first < began.registeredAt || this.#completeFrom > began.registeredAt)
+      return undefined;
+    const before = history.releases.slice(0, index);
+    const ran = this.#ran.get(`${service}/${handler}`);
+    const wasCalled = ({ handlers }: StoredRelease): boolean =>
+      handlers.some((own) => own.handler === handler);
+    const wasFine = before.some(
+      (release) =>
+        ran?.has(release.deployment) === true && (release.reconstructed === true || wasCalled(release)),
+    );
+    const manifests = before.flatMap((release) =>
+      deployedRelease(history, release.deployment) === release
+        ? (this.#tables.deployments.get(release.deployment)?.manifest ?? [])
+        : [],
+    );
+    const isNewHandler =
+      manifests.length > 0 &&
+      !before.some(wasCalled) &&
+      manifests.every((manifest) => !hasHandler(manifest, service, handler));
+    return isNewHandler || wasFine ? began : undefined;
+  }
+}
+
+function messageOf({ service, handler, message }: FailureGroup): string {
+  return JSON.stringify([service, handler, maskMessageValues(message)]);
+}
+
+function hasHandler({ services }: EndpointManifest, service: string, handler: string): boolean {
+  return services.some(
+    ({ name, handlers }) => name === service && handlers.some((own) => own.name === handler),
+  );
+}
+
+function add(map: Map<string, Set<string>>, name: string, value: string): void {
+  const known = map.get(name);
+  if (known === undefined) map.set(name, new Set([value]));
+  else known.add(value);
+}

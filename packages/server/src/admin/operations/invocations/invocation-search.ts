@@ -1,0 +1,518 @@
+/**
+ * Lists invocations in any order that the store supports, by merging the rows of the latest checkpoint with all changes
+ * since. A row in memory overrides the stored row, including when it marks a deletion.
+ */
+
+import {
+  invocationColumns,
+  failureGroupId,
+  observedFailure,
+  mayHaveFailed,
+  newestFailure,
+  type Invocation,
+  type InvocationColumns,
+  type Tables,
+} from "@holdfast/engine";
+import {
+  hasTags,
+  HoldfastError,
+  INVOCATION_FILTERS,
+  WAIT_REASONS,
+  INVOCATION_STATUSES,
+  parseDuration,
+  parseTagFilter,
+  TAGS_MAX,
+  type FilterKind,
+  type FilterName,
+  type InvocationFilter,
+  type Page,
+  type Tags,
+  truncateText,
+  TAG_NAME_PATTERN,
+  TAG_NAME_RULE,
+} from "@holdfast/protocol";
+import {
+  compareInvocations,
+  comparePositions,
+  meetsConditions,
+  sortPosition,
+  tagSearchStrings,
+  type InvocationConditions,
+  type InvocationOrder,
+  type InvocationCursor,
+  type SearchQuery,
+} from "@holdfast/storage";
+
+import {
+  count,
+  type FieldParser,
+  instant,
+  invalidRequest,
+  list,
+  oneOf,
+  PAGE_BYTES_MAX,
+  readFields,
+  record,
+  text,
+} from "../../../base/index.ts";
+import type { EngineAccess, WaitContext } from "../../../runtime/index.ts";
+import { mergePartitionPages, type PartitionPage } from "../pagination/merge-pages.ts";
+import { waitContextOf } from "./invocation-view.ts";
+import { currentColumns, loadReasonContext, type WaitReasonContext } from "./wait-reason-context.ts";
+
+/** A filter with times and durations in milliseconds. */
+export type ParsedFilter = Omit<InvocationFilter, ReadAsNumber> & {
+  readonly [Name in ReadAsNumber]?: number;
+};
+type ReadAsNumber = "createdAfter" | "createdBefore" | "longerThan" | "shorterThan";
+
+/** A filter, plus the context needed to compute reasons if the filter uses them. */
+export type SearchFilter = ParsedFilter & Partial<WaitReasonContext>;
+
+/** Converts an invocation to its page items. The items must not reference the row, which may be megabytes in size. */
+export type ToPageItems<Item> = (context: WaitContext, row: Readonly<Invocation>) => readonly Item[];
+
+const IDS_MAX = 1_000;
+/**
+ * The maximum number of stored rows to read for one page. Many rows may have changed since the checkpoint and no longer
+ * match.
+ */
+const ROWS_SEEN_MAX = 5_000;
+/** The number of stored rows that `eachMatch` reads at a time. */
+const MATCHES_PAGE = 1_000;
+/** The number of rows to read between pauses. */
+const STEP_ROWS = 20;
+
+/** Parsers for filter values in JSON. */
+const READERS: Readonly<Record<FilterKind, FieldParser<unknown>>> = {
+  text,
+  texts: list(text),
+  tags: (value, path) => {
+    const tags = [...record(text)(value, path)];
+    // An empty set of tags would match everything. The limit is doubled, because an invocation has both handler tags and
+    // operator tags.
+    if (tags.length === 0 || tags.length > 2 * TAGS_MAX)
+      throw invalidRequest(`"${path}" must have between 1 and ${2 * TAGS_MAX} tags`, { field: path });
+    return Object.fromEntries(tags.map(([name, wanted]) => [tagName(name, path), wanted]));
+  },
+  statuses: list(oneOf(...INVOCATION_STATUSES)),
+  reasons: list(oneOf(...WAIT_REASONS)),
+  result: oneOf("success", "failure"),
+  time: instant,
+  duration: (value, path) => {
+    const ms = parseDuration(text(value, path));
+    if (ms === undefined) throw invalidRequest(`"${path}" must be a duration such as 5s`, { field: path });
+    return ms;
+  },
+};
+
+export const FILTER_NAMES = Object.keys(INVOCATION_FILTERS) as readonly FilterName[];
+const FILTER_FIELDS = Object.fromEntries(
+  Object.entries(INVOCATION_FILTERS).map(([name, { kind }]) => [name, READERS[kind]]),
+);
+
+/** Reads a filter from query parameters, where lists are separated by commas. */
+export function readQueryFilter(query: Readonly<Partial<Record<FilterName, string>>>): ParsedFilter {
+  const { ids, status, reason, tags, ...rest } = query;
+  const lists = Object.entries({ ids, status, reason }).flatMap(([name, input]) =>
+    input === undefined ? [] : [[name, input.split(",")]],
+  );
+  return readFilter({ ...rest, ...Object.fromEntries(lists), ...readQueryTags(tags) }, "");
+}
+
+export function readQueryTags(input: string | undefined): { readonly tags?: Tags } {
+  if (input === undefined) return {};
+  const tags = parseTagFilter(input);
+  if (tags !== undefined) return { tags };
+  throw invalidRequest(
+    '"tags" must have the form customer=ada,region=eu. Use each name once, and escape a comma in a value with a backslash',
+    { field: "tags" },
+  );
+}
+
+export function readFilter(value: unknown, path: string): ParsedFilter {
+  const filter = readFields(value, FILTER_FIELDS, path) as ParsedFilter;
+  if ((filter.ids?.length ?? 0) > IDS_MAX) {
+    throw new HoldfastError("limit-exceeded", {
+      what: `"${path === "" ? "ids" : `${path}.ids`}"`,
+      name: "ids per filter",
+      limit: IDS_MAX,
+    });
+  }
+  return filter;
+}
+
+/** Specifies what to list, and the page size. */
+export type PageRequest = {
+  readonly filter: ParsedFilter;
+  /** Default: newest first. */
+  readonly order?: InvocationOrder;
+  readonly limit: number;
+  readonly cursor?: string | undefined;
+};
+
+type Search = Required<Omit<PageRequest, "cursor" | "filter">> & {
+  readonly filter: SearchFilter;
+  readonly after: InvocationCursor | undefined;
+};
+
+/** Adds the reason context to the filter if the filter or the caller needs it. */
+export async function withReasons(
+  engine: EngineAccess,
+  filter: SearchFilter,
+  isNeeded = filter.reason !== undefined,
+): Promise<SearchFilter> {
+  return isNeeded && filter.reachable === undefined
+    ? { ...filter, ...(await loadReasonContext(engine)) }
+    : filter;
+}
+
+/** Merges the results of `findPartitionPage` in all partitions. */
+export function mergeInvocationPage<Item>(
+  runs: ReadonlyArray<PartitionPage<InvocationCursor, Item>>,
+  { limit, order = "newest" }: PageRequest,
+): Page<Item> {
+  return mergePartitionPages(
+    runs,
+    limit,
+    (a, b) => comparePositions(order, a, b),
+    (position) => encodeCursor(order, position),
+  );
+}
+
+/**
+ * Returns this partition's rows for a page: at most `limit` rows after `cursor`. A page may be short or empty and still have a
+ * next page. Use `eachMatch` to get all matches.
+ *
+ * Records are applied during the search. An invocation's position in a time-based order never changes, so no invocation is
+ * listed twice. An invocation that matches throughout is never missed, because memory is read first, and a row that leaves
+ * memory in the meantime is in the store by then. When ordering by status, reason or deployment, an invocation can move to
+ * another page between two requests.
+ */
+export async function findPartitionPage<Item>(
+  engine: EngineAccess,
+  request: PageRequest,
+  show: ToPageItems<Item>,
+): Promise<PartitionPage<InvocationCursor, Item>> {
+  const { limit, cursor, order = "newest" } = request;
+  const isByReason = request.filter.reason !== undefined || order.startsWith("reason ");
+  const filter = await withReasons(engine, request.filter, isByReason);
+  const after = cursor === undefined ? undefined : decodeCursor(cursor, order);
+  const search = { filter, order, limit, after };
+  const found =
+    filter.ids === undefined
+      ? [await rowsInMemory(engine, search), await storedRows(engine, search)]
+      : [await rowsWithIds(engine, search, filter.ids)];
+  const rows = new Map(found.flatMap((each) => each.rows.map((row) => [row.place.id, row])));
+  const merged = [...rows.values()].toSorted((a, b) => comparePositions(order, a.place, b.place));
+  // If either list was truncated, the merged list is complete only up to that point.
+  const [end] = found.flatMap((each) => each.end ?? []).toSorted((a, b) => comparePositions(order, a, b));
+  const complete =
+    end === undefined ? merged : merged.filter(({ place }) => comparePositions(order, place, end) <= 0);
+  const shown = complete.slice(0, limit);
+  const context = await waitContextOf(
+    engine,
+    shown.map(({ place: { id }, status }) => ({ id, status })),
+  );
+  const listed: Array<{ readonly place: InvocationCursor; readonly items: readonly Item[] }> = [];
+  let next = complete.length > limit ? shown.at(-1)?.place : end;
+  let bytes = 0;
+  for (const [index, { place }] of shown.entries()) {
+    const row = await matchingRow(engine, filter, place.id);
+    const items = row === undefined ? [] : show(context, row);
+    listed.push({ place, items });
+    for (const item of items) bytes += JSON.stringify(item).length;
+    if (bytes < PAGE_BYTES_MAX || index === shown.length - 1) continue;
+    next = place;
+    break;
+  }
+  return { rows: listed, end: next };
+}
+
+/** A matching invocation, as of the time it was found. */
+export type InvocationMatch = { readonly id: string; readonly columns: InvocationColumns };
+
+/**
+ * Yields every match once, in batches and in no particular order. It is used for bulk actions and counts. It reads the rows
+ * in memory only once, whereas `findPartitionPage` reads them for each page. Invocations created during the scan are omitted.
+ */
+export async function* eachMatch(
+  engine: EngineAccess,
+  filter: SearchFilter,
+): AsyncGenerator<readonly InvocationMatch[], void, void> {
+  const { invocations } = engine.tables;
+  const createdBefore = Math.min(engine.now() + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
+  const wanted = await withReasons(engine, { ...filter, createdBefore });
+  if (filter.ids !== undefined) {
+    yield await matchesAmong(engine, wanted, filter.ids);
+    return;
+  }
+  const seen = new Set<string>();
+  const found: InvocationMatch[] = [];
+  await scanMemory(engine, wanted, {
+    see: (id) => seen.add(id),
+    add: (id, columns) => found.push({ id, columns }),
+  });
+  yield found;
+  let after: InvocationCursor | undefined;
+  for (let isLast = false; !isLast;) {
+    const hits = await engine.store.searchInvocations(storeQuery(wanted, "newest", after, MATCHES_PAGE));
+    isLast = hits.length < MATCHES_PAGE;
+    const last = hits.at(-1);
+    if (last !== undefined) after = sortPosition("newest", last.id, last.columns);
+    const matching: InvocationMatch[] = [];
+    for (const [index, { id, columns }] of hits.entries()) {
+      if (index % STEP_ROWS === 0 || needsRow(wanted)) await engine.pause();
+      if (seen.has(id)) continue;
+      // If the invocation has changed since the checkpoint, the newer row is in memory.
+      const row = needsRow(wanted) ? invocations.get(id) : invocations.peek(id);
+      if (
+        row === undefined
+          ? !needsRow(wanted) && matchesColumns(wanted, id, columns)
+          : matches(engine.tables, wanted, row)
+      )
+        matching.push({ id, columns: row === undefined ? columns : currentColumns(wanted, row) });
+    }
+    yield matching;
+  }
+}
+
+/** A comparator for the default list order, newest first. */
+export function newestMatchFirst(a: InvocationMatch, b: InvocationMatch): number {
+  return compareInvocations("newest", a, b);
+}
+
+type SortedRow = { readonly place: InvocationCursor; readonly status: string };
+
+type Rows = {
+  readonly rows: readonly SortedRow[];
+  /** The last position that was checked, if there may be more rows after it. */
+  readonly end: InvocationCursor | undefined;
+};
+
+type ScanVisitor = {
+  /** Called for each row in memory, including deleted rows. */
+  readonly see?: (id: string) => void;
+  /** Called for each matching row. */
+  readonly add: (id: string, columns: InvocationColumns) => void;
+};
+
+async function scanMemory(
+  engine: EngineAccess,
+  filter: SearchFilter,
+  { see, add }: ScanVisitor,
+): Promise<void> {
+  const { invocations } = engine.tables;
+  const isByRow = needsRow(filter);
+  await engine.pause();
+  const steps = invocations.inSteps((id, columns) => {
+    see?.(id);
+    // Rows at rest are encoded, and there are many of them. Decode a row only if necessary.
+    if (columns !== undefined && !isByRow) {
+      if (matchesColumns(filter, id, columns)) add(id, columns);
+      return;
+    }
+    if (columns !== undefined && !matchesColumns(filter, id, columns)) return;
+    const row = invocations.peek(id);
+    if (row !== undefined && matches(engine.tables, filter, row)) add(id, currentColumns(filter, row));
+  });
+  for (const _step of steps) await engine.pause();
+}
+
+async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
+  const byPlace = (a: InvocationCursor, b: InvocationCursor): number => comparePositions(order, a, b);
+  let found: SortedRow[] = [];
+  let isCut = false;
+  const keep = limit + 1;
+  const cut = (): void => {
+    found = found.toSorted((a, b) => byPlace(a.place, b.place));
+    if (found.length <= keep) return;
+    found = found.slice(0, keep);
+    isCut = true;
+  };
+  await scanMemory(engine, filter, {
+    add: (id, columns) => {
+      const position = sortPosition(order, id, columns);
+      if (position === undefined || (after !== undefined && byPlace(position, after) <= 0)) return;
+      found.push({ place: position, status: columns.status });
+      if (found.length >= 4 * keep + 1_000) cut();
+    },
+  });
+  cut();
+  return { rows: found, end: isCut ? found.at(-1)?.place : undefined };
+}
+
+async function storedRows(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
+  const rows: SortedRow[] = [];
+  let end = after;
+  const pageRows = limit + 1;
+  for (let seen = 0; seen < ROWS_SEEN_MAX; seen += pageRows) {
+    const hits = await engine.store.searchInvocations(storeQuery(filter, order, end, pageRows));
+    for (const { id, columns } of hits) {
+      const position = sortPosition(order, id, columns);
+      if (position === undefined) continue;
+      end = position;
+      const row = await matchingRow(engine, filter, id);
+      // A row that has changed since the checkpoint may sort elsewhere. The scan of memory has already found it.
+      if (
+        row !== undefined &&
+        position.sortValue === sortPosition(order, id, currentColumns(filter, row))?.sortValue
+      )
+        rows.push({ place: position, status: row.status });
+    }
+    if (hits.length < pageRows) return { rows, end: undefined };
+    if (rows.length > limit) break;
+  }
+  return { rows, end };
+}
+
+async function rowsWithIds(
+  engine: EngineAccess,
+  { filter, order, after }: Search,
+  ids: readonly string[],
+): Promise<Rows> {
+  const rows: SortedRow[] = [];
+  for (const { id, columns } of await matchesAmong(engine, filter, ids)) {
+    const position = sortPosition(order, id, columns);
+    if (position !== undefined && (after === undefined || comparePositions(order, position, after) > 0))
+      rows.push({ place: position, status: columns.status });
+  }
+  return { rows, end: undefined };
+}
+
+async function matchesAmong(
+  engine: EngineAccess,
+  filter: SearchFilter,
+  ids: readonly string[],
+): Promise<readonly InvocationMatch[]> {
+  const found: InvocationMatch[] = [];
+  for (const id of new Set(ids)) {
+    const row = await matchingRow(engine, filter, id);
+    if (row !== undefined) found.push({ id, columns: currentColumns(filter, row) });
+  }
+  return found;
+}
+
+/**
+ * Returns the current row, unless it no longer matches or exists. Pauses for each row, because a row can be megabytes in
+ * size.
+ */
+export async function matchingRow(
+  engine: EngineAccess,
+  filter: SearchFilter,
+  id: string,
+): Promise<Readonly<Invocation> | undefined> {
+  await engine.pause();
+  const row = engine.tables.invocations.get(id);
+  return row !== undefined && matches(engine.tables, filter, row) ? row : undefined;
+}
+
+function storeQuery(
+  filter: SearchFilter,
+  order: InvocationOrder,
+  after: InvocationCursor | undefined,
+  limit: number,
+): SearchQuery {
+  const {
+    ids: _ids,
+    awaited: _awaited,
+    tags,
+    scope,
+    idempotencyKey,
+    failureContains,
+    caller,
+    ...query
+  } = filter;
+  const texts = [scope, idempotencyKey, failureContains, caller, ...tagSearchStrings(tags)].filter(
+    (text) => text !== undefined,
+  );
+  return {
+    ...query,
+    ...(after === undefined ? {} : { after }),
+    ...(texts.length === 0 ? {} : { containing: texts }),
+    // Exclude successful invocations, because they retain no failure.
+    ...(failureContains === undefined ? {} : { exceptResult: "success" }),
+    order,
+    limit,
+  };
+}
+
+type Condition<Name extends FilterName> = (
+  wanted: NonNullable<ParsedFilter[Name]>,
+  row: Readonly<Invocation>,
+  tables: Tables,
+) => boolean;
+
+/**
+ * Conditions that need the whole row. The store can prefilter for them, because a matching row must contain the filter's
+ * strings. The store fully evaluates all other conditions, except `ids`.
+ */
+const ON_ROW: {
+  readonly [Name in Exclude<FilterName, keyof InvocationConditions | "ids">]: Condition<Name>;
+} = {
+  scope: (scope, { target }) => scope === target.scope,
+  tags: (tags, { extras }) => hasTags(extras?.tags, tags),
+  idempotencyKey: (key, { idempotencyKey }) => key === idempotencyKey,
+  failureContains: (wanted, row) =>
+    invocationColumns(row).result !== "success" && failureText(row).includes(wanted),
+  failureGroup: (id, row, tables) => {
+    const seen = observedFailure(row, () => tables.journalFromEnd(row));
+    return seen !== undefined && failureGroupId(row, seen) === id;
+  },
+  caller: (id, { source }) => source.kind === "invocation" && source.id === id,
+};
+
+function matches(tables: Tables, filter: SearchFilter, row: Readonly<Invocation>): boolean {
+  if (!matchesColumns(filter, row.id, currentColumns(filter, row))) return false;
+  return Object.entries(ON_ROW).every(([name, holds]) => {
+    const wanted = filter[name as FilterName];
+    return wanted === undefined || (holds as Condition<FilterName>)(wanted as never, row, tables);
+  });
+}
+
+function matchesColumns(filter: SearchFilter, id: string, columns: InvocationColumns): boolean {
+  const isFailing = filter.failureGroup === undefined || mayHaveFailed(columns);
+  return isFailing && (filter.ids?.includes(id) ?? true) && meetsConditions(filter, id, columns);
+}
+
+/** Returns true if the filter has conditions that need the whole row. */
+export function needsRow(filter: ParsedFilter): boolean {
+  return Object.keys(ON_ROW).some((name) => filter[name as FilterName] !== undefined);
+}
+
+function failureText(row: Readonly<Invocation>): string {
+  const { result } = row;
+  return result?.kind === "failure" ? result.failure.message : (newestFailure(row)?.message ?? "");
+}
+
+/** The sort value is a string when sorting by a string field, and a number otherwise. */
+function readSortValue(value: unknown): number | string {
+  return typeof value === "string" ? value : count(value, "cursor");
+}
+
+function encodeCursor(order: InvocationOrder, { sortValue, createdAt, id }: InvocationCursor): string {
+  return Buffer.from(JSON.stringify([order, sortValue, createdAt, id])).toString("base64url");
+}
+
+function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor {
+  let parts: unknown;
+  try {
+    parts = JSON.parse(Buffer.from(cursor, "base64url").toString());
+  } catch {
+    throw invalidRequest('"cursor" was not issued by this server', { field: "cursor" });
+  }
+  const [input, sortValue, createdAt, id] = Array.isArray(parts) ? (parts as unknown[]) : [];
+  if (input !== order)
+    throw invalidRequest('"cursor" does not match the requested sort order', { field: "cursor" });
+  return {
+    sortValue: readSortValue(sortValue),
+    createdAt: count(createdAt, "cursor"),
+    id: text(id, "cursor"),
+  };
+}
+
+/** Validates a tag name in a request. Throws if it is invalid. */
+export function tagName(name: string, field: string): string {
+  if (TAG_NAME_PATTERN.test(name)) return name;
+  throw invalidRequest(`"${truncateText(name, 100)}" is not a valid tag name: ${TAG_NAME_RULE}`, { field });
+}

@@ -1,0 +1,223 @@
+/** Converts invocations to their admin API representation. */
+
+import {
+  newestFailure,
+  nextRetryTime,
+  splitStreamKey,
+  timerDue,
+  hasTimedOut,
+  type Invocation,
+  type InvocationEvent as EngineEvent,
+  endedByRequest,
+  neverReachedHandler,
+  type Tables,
+} from "@holdfast/engine";
+import {
+  pickFlowControl,
+  queueingToOptions,
+  type InvocationDetail,
+  type InvocationEvent,
+  type InvocationSummary,
+  type InvokedBy,
+  detectEngineStop,
+  type JournalEntryInfo,
+} from "@holdfast/protocol";
+
+import {
+  DETAILED_LENGTH_MAX,
+  LISTED_LENGTH_MAX,
+  toIso,
+  truncateForDetail,
+  truncateForList,
+} from "../../../base/index.ts";
+import {
+  attemptFailure,
+  type EngineAccess,
+  failureInfo,
+  releaseName,
+  targetText,
+  type WaitContext,
+  waitingFor,
+  waitReason,
+} from "../../../runtime/index.ts";
+import { journalPage, PAGE_ENTRIES_MAX } from "../journal/journal-page.ts";
+import { JournalSummary } from "../journal/journal-summary.ts";
+import { previewValue } from "../values/value-preview.ts";
+
+/** The maximum length of each string, and the maximum number of waits shown. */
+type DisplayLimits = { readonly lengthMax: number; readonly waitsMax: number };
+const LISTED: DisplayLimits = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 100 };
+const DETAILED: DisplayLimits = { lengthMax: DETAILED_LENGTH_MAX, waitsMax: 1_000 };
+
+/** Builds the wait context, which includes asking running handlers what they are waiting for. */
+export async function waitContextOf(
+  engine: EngineAccess,
+  rows: ReadonlyArray<{ readonly id: string; readonly status: string }>,
+): Promise<WaitContext> {
+  const running = rows.filter(({ status }) => status === "running").map(({ id }) => id);
+  return {
+    tables: engine.tables,
+    now: engine.now(),
+    unreachable: new Set(engine.health().deploymentsUnreachable),
+    awaited: await engine.askWhatFor(running),
+  };
+}
+
+export function invocationSummary(
+  context: WaitContext,
+  row: Readonly<Invocation>,
+  { lengthMax, waitsMax } = LISTED,
+): InvocationSummary {
+  const { target } = row;
+  const waits = waitingFor(context, row);
+  const reason = waitReason(context, row);
+  const failure = newestFailure(row);
+  return {
+    id: row.id,
+    target: targetText(target),
+    service: target.service,
+    handler: target.handler,
+    ...(target.kind === "plain" ? {} : { key: truncateForList(target.key) }),
+    ...pickFlowControl(target),
+    ...(row.extras?.queueing === undefined ? {} : { queue: queueingToOptions(row.extras.queueing) }),
+    ...(row.extras?.tags === undefined ? {} : { tags: row.extras.tags }),
+    status: row.status,
+    createdAt: toIso(row.createdAt),
+    modifiedAt: toIso(row.modifiedAt),
+    ...timeField("scheduledAt", row.scheduledAt),
+    ...timeField("startedAt", row.startedAt),
+    ...timeField("deadline", row.extras?.deadline === undefined ? 0 : timerDue(row.extras.deadline)),
+    ...timeField("completedAt", row.completedAt),
+    ...(row.deployment === undefined ? {} : { deployment: row.deployment }),
+    attempt: row.attempt,
+    retryCount: row.retryCount,
+    ...timeField("nextRetryAt", nextRetryTime(context.tables, row)),
+    ...(failure === undefined ? {} : { lastFailure: attemptFailure(failure, lengthMax) }),
+    ...(reason === undefined ? {} : { reason }),
+    ...(waits.length === 0 ? {} : { waitingFor: waits.slice(0, waitsMax) }),
+    ...(waits.length > waitsMax ? { waitingForCount: waits.length } : {}),
+    ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: truncateForList(row.idempotencyKey) }),
+    invokedBy: invokedBy(row),
+    ...(row.source.kind === "restart" ? { restartedFrom: row.source.id } : {}),
+    ...restartedAs(row),
+    ...(row.extras?.failureHandler === undefined ? {} : { failureHandler: row.extras.failureHandler }),
+    ...outcomeOf(row, lengthMax),
+    ...endedBy(row),
+    journalEntries: row.journalLength,
+    ...(row.extras?.ending?.calls ? { waitingForCallees: row.extras.ending.calls } : {}),
+    ...(row.cancelledInAttempt > 0 && !hasTimedOut(row) ? { cancelRequested: true } : {}),
+  };
+}
+
+/** Returns a snapshot as of the call, even though a long journal is read in steps between other work. */
+export async function invocationDetail(
+  engine: EngineAccess,
+  context: WaitContext,
+  row: Readonly<Invocation>,
+): Promise<InvocationDetail> {
+  const summary = invocationSummary(context, row, DETAILED);
+  const events = row.events.map(eventInfo);
+  const streams = row.extras?.streams?.map(({ key }) => splitStreamKey(key));
+  const release = releaseName(context.tables, row);
+  const rest = {
+    ...(release === undefined ? {} : { release }),
+    ...(row.result?.kind === "value" ? { value: previewValue(row.result.value) } : {}),
+    journalKept: row.journalLength > 0,
+    journalBytes: row.journalBytes,
+    breaks: row.breaks.map(({ why, from, to }) => ({ why, from: toIso(from), ...timeField("to", to) })),
+    ...(streams === undefined ? {} : { streams }),
+    ...timeField("retentionUntil", Math.max(row.keptUntil, row.extras?.restartableUntil ?? 0)),
+  };
+  const { lastFailure } = summary;
+  const facts = new JournalSummary([lastFailure, ...events.map(({ failure }) => failure)]);
+  const journal = await journalPage(engine, row, { from: 0, limit: PAGE_ENTRIES_MAX, see: facts.see });
+  return {
+    ...summary,
+    ...(lastFailure === undefined ? {} : { lastFailure: facts.placed(lastFailure) }),
+    journal: withCalleeEndings(engine.tables, journal),
+    events: events.map((event) =>
+      event.failure === undefined ? event : { ...event, failure: facts.placed(event.failure) },
+    ),
+    ...rest,
+    ...facts.found,
+  };
+}
+
+function outcomeOf(
+  { result }: Readonly<Invocation>,
+  lengthMax: number,
+): Pick<InvocationSummary, "result" | "failure"> {
+  if (result === undefined) return {};
+  if (result.kind !== "failure") return { result: "success" };
+  return { result: "failure", failure: failureInfo(result.failure, lengthMax) };
+}
+
+export function restartedAs({ events }: Readonly<Invocation>): Pick<InvocationSummary, "restartedAs"> {
+  const restart = events.findLast(({ kind }) => kind === "restarted");
+  return restart === undefined ? {} : { restartedAs: restart.code };
+}
+
+function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
+  switch (source.kind) {
+    case "ingress":
+      return { kind: "ingress" };
+    case "invocation":
+      return { kind: "invocation", id: source.id };
+    case "restart":
+    case "failure":
+      return { kind: source.kind, id: source.id };
+    case "schedule":
+      return { kind: "schedule", name: source.id };
+    case "subscription": {
+      const [id = "", topic = "", partition = "", offset = ""] = source.id.split("/");
+      return { kind: "subscription", id, topic, partition: Number(partition), offset };
+    }
+    case "outbox":
+      return { kind: "outbox", row: source.id };
+    case "event": {
+      const [name = "", ...id] = source.id.split(" ");
+      return { kind: "event", name, eventId: id.join(" ") };
+    }
+  }
+}
+
+function eventInfo(event: EngineEvent): InvocationEvent {
+  return {
+    at: toIso(event.at),
+    kind: event.kind,
+    detail: truncateForDetail(event.message),
+    afterEntry: event.afterEntry,
+    ...(event.count > 1 ? { count: event.count } : {}),
+    ...(event.kind === "attempt-failed" ? { failure: attemptFailure(event) } : {}),
+  };
+}
+
+/** Builds an optional time field. A time of 0 omits the field. */
+export function timeField<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
+  return time === 0 ? {} : ({ [name]: toIso(time) } as Record<Name, string>);
+}
+
+/** The status of a cancellation and of a kill. A cancelled handler that ends with another status has failed on its own. */
+const CONFLICT = 409;
+
+export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
+  if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT || hasTimedOut(row)) return {};
+  if (detectEngineStop(row.result.failure) === "killed") return { endedBy: "kill" };
+  // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
+  return row.cancelledInAttempt > 0 || (neverReachedHandler(row) && endedByRequest(row))
+    ? { endedBy: "cancel" }
+    : {};
+}
+
+/** Marks the calls whose callees were cancelled or killed. `journal` must start at the first entry. */
+function withCalleeEndings(
+  tables: Tables,
+  journal: readonly JournalEntryInfo[],
+): readonly JournalEntryInfo[] {
+  return journal.map((entry) => {
+    const { invocationId, completedBy = -1 } = entry;
+    if (invocationId === undefined || journal[completedBy]?.failure === undefined) return entry;
+    const callee = tables.invocations.get(invocationId);
+    return callee === undefined ? entry : { ...entry, ...endedBy(callee) };
+  });
+}

@@ -1,0 +1,223 @@
+/** Reads the journal of a completed invocation as a list of commands, each with its outcome. */
+import {
+  isAbortedRestart,
+  inheritedStepKeys,
+  latestRestartId,
+  ROW_READ_COST,
+  type Invocation,
+  type JournalEntry,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
+import {
+  CANCEL_SIGNAL,
+  readCancelReason,
+  getCompletionIds,
+  decodeJournalMessage,
+  hasRecordedOutcome,
+  isCommandType,
+  isTicketUsed,
+  stepKeyName,
+  MessageType,
+  outcomeOfFailure,
+  stepRole,
+  StepKeys,
+  wasAborted,
+  type Command,
+  type Failure,
+} from "@holdfast/protocol";
+
+import { passCost, readJournal } from "./cooperative-work.ts";
+import type { Step, StepFailure } from "./journal-step.ts";
+import { setOutcomes } from "./step-outcomes.ts";
+
+export type { Step };
+
+export type CommandHistory = {
+  /** A shallow copy whose status matches `journal`. An invocation that is in flight can complete while planning is paused. */
+  readonly row: Readonly<Invocation>;
+  readonly journal: readonly JournalEntry[];
+  /** All commands except the output. */
+  readonly steps: readonly Step[];
+  /** The commands before the trailing undo steps, and before the commands among those that end calls. */
+  readonly work: readonly Step[];
+  /** False if the invocation was killed, or its retries were exhausted. */
+  readonly isEndedByHandler: boolean;
+  /** The command with which the failed handler first cancelled its pending calls. */
+  readonly ending: Step | undefined;
+  readonly cancels: readonly number[];
+  /** The positions of the signals and awakeable results that other parties sent. */
+  readonly signals: readonly number[];
+  /** The commands with which the handler cancelled other invocations, by invocation id. */
+  readonly cancelled: ReadonlyMap<string, Step>;
+};
+
+export function* readHistory(tables: Tables, current: Readonly<Invocation>): PausableWork<CommandHistory> {
+  const row = { ...current, extras: current.extras && { ...current.extras } };
+  const steps: Step[] = [];
+  const cancels: number[] = [];
+  const signals: number[] = [];
+  const counts = new Map<string, number>();
+  const cancelled = new Map<string, Step>();
+  const keys = new StepKeys(row.id, inheritedStepKeys(row) ?? { bases: [], steps: [] });
+  const waiting = new Map<number, Step>();
+  const resultAt = new Map<number, number>();
+  const add = (command: Command, { body, attempt }: JournalEntry, at: number): void => {
+    const name = stepKeyName(command);
+    const occurrence = counts.get(name) ?? 0;
+    if (command.type === MessageType.Run) counts.set(name, occurrence + 1);
+    const seenAt =
+      command.isAlongside === true ? 0 : (resultAt.get(command.afterResult ?? 0) ?? at - 1) + 0.5;
+    // A command that was in flight when a cancellation was recorded follows that cancellation in the journal.
+    const unseenAt = cancels[command.cancelsBefore ?? cancels.length] ?? Infinity;
+    const issuedAt = Math.max(steps.at(-1)?.issuedAt ?? 0, Math.min(seenAt, unseenAt - 0.5));
+    const key = command.type === MessageType.Run ? keys.next(name, command.completionId) : "";
+    const step = newStep({ index: steps.length, command, body, at, issuedAt, attempt, key, occurrence });
+    steps.push(step);
+    for (const id of getCompletionIds(command)) waiting.set(id, step);
+    if (command.type === MessageType.SendSignal && command.index === CANCEL_SIGNAL)
+      cancelled.set(command.target, step);
+  };
+  const journal = yield* readJournal(tables, row);
+  for (const [at, entry] of journal.entries()) {
+    yield 2;
+    const message = decodeJournalMessage(entry.type, entry.body);
+    if (isCommandType(entry.type)) add(message as Command, entry, at);
+    else if (message.type === MessageType.Signal) {
+      if (message.note === undefined) (message.index === CANCEL_SIGNAL ? cancels : signals).push(at);
+    } else if ("completionId" in message && "result" in message) {
+      const step = waiting.get(message.completionId);
+      const { result } = message;
+      if (step === undefined) continue;
+      resultAt.set(message.completionId, at);
+      if (result.kind === "invocation-id") step.callee = result.id;
+      else step.doneAt = at;
+      // Entries that a restart copied have attempt 0.
+      step.isLate = entry.attempt > Math.max(1, step.attempt);
+      if (result.kind === "failure") step.failure = stepFailureOf(result.failure);
+      if (result.kind === "value") step.value = result.value;
+      if (result.kind === "state-keys") step.keys = result.keys;
+    }
+  }
+  const isEndedByHandler = steps.at(-1)?.command.type === MessageType.Output;
+  if (isEndedByHandler) steps.pop();
+  const ending = steps.find(endsCalls);
+  const work = steps.slice(0, steps.findLastIndex((step) => !isPartOfUndo(step) && !endsCalls(step)) + 1);
+  yield* setOutcomes(row, steps, work.length);
+  const history = { row, journal, steps, work, isEndedByHandler, ending, cancels, signals, cancelled };
+  yield* markStopped(tables, history, waiting);
+  return history;
+}
+
+function newStep(
+  issued: Pick<Step, "index" | "command" | "body" | "at" | "issuedAt" | "attempt" | "key" | "occurrence">,
+): Step {
+  const { command, at } = issued;
+  return {
+    ...issued,
+    doneAt: "completionId" in command ? Infinity : at,
+    failure: undefined,
+    value: command.type === MessageType.GetEagerState ? command.value : undefined,
+    keys: command.type === MessageType.GetEagerStateKeys ? command.keys : undefined,
+    callee: undefined,
+    isLate: false,
+    role: command.type === MessageType.Run ? stepRole(command) : undefined,
+    outcome: undefined,
+    isRecorded: false,
+    isUndoUnknown: false,
+    undoFailed: false,
+  };
+}
+
+/** Returns true for an undo step, and for the step that issues its ticket. */
+function isPartOfUndo({ role }: Step): boolean {
+  return role === "undo" || role === "undo-ticket";
+}
+
+function endsCalls({ command }: Step): boolean {
+  return (
+    command.type === MessageType.EndCalls || (command.type === MessageType.CancelCalls && command.call === 0)
+  );
+}
+
+/** Sets `lostAt` and `stoppedAt`. `byId` has the commands by their completion ids. */
+function* markStopped(
+  tables: Tables,
+  history: CommandHistory,
+  byId: ReadonlyMap<number, Step>,
+): PausableWork<void> {
+  const { steps, ending, cancels, isEndedByHandler } = history;
+  for (const step of steps) {
+    const { command, failure, at, doneAt } = step;
+    if (command.type === MessageType.Run && failure?.cancelReason === "race") step.lostAt = doneAt;
+    const loser = command.type === MessageType.CancelCalls ? byId.get(command.call) : undefined;
+    if (loser !== undefined && (loser.failure !== undefined || loser.doneAt === Infinity)) loser.lostAt = at;
+  }
+  yield passCost(steps);
+  for (const step of steps) {
+    const { command, failure, callee = "", doneAt, lostAt } = step;
+    if (command.type !== MessageType.Call || failure === undefined || lostAt !== undefined) continue;
+    let isStopped = ending !== undefined && doneAt > ending.at;
+    // If the engine failed the invocation, no command records that its calls were cancelled.
+    if (command.cancellation !== undefined && !isStopped && !isEndedByHandler && cancels.length === 0) {
+      isStopped = (failure.cancelReason ?? tables.invocations.get(callee)?.extras?.cancelReason) === "caller";
+      yield ROW_READ_COST;
+    }
+    if (isStopped) [step.stoppedAt, step.doneAt, step.failure] = [doneAt, Infinity, undefined];
+  }
+}
+
+function stepFailureOf(failure: Failure): StepFailure {
+  const cancelReason = readCancelReason(failure);
+  return {
+    message: failure.message,
+    ...(cancelReason && { cancelReason }),
+    outcome: outcomeOfFailure(failure),
+    hasRecordedOutcome: hasRecordedOutcome(failure),
+    isTicketUsed: isTicketUsed(failure),
+    mayHaveHappened: wasAborted(failure),
+  };
+}
+
+/**
+ * An aborted restart has an incomplete journal, so restarting it means restarting its original again. Returns that original,
+ * unless it is gone or an edit would be lost. Otherwise, returns `row`.
+ */
+export function originalInvocation(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+  const original =
+    isAbortedRestart(row) && row.extras?.partial === "copy"
+      ? tables.invocations.get(row.source.id)
+      : undefined;
+  return original !== undefined && original.createdAt <= row.createdAt ? original : row;
+}
+
+/** Returns the invocation that now does this invocation's work: its newest restart, or the invocation itself. */
+export function newestSuccessor(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+  let newest = originalInvocation(tables, row);
+  for (;;) {
+    const next = tables.invocations.get(latestRestartId(newest) ?? "");
+    if (next === undefined || isAbortedRestart(next)) return newest;
+    newest = next;
+  }
+}
+
+/** Throws UnsafeRestart if a failed callee has a restart that has been removed. That restart may have done the work. */
+export function rejectRemovedRestart(tables: Tables, callee: Readonly<Invocation>): void {
+  const restart = latestRestartId(callee);
+  if (restart !== undefined && tables.invocations.get(restart) === undefined)
+    throw new UnsafeRestart(`the callee was already restarted as ${restart}, which is no longer retained`);
+}
+
+export function failureOf({ result }: Readonly<Invocation>): Failure | undefined {
+  return result?.kind === "failure" ? result.failure : undefined;
+}
+
+/** Returns true if a key identifies the invocation, so a call that is issued again reaches the same invocation. */
+export function isIdentifiedByKey({ idempotencyKey, target }: Readonly<Invocation>): boolean {
+  return idempotencyKey !== undefined || target.kind === "run";
+}
+
+/** Thrown when a restart could repeat or skip work. */
+export class UnsafeRestart extends Error {
+  override readonly name = "UnsafeRestart";
+}

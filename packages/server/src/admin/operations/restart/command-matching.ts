@@ -1,0 +1,152 @@
+/** Determines whether a restart can tell which of the original's commands a reissued command repeats. */
+import type { PausableWork } from "@holdfast/engine";
+import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/protocol";
+
+import { isAction, isDone, stepLabel, type Step } from "../journal/journal-step.ts";
+import { tryParseJson } from "../values/json-edit.ts";
+import { eachScalar } from "./input-edit.ts";
+import { containsId, idsChangedByRestart } from "./restart-point.ts";
+import { askOperator, type RestartDecisions } from "./step-decisions.ts";
+
+export type CommandMatching = {
+  /** True if the command is recognized by its name and order. Otherwise, only its payload can identify it. */
+  readonly isOrdered: (step: Step) => boolean;
+  /** Asks if the restart could confuse the command with another one, or might not reach it. Returns false if it must run again. */
+  readonly confirm: (step: Step) => boolean;
+  /** True if a clock read or a repeatable step must keep its result, because it can determine which commands follow. */
+  readonly isFixed: (step: Step) => boolean;
+  /** True if the handler must reach this step before any step that the original did not have. */
+  readonly isExpected: (step: Step) => boolean;
+};
+
+const ENCRYPTED = "$encrypted";
+/** A shorter value appears within other values by chance. With more values, every payload counts as containing one. */
+const [OLD_LENGTH_MIN, OLD_VALUES_MAX] = [3, 1_000];
+
+function scalarsOf(values: ReadonlyArray<Uint8Array | undefined>): string[] {
+  return values.flatMap((value) => (value === undefined ? [] : [...eachScalar(tryParseJson(value))]));
+}
+
+/** Returns a test for payloads that may contain one of these results. A match only leads to a question. */
+function payloadTest(replaced: readonly Step[]): (step: Step) => boolean {
+  const all = new Set(scalarsOf(replaced.map(({ value }) => value)));
+  const long = [...all].filter(({ length }) => length >= OLD_LENGTH_MIN);
+  const isOld = (value: string): boolean =>
+    all.has(value) || long.length > OLD_VALUES_MAX || long.some((old) => value.includes(old));
+  // Only the input of a call is encrypted in the same way each time.
+  return ({ command, callee }) =>
+    scalarsOf(commandPayload(command)).some(
+      (value) => isOld(value) || (value === ENCRYPTED && callee === undefined),
+    );
+}
+
+/** `before` is the index of the first reissued command, and `reread` that of the first read that may return a new value. */
+export function* commandMatching(
+  decisions: RestartDecisions,
+  before: number,
+  reread = Infinity,
+): PausableWork<CommandMatching> {
+  const { cause, history, fates, again, horizon, edit, canKeep, isRedeployed } = decisions;
+  const tail = history.work.slice(before);
+  const { raced, counts } = yield* concurrencyOf(decisions);
+  const racedNames = new Set([...raced].map(stepLabel));
+  const hasNamesake = (step: Step): boolean => (counts.get(stepLabel(step)) ?? 1) > 1;
+  const isOrdered = (step: Step): boolean => {
+    const isRaced = racedNames.has(stepLabel(step));
+    const mayMove = hasNamesake(step) && (isRaced || step.index >= cause.end);
+    if (step.role !== undefined) return !mayMove;
+    // A concurrent branch can reach a namesake that the original never issued, and new state can change the items of a loop.
+    const mayBeReplaced =
+      (isRaced && fates.get(step) === "keep") || (hasNamesake(step) && step.index > reread);
+    return !mayMove && (!mayBeReplaced || edit !== undefined) && step.index < cause.end;
+  };
+  const isDependent = (step: Step): boolean =>
+    step.index < cause.end &&
+    (fates.get(step) ?? "repeat") !== "repeat" &&
+    step.role !== "repeatable" &&
+    (hasNamesake(step) || !isOrdered(step));
+  const lastDependent = tail.findLast(isDependent)?.index ?? 0;
+  const replaced = [...again, ...tail.filter(({ role }) => role === "clock" && !canKeep)];
+  const mayChangePayload = payloadTest(replaced);
+  const isKeptAction = (step: Step): boolean => isAction(step) && isDone(step) && fates.get(step) === "keep";
+  const afterRace = firstAfterRace(tail);
+  const contingent = tail.find(
+    (step) => step.index >= afterRace && step.index < cause.end && isKeptAction(step),
+  );
+  const confirm = (step: Step): boolean => {
+    const keeps = (
+      kind: RestartQuestion["kind"],
+      why: string,
+      answers?: RestartQuestion["answers"],
+    ): boolean =>
+      askOperator(decisions, step, kind, `${stepLabel(step)} may have taken effect, and ${why}`, answers) ===
+      "keep";
+    if (step === contingent && !keeps("cannot-keep", "it followed a race that may now have another winner"))
+      return false;
+    if (isOrdered(step) || (step.index >= cause.end && !hasNamesake(step))) return true;
+    if (step.role !== undefined || edit !== undefined)
+      return keeps("cannot-keep", "it cannot be distinguished from others with the same name", ["rerun"]);
+    // The engine recognizes a call regardless of its caller's IDs, but the SDK compares the whole payload of other commands.
+    const mayChange =
+      isRedeployed ||
+      mayChangePayload(step) ||
+      (step.callee === undefined && containsId(step, idsChangedByRestart(history.row)));
+    return (
+      !mayChange ||
+      keeps(
+        "changed-input",
+        `only its input identifies it, which may change with ${isRedeployed ? "the deployment" : "a new result or ID"}`,
+      )
+    );
+  };
+  const isFixed = ({ index, issuedAt, role }: Step): boolean =>
+    canKeep && ((issuedAt < horizon && (role === "clock" || index < reread)) || index < lastDependent);
+  const firstOpen =
+    [...fates].find(([step, decision]) => !isDone(step) && decision !== "keep")?.[0].index ?? cause.end;
+  const isPathKnown = raced.size === 0 && edit === undefined && afterRace === Infinity;
+  const isExpected = (step: Step): boolean =>
+    isPathKnown &&
+    step.role !== undefined &&
+    isKeptAction(step) &&
+    step.index < Math.min(firstOpen, cause.end, reread);
+  return { isOrdered, confirm, isFixed, isExpected };
+}
+
+/** Finds the commands that depend on results that can arrive in a different order, and counts the commands of each name. */
+function* concurrencyOf({ history, fates }: RestartDecisions): PausableWork<{
+  readonly raced: ReadonlySet<Step>;
+  readonly counts: ReadonlyMap<string, number>;
+}> {
+  const raced = new Set<Step>();
+  const counts = new Map<string, number>();
+  let [round, busyUntil, busyBefore] = [0, 0, 0];
+  for (const step of history.work) {
+    yield 1;
+    if (step.issuedAt > round) [round, busyBefore] = [step.issuedAt, busyUntil];
+    if (fates.has(step) || isFinishedSleep(step)) busyUntil = Math.max(busyUntil, step.doneAt);
+    if (!fates.has(step)) continue;
+    if (busyBefore > step.issuedAt) raced.add(step);
+    counts.set(stepLabel(step), (counts.get(stepLabel(step)) ?? 0) + 1);
+  }
+  return { raced, counts };
+}
+
+function isFinishedSleep(step: Step): boolean {
+  return step.command.type === MessageType.Sleep && isDone(step);
+}
+
+/** Returns the index of the first command that followed a timeout: a sleep that won a recorded race, or left a step unfinished. */
+function firstAfterRace(tail: readonly Step[]): number {
+  const sleeps = new Map(tail.filter(isFinishedSleep).map((sleep) => [sleep.doneAt + 0.5, sleep]));
+  const unfinished = new Set(
+    tail.filter((step) => isAction(step) && step.doneAt === Infinity).map(({ issuedAt }) => issuedAt),
+  );
+  const next = tail.find(({ issuedAt, command }) => {
+    const sleep = sleeps.get(issuedAt);
+    return (
+      sleep !== undefined &&
+      (unfinished.has(sleep.issuedAt) || command.positions?.some(([key]) => key === "race") === true)
+    );
+  });
+  return next?.index ?? Infinity;
+}

@@ -1,0 +1,245 @@
+/** Performs an operator's restart: in one tick if it is small, and otherwise in slices. */
+import { isBeingStopped, type DocumentChange, type ApplyOutcome, type Tables } from "@holdfast/engine";
+import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol";
+
+import { truncateForList } from "../../../base/index.ts";
+import { rejectionError } from "../../../ingress/index.ts";
+import type { EngineAccess } from "../../../runtime/index.ts";
+import { withoutAudit } from "../audit/audited-engine.ts";
+import type { ActionRequest } from "../invocations/action-request.ts";
+import { newestSuccessor } from "../journal/command-history.ts";
+import { OperatorChoices, choicesForCallees } from "./operator-choices.ts";
+import { describeRestartPlan } from "./plan-view.ts";
+import { keptDecisionWarning } from "./plan-warnings.ts";
+import { withPreconditions } from "./preconditions.ts";
+import { prepareRestart } from "./prepare-restart.ts";
+import { RESTART_CALLEE, restartCallees, withRemoteCallees, type CalleeRestart } from "./remote-callees.ts";
+import type { Restart } from "./restart-records.ts";
+import type { RestartTree } from "./restart-tree.ts";
+import { completeRestart } from "./sliced-restart.ts";
+
+/** The number of times that a restart is planned before concurrent changes make the request fail. */
+const PLANS_MAX = 5;
+/** How long a request waits for an earlier cancellation or kill to reach all callees. After that, it is rejected. */
+const STOP_WAIT_MS = 60_000;
+const POLL_MS = 20;
+
+export type RestartOptions = {
+  /** The documents to store with the record that creates the new invocation. */
+  readonly documents?: readonly DocumentChange[] | undefined;
+  /** Called when all records of a small restart have been proposed. */
+  readonly onProposed?: () => void;
+  /** Set if another partition requests the restart, for one of its callers. */
+  readonly callers?: readonly string[];
+};
+
+/**
+ * Resolves when the last slice is durable. Throws if the restart is rejected, in which case only callees in other
+ * partitions may have been restarted. Throws `outcome-unknown` if the server stops during the restart.
+ */
+export async function performRestart(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+  options: RestartOptions,
+): Promise<InvocationActionResponse> {
+  if (hasPendingStop(engine.tables, id)) await awaitStopPropagation(engine, id);
+  const started = await startRestart(engine, id, request, options);
+  if ("outcome" in started) return started;
+  const { newInvocationId, reason, mayHaveSlices } = started;
+  const skipped = mayHaveSlices ? await awaitSlices(engine, newInvocationId) : 0;
+  return {
+    id,
+    action: "restart",
+    outcome: "done",
+    newInvocationId,
+    ...reasonOf(reason, skipped),
+    ...(skipped > 0 && { skippedCallees: skipped }),
+  };
+}
+
+/** The result of `startRestart`. It omits the plan, so the decoded journal is freed before the slices run. */
+type Started = {
+  readonly newInvocationId: string;
+  readonly reason: string | undefined;
+  readonly mayHaveSlices: boolean;
+};
+
+/** Plans the restart and records its first slice. Returns the response if there is nothing to do. */
+async function startRestart(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+  options: RestartOptions,
+): Promise<Started | InvocationActionResponse> {
+  let hasRestartedCallees = false;
+  for (let plans = 0; plans < PLANS_MAX; plans++) {
+    const preparing = withRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
+    const tree = preparing instanceof Promise ? await preparing : preparing;
+    if ("outcome" in tree) return tree;
+    const { remote = [], choices } = tree;
+    // The outermost caller checks the whole tree, so that a rejection changes nothing.
+    if (options.callers === undefined && !hasRestartedCallees) {
+      if (remote.length > 0)
+        await restartCallees(engine, remote, forCallees(id, request, true), choices.unused);
+      rejectUnused(id, choices.unused);
+    }
+    if (remote.length > 0 && !hasRestartedCallees) {
+      await restartCallees(engine, remote, forCallees(id, request, false, options.callers));
+      hasRestartedCallees = true;
+      continue;
+    }
+    const restarts = withPreconditions(engine.tables, tree, choices);
+    if (restarts === undefined) continue;
+    const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root) };
+    // A plan that was paused can be stale in any part, so it needs a record that is applied entirely or not at all.
+    if (!tree.isLarge && tree === preparing) {
+      const outcome = await proposeAll(engine, tree, options);
+      if (!outcome.ok) throw rejectionError(outcome, { invocationId: id });
+      return { ...started, mayHaveSlices: false };
+    }
+    const first = await engine.propose({ kind: "restart-slice", restarts }, options.documents);
+    if (first.ok) return { ...started, mayHaveSlices: true };
+    // The tables contain a slice that may not be durable, so they cannot be used for another plan.
+    if (first.code === "outcome-unknown") throw rejectionError(first, { invocationId: id });
+  }
+  throw new HoldfastError(
+    "restart-unsafe",
+    {
+      invocationId: id,
+      reason: "other requests kept changing its state while the restart was being planned",
+    },
+    {
+      hint: `${hasRestartedCallees ? "Only its callees in other partitions were restarted" : "Nothing was changed"}. Retry when the object is idle.`,
+    },
+  );
+}
+
+function forCallees(
+  id: string,
+  request: ActionRequest,
+  isCheck: boolean,
+  callers: readonly string[] = [],
+): Omit<CalleeRestart, "id"> {
+  return {
+    fromCommand: request.fromCommand === "all-failed" ? "all-failed" : "failed",
+    choices: choicesForCallees(request),
+    callers: [...callers, id],
+    isCheck,
+  };
+}
+
+export function serveCalleeRestarts(engine: EngineAccess): void {
+  engine.partitions?.serve(RESTART_CALLEE, async ({ id, fromCommand, choices, callers, isCheck }) => {
+    const request = { action: "restart", fromCommand, ...choices } as const;
+    await awaitStopPropagation(engine, id);
+    if (isCheck) return [...(await checkRestart(engine, id, request, callers)).unused].map(String);
+    await performRestart(engine, id, request, { callers });
+    return undefined;
+  });
+}
+
+async function awaitStopPropagation(engine: EngineAccess, id: string): Promise<void> {
+  for (let waitedMs = 0; waitedMs < STOP_WAIT_MS && hasPendingStop(engine.tables, id); waitedMs += POLL_MS)
+    await engine.delay(POLL_MS);
+}
+
+/** Runs the slices that follow a durable first slice. Returns the number of callees that could not be restarted. */
+async function awaitSlices(engine: EngineAccess, newInvocationId: string): Promise<number> {
+  try {
+    return await completeRestart(withoutAudit(engine), newInvocationId);
+  } catch (error) {
+    if (!(error instanceof HoldfastError && error.code === "shutting-down")) throw error;
+    // Clients resend a request after `shutting-down`, which could restart the invocation a second time.
+    const message = `The server stopped before it finished restarting the invocation as ${newInvocationId}`;
+    const hint = "The restart resumes automatically. Check the new invocation before you restart again.";
+    throw new HoldfastError("outcome-unknown", { newInvocationId }, { cause: error, message, hint });
+  }
+}
+
+function hasPendingStop(tables: Tables, id: string): boolean {
+  const row = tables.tasks.hasStops ? tables.invocations.get(id) : undefined;
+  return (
+    row?.status === "completed" &&
+    [row, newestSuccessor(tables, row)].some((each) => isBeingStopped(tables, each))
+  );
+}
+
+/** Proposes the callees first and in the same tick, so that the caller's kept calls can attach to them. */
+async function proposeAll(
+  engine: EngineAccess,
+  { root, callees }: RestartTree,
+  { documents, onProposed }: RestartOptions,
+): Promise<ApplyOutcome> {
+  const before = callees.map(({ record }) => withoutAudit(engine).propose(record));
+  const own = engine.propose(root.record, documents);
+  onProposed?.();
+  const [outcome] = await Promise.all([own, ...before]);
+  return outcome;
+}
+
+/** Returns the expected result without changing anything, with the plan if it is a dry run. Throws if it is a rejection. */
+export async function previewRestart(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+): Promise<InvocationActionResponse> {
+  const { response, unused } = await checkRestart(engine, id, request);
+  if (response.newInvocationId === undefined) rejectUnused(id, unused);
+  return response;
+}
+
+/** Like `previewRestart`, but returns the names in `keep` and `rerun` that match nothing instead of rejecting them. */
+export async function checkRestart(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+  callers?: readonly string[],
+): Promise<{ readonly response: InvocationActionResponse; readonly unused: ReadonlySet<string | number> }> {
+  const { response, remote, unused } = await withRemoteCallees(engine, function* (planner) {
+    const tree = yield* prepareRestart(planner, id, request);
+    if ("outcome" in tree)
+      return { response: tree, remote: [], unused: new OperatorChoices(request, false).unused };
+    const { root, changes, remote = [], choices } = tree;
+    const plan =
+      request.dryRun === true
+        ? { ...(yield* describeRestartPlan(root)), ...(changes && { changes }) }
+        : undefined;
+    const outcome =
+      plan === undefined
+        ? ({ outcome: "done" } as const)
+        : ({ outcome: "unchanged", dryRun: true, plan } as const);
+    const response: InvocationActionResponse = {
+      id,
+      action: "restart",
+      ...outcome,
+      ...reasonOf(explanationOf(root)),
+    };
+    return { response, remote, unused: choices.unused };
+  });
+  await restartCallees(engine, remote, forCallees(id, request, true, callers), unused);
+  return { response, unused };
+}
+
+/** A misspelled name must not leave its step to `others`. */
+function rejectUnused(invocationId: string, [name]: ReadonlySet<string | number>): void {
+  if (name === undefined) return;
+  const message = `A choice names ${truncateForList(JSON.stringify(name))}, but the restart of "${invocationId}" has no such step or question`;
+  const hint =
+    "Nothing was changed. Use --dry-run to list the steps and questions. To repeat a successful step, use --repeat-step.";
+  throw new HoldfastError("restart-point-invalid", { invocationId }, { message, hint });
+}
+
+function explanationOf(restart: Restart): string | undefined {
+  const parts = [restart.reason, keptDecisionWarning(restart.history, restart.record)].filter(
+    (part) => part !== undefined,
+  );
+  return parts.length === 0 ? undefined : parts.map((part) => truncateForList(part)).join(". ");
+}
+
+function reasonOf(reason: string | undefined, skipped = 0): Pick<InvocationActionResponse, "reason"> {
+  if (reason === undefined) return {};
+  const except =
+    skipped === 0 ? "" : `. Callees that changed during the restart and remain failed: ${skipped}`;
+  return { reason: reason + except };
+}

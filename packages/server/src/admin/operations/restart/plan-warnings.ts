@@ -1,0 +1,68 @@
+/** Names what a restart may get wrong although it follows the rules. A warning never changes the plan. */
+import type { RestartInheritance, RestartRecord } from "@holdfast/engine";
+import { MessageType } from "@holdfast/protocol";
+
+import { failureOf, type CommandHistory } from "../journal/command-history.ts";
+import { hasSucceeded, isAction, stepLabel, type Step } from "../journal/journal-step.ts";
+import type { StatePlan } from "./state-plan.ts";
+import type { RestartDecisions } from "./step-decisions.ts";
+
+export function restartWarnings(
+  { history: { work }, cause, fates, horizon }: RestartDecisions,
+  { read, rereads, expected }: StatePlan,
+  { state }: RestartInheritance,
+  keptLater: ReadonlySet<Step>,
+): readonly string[] {
+  const stale = [...keptLater].find(
+    (step) =>
+      (isAction(step) || step.role === "repeatable") && step.issuedAt > horizon && step.index < cause.end,
+  );
+  const unknown = work
+    .slice(read?.index ?? Infinity)
+    .find((step) => step.outcome === "unknown" && fates.get(step) === "retry");
+  const write = rereads ? state?.writes?.find(({ entry }) => expected.has(entry)) : undefined;
+  const last = work
+    .slice(0, cause.end)
+    .findLast((step) => hasSucceeded(step) && "completionId" in step.command);
+  const isExpired =
+    cause.kind === "threw" && last?.command.type === MessageType.Sleep && last.issuedAt < horizon;
+  return [
+    isExpired
+      ? `the last sleep or timeout remains expired. To wait again, use --from ${last.index - 1}`
+      : undefined,
+    stale &&
+      `${stepLabel(stale)} is kept, although it followed a step that runs again. To repeat it, use --repeat-step`,
+    unknown &&
+      `${stepLabel(unknown)} may have taken effect with the old state, and keeps its idempotency key`,
+    write &&
+      `if state \`${write.entry}\` has changed, the value that the handler reads includes the original's write`,
+  ].filter((warning) => warning !== undefined);
+}
+
+/**
+ * Returns a warning if the handler failed after waiting for a promise, and no later failure or cancellation explains why. Its
+ * code may have been fixed since, so such a restart is not rejected.
+ */
+export function keptDecisionWarning(history: CommandHistory, record: RestartRecord): string | undefined {
+  const { row, steps, cancels, isEndedByHandler } = history;
+  if (failureOf(row) === undefined || !isEndedByHandler || cancels.length > 0) return undefined;
+  const promise = steps.findLast(({ command }) => command.type === MessageType.GetPromise);
+  if (promise === undefined || record.result !== undefined) return undefined;
+  if (
+    steps.some(
+      ({ failure, doneAt }, at) => at !== promise.index && failure !== undefined && doneAt > promise.at,
+    )
+  )
+    return undefined;
+  const consequence = "If that caused the failure, the restart fails again";
+  if (promise.doneAt < Infinity)
+    return `Warning: ${stepLabel(promise)} keeps its outcome. ${consequence}: use a new workflow key`;
+  const isKeptTimeout = (step: Step): boolean =>
+    step.command.type === MessageType.Sleep &&
+    hasSucceeded(step) &&
+    step.doneAt > promise.at &&
+    step.index <= record.fromCommand;
+  return steps.some(isKeptTimeout)
+    ? `Warning: the wait for ${stepLabel(promise)} remains expired. ${consequence}: restart without --from`
+    : undefined;
+}

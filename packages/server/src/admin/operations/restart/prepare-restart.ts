@@ -1,0 +1,217 @@
+/** Builds the records of a restart from an operator's request. */
+
+import { latestRestartId, type Invocation, type PausableWork } from "@holdfast/engine";
+import {
+  HoldfastError,
+  MessageType,
+  type InputChange,
+  type InvocationActionResponse,
+} from "@holdfast/protocol";
+
+import { invalidRequest, toEncodedValue, truncateForList } from "../../../base/index.ts";
+import { resolveDeployment } from "../deployments/deployment-lookup.ts";
+import type { ActionRequest } from "../invocations/action-request.ts";
+import {
+  failureOf,
+  isIdentifiedByKey,
+  newestSuccessor,
+  originalInvocation,
+  readHistory,
+  UnsafeRestart,
+} from "../journal/command-history.ts";
+import { checkLargeNumbers } from "../values/large-numbers.ts";
+import { InputEdit } from "./input-edit.ts";
+import { OperatorChoices } from "./operator-choices.ts";
+import { outdatedRestartOf, rejectLostEdit } from "./outdated-restart.ts";
+import {
+  requireRestartable,
+  restartFromCommand,
+  type RestartOverrides,
+  type RestartPlanner,
+} from "./restart-records.ts";
+import { TreePlanner, type RestartTree } from "./restart-tree.ts";
+import { CALL_DEPTH_MAX } from "./step-decisions.ts";
+
+const HOW_TO_ANSWER =
+  "Nothing was changed. Answer each question with --keep STEP or --rerun STEP, or all of them with --others keep|rerun. " +
+  "If a step after the failure was a fallback for the failed step, --keep the failed step. " +
+  "Alternatively, holdfast invocations restart <id> --from <n> keeps the journal up to that command and repeats the rest.";
+const HOW_TO_REREAD =
+  "Nothing was changed. If the kept results do not depend on the changed state, restart with --from failed --reread-state. " +
+  "Otherwise, choose a command before the read with --from N.";
+
+type Prepared = RestartTree & {
+  readonly changes: readonly InputChange[] | undefined;
+  readonly choices: OperatorChoices;
+};
+
+/** Returns the plan, or the response if there is nothing to do. Throws if the restart is rejected. */
+export function* prepareRestart(
+  engine: RestartPlanner,
+  id: string,
+  request: ActionRequest,
+): PausableWork<Prepared | InvocationActionResponse> {
+  const { tables } = engine;
+  const found = tables.invocations.get(id);
+  if (found === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
+  const given = originalInvocation(tables, found);
+  const done = restartedBefore(engine, given, request);
+  if (done !== undefined) return { ...done, id };
+  const deployment = resolveDeployment(tables, given, request.deployment ?? "latest");
+  const row = typeof request.fromCommand === "string" ? toContinue(engine, given, request) : given;
+  requireRestartable(tables, row, deployment);
+  const edit = InputEdit.of(tables, row, request, deployment, given);
+  if (edit === undefined && typeof request.fromCommand === "string" && request.repeat !== true)
+    rejectLostEdit(row);
+  if (request.rereadState === true && typeof request.fromCommand !== "string")
+    throw invalidRequest('"rereadState" requires a restart from the failed step (--from failed)', {
+      field: "rereadState",
+    });
+  const choices = new OperatorChoices(request, request.fromCommand === "all-failed", row.id);
+  try {
+    const tree = yield* planRestart(engine, row, request, { deployment, edit, choices });
+    return { ...tree, changes: edit?.changes, choices };
+  } catch (error) {
+    if (!(error instanceof UnsafeRestart)) throw error;
+    throw unsafeRestart(row.id, choices, error);
+  }
+}
+
+/** Open questions take precedence, because their answers can remove the reason for a rejection. */
+function unsafeRestart(invocationId: string, choices: OperatorChoices, error: UnsafeRestart): HoldfastError {
+  const { questions, questionCount, summary: reason } = choices;
+  if (reason === undefined)
+    return new HoldfastError("restart-unsafe", { invocationId, reason: error.message });
+  return new HoldfastError(
+    "restart-unsafe",
+    { invocationId, reason, questions, questionCount },
+    {
+      message: `Restarting "${invocationId}" needs a choice: ${reason}`,
+      hint: questions[0]?.kind === "state-changed" ? HOW_TO_REREAD : HOW_TO_ANSWER,
+    },
+  );
+}
+
+function* planRestart(
+  engine: RestartPlanner,
+  row: Readonly<Invocation>,
+  { fromCommand = 0, result, repeat }: ActionRequest,
+  how: RestartOverrides & { readonly choices: OperatorChoices },
+): PausableWork<RestartTree> {
+  const planner = new TreePlanner(engine, how.choices);
+  if (result !== undefined) {
+    const { json, oversized } = toEncodedValue(result.value);
+    const edited = { kind: "value", value: json } as const;
+    const command = "command" in result ? result.command : yield* commandNamed(engine, row, result.step);
+    if (oversized.length > 0) {
+      const { steps } = yield* readHistory(engine.tables, row);
+      const replaced = steps.find(({ index }) => index === command)?.value;
+      checkLargeNumbers(engine.tables, row.target.service, oversized, [replaced]);
+    }
+    return yield* planner.planCallees(
+      yield* restartFromCommand(engine, row, { ...how, fromCommand: command, result: edited }),
+    );
+  }
+  if (typeof fromCommand === "number")
+    return yield* planner.planCallees(yield* restartFromCommand(engine, row, { ...how, fromCommand }));
+  if (failureOf(row) === undefined)
+    throw new HoldfastError("restart-point-invalid", {
+      invocationId: row.id,
+      from: "its failed step",
+      reason: "it did not fail",
+    });
+  if (repeat !== true) yield* rejectSuperseded(engine, row);
+  const earlier = repeat === true || outdatedRestartOf(row) !== undefined ? undefined : latestRestartId(row);
+  if (earlier !== undefined && engine.tables.invocations.get(earlier) === undefined) {
+    const reason = `its restart ${earlier} is no longer retained, and may have done the remaining work`;
+    how.choices.ask(
+      { invocationId: row.id, commandIndex: 0, name: "earlier restart" },
+      "cannot-keep",
+      reason,
+      ["rerun"],
+    );
+  }
+  return yield* planner.plan(row, how);
+}
+
+/** Throws if the restart of a caller has called the handler again, and so continues the work of this invocation. */
+function* rejectSuperseded({ tables }: RestartPlanner, row: Readonly<Invocation>): PausableWork<void> {
+  for (
+    let callee = row, depth = 0;
+    callee.source.kind === "invocation" && !isIdentifiedByKey(callee) && depth < CALL_DEPTH_MAX;
+    depth++
+  ) {
+    const { id, source } = callee;
+    const caller = tables.invocations.get(source.id);
+    if (caller === undefined || failureOf(caller) === undefined) return;
+    const restart = newestSuccessor(tables, caller);
+    const call = (yield* readHistory(tables, caller)).steps.find((step) => step.callee === id);
+    if (call?.command.type !== MessageType.Call) return;
+    callee = caller;
+    if (restart.id === caller.id) continue;
+    if (
+      restart.inherited?.seedId === undefined ||
+      restart.journalLength === 0 ||
+      restart.extras?.partial !== undefined
+    )
+      return;
+    const calls = [...(yield* readHistory(tables, restart)).steps, ...restart.inherited.calls];
+    if (calls.some((each) => each.callee === id)) return;
+    throw new UnsafeRestart(`its caller was restarted as ${restart.id}, which continues its work`);
+  }
+}
+
+function* commandNamed(
+  { tables }: RestartPlanner,
+  row: Readonly<Invocation>,
+  name: string,
+): PausableWork<number> {
+  const [only, other] = (yield* readHistory(tables, row)).steps.filter(
+    ({ command }) => command.name === name,
+  );
+  if (only !== undefined && other === undefined) return only.index;
+  throw new HoldfastError("restart-point-invalid", {
+    invocationId: row.id,
+    from: `step \`${truncateForList(name)}\``,
+    reason: only === undefined ? "it has no step with this name" : "several of its steps have this name",
+  });
+}
+
+/**
+ * Returns an "unchanged" response if an earlier restart is in flight or has succeeded. Throws if the request edits the input
+ * and the earlier restart has a different input, because the edit would be silently lost.
+ */
+function restartedBefore(
+  engine: RestartPlanner,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): InvocationActionResponse | undefined {
+  if (typeof request.fromCommand !== "string") return undefined;
+  const newest = toContinue(engine, row, request);
+  if (newest === row || failureOf(newest) !== undefined) return undefined;
+  if (InputEdit.of(engine.tables, newest, request, undefined, row) !== undefined)
+    throw new HoldfastError(
+      "restart-unsupported",
+      {
+        invocationId: row.id,
+        reason: `it was already restarted as ${newest.id} with a different input`,
+      },
+      {
+        hint: "Nothing was changed. Inspect that invocation: an edit does not correct work that is already done.",
+      },
+    );
+  const reason = "the invocation was already restarted";
+  return { id: row.id, action: "restart", outcome: "unchanged", newInvocationId: newest.id, reason };
+}
+
+/**
+ * Returns the invocation that a restart from the failed step applies to. This is normally the newest restart, so that a
+ * repeated request does not run the remaining work twice.
+ */
+function toContinue(
+  { tables }: RestartPlanner,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): Readonly<Invocation> {
+  return request.repeat === true || row.target.kind === "run" ? row : newestSuccessor(tables, row);
+}

@@ -1,0 +1,154 @@
+/**
+ * Plans restarts whose callees belong to other partitions. The plan reads copies of those callees. Each failed one is
+ * restarted by its own partition before the caller is, and the caller's restart then waits for it.
+ */
+import { rejectUnconfirmed, type Invocation, type PausableWork } from "@holdfast/engine";
+import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
+
+import { rejectionError } from "../../../ingress/index.ts";
+import { CopiedTables, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { withPauses } from "../journal/cooperative-work.ts";
+import type { RestartPlanner } from "./restart-records.ts";
+import { CALL_DEPTH_MAX } from "./step-decisions.ts";
+
+const COPIED_BYTES_MAX = 256 * 2 ** 20;
+/** How long a plan waits for the replies to a completed invocation's calls, and how often it checks for them, in ms. */
+const [CONFIRMED_MS, POLL_MS] = [10_000, 50];
+/** The number of callees that are restarted concurrently, and how long each can take, in ms. */
+const [CONCURRENT_CALLEES, CALLEE_MS] = [32, 120_000];
+
+/** Like `withPauses`, but runs the computation again with copies of the remote invocations that it has looked up. */
+export function withRemoteCallees<Result>(
+  engine: EngineAccess,
+  start: (planner: RestartPlanner) => PausableWork<Result>,
+): Result | Promise<Result> {
+  if (engine.tables.partitions.placement === undefined) return withPauses(engine, () => start(engine));
+  return new RemotePlanning(engine).run(start);
+}
+
+class RemotePlanning {
+  readonly #planner: RestartPlanner;
+  readonly #engine: EngineAccess;
+  readonly #copies: CopiedTables;
+  readonly #unconfirmed = new Map<string, Readonly<Invocation>>();
+
+  constructor(engine: EngineAccess) {
+    const { partitions } = engine.tables;
+    this.#engine = engine;
+    this.#copies = new CopiedTables(engine, (row) => {
+      if (rejectUnconfirmed(row) !== undefined) this.#unconfirmed.set(row.id, row);
+    });
+    this.#planner = {
+      tables: this.#copies.tables,
+      invocationIdFor: (address) => engine.invocationIdFor(address),
+      isRemote: (id) => partitions.remoteOwnerOf(id) !== undefined,
+    };
+  }
+
+  run<Result>(start: (planner: RestartPlanner) => PausableWork<Result>): Result | Promise<Result> {
+    const attempt = (): PausableWork<readonly [Result] | undefined> => this.#attempt(start);
+    const first = withPauses(this.#engine, attempt);
+    if (first !== undefined && !(first instanceof Promise)) return first[0];
+    const rest = async (): Promise<Result> => {
+      const until = this.#engine.now() + CONFIRMED_MS;
+      for (let done = await first; ; done = await withPauses(this.#engine, attempt)) {
+        if (done !== undefined) return done[0];
+        await this.#load(until);
+      }
+    };
+    return rest();
+  }
+
+  /** Neither a result nor an error counts if it is based on incomplete rows. */
+  *#attempt<Result>(
+    start: (planner: RestartPlanner) => PausableWork<Result>,
+  ): PausableWork<readonly [Result] | undefined> {
+    this.#copies.missing.clear();
+    this.#unconfirmed.clear();
+    const isComplete = (): boolean => this.#copies.missing.size + this.#unconfirmed.size === 0;
+    try {
+      const result = yield* start(this.#planner);
+      return isComplete() ? [result] : undefined;
+    } catch (error) {
+      if (isComplete()) throw error;
+      return undefined;
+    }
+  }
+
+  async #load(until: number): Promise<void> {
+    const [row] = this.#unconfirmed.values();
+    const rejection = row && rejectUnconfirmed(row);
+    if (rejection !== undefined && this.#engine.now() > until)
+      throw rejectionError({ ok: false, ...rejection });
+    if (rejection !== undefined) await this.#engine.delay(POLL_MS);
+    await this.#copies.load(
+      [...this.#copies.missing, ...this.#unconfirmed.keys()],
+      "journals",
+      COPIED_BYTES_MAX,
+    );
+    if (this.#copies.bytes > COPIED_BYTES_MAX)
+      throw unsafe(
+        `The restart would have to read more than ${COPIED_BYTES_MAX / 2 ** 20} MiB from other partitions`,
+        "Purge the journals of the callees that have succeeded, and then retry.",
+      );
+  }
+}
+
+export type CalleeRestart = {
+  readonly id: string;
+  readonly fromCommand: "failed" | "all-failed";
+  readonly choices?: RestartChoices;
+  /** The invocations whose restarts are waiting for this one. */
+  readonly callers: readonly string[];
+  /** If true, only checks that the restart would be accepted. */
+  readonly isCheck: boolean;
+};
+
+/** A check returns the names in `choices` that match nothing. */
+export const RESTART_CALLEE: Procedure<CalleeRestart, readonly string[] | undefined> = {
+  name: "restart-callee",
+};
+
+/**
+ * Repeating this is safe, because a restart from the failed step does nothing if an earlier one is in flight or has succeeded.
+ * A check removes the names that match in a callee from `unused`.
+ */
+export async function restartCallees(
+  engine: EngineAccess,
+  ids: readonly string[],
+  request: Omit<CalleeRestart, "id">,
+  unused = new Set<string | number>(),
+): Promise<void> {
+  const { callers, isCheck } = request;
+  const restart = async (id: string): Promise<void> => {
+    if (callers.length > CALL_DEPTH_MAX || callers.includes(id))
+      throw unsafe(
+        `The failed calls form a cycle, or are nested more than ${CALL_DEPTH_MAX} levels deep`,
+        "Use --from with a command index.",
+      );
+    const owner = engine.tables.partitions.remoteOwnerOf(id) ?? 0;
+    try {
+      const rest = await engine.partitions?.call(
+        owner,
+        RESTART_CALLEE,
+        { ...request, id },
+        { timeoutMs: CALLEE_MS },
+      );
+      for (const name of unused)
+        if (typeof name === "string" && rest?.includes(name) === false) unused.delete(name);
+    } catch (error) {
+      if (!(error instanceof HoldfastError) || callers.length > 1) throw error;
+      const message = `${callers[0]} was not restarted, because its callee ${id} could not be: ${error.message}`;
+      const hint = isCheck
+        ? error.hint
+        : "Other callees may have been restarted. Repeat the request to resume.";
+      throw new HoldfastError(error.code, error.details, { message, hint });
+    }
+  };
+  for (let at = 0; at < ids.length; at += CONCURRENT_CALLEES)
+    await Promise.all(ids.slice(at, at + CONCURRENT_CALLEES).map(restart));
+}
+
+function unsafe(message: string, hint: string): HoldfastError {
+  return new HoldfastError("restart-unsafe", {}, { message, hint });
+}

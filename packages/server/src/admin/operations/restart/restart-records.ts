@@ -1,0 +1,314 @@
+/** Plans the restart of one invocation. `restart-tree.ts` adds its callees. */
+import {
+  checkedRestartJournal,
+  colocateId,
+  keepsOnlyInput,
+  buildRestartJournal,
+  toObjectKey,
+  checkRestart,
+  rejectUnseeded,
+  latestRestartId,
+  ROW_READ_COST,
+  type RestartInheritance,
+  type Invocation,
+  type ApplyOutcome,
+  type RestartRecord,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
+import {
+  CANCEL_SIGNAL,
+  decodeMessage,
+  HoldfastError,
+  MessageType,
+  type Result,
+  type SignalNotification,
+} from "@holdfast/protocol";
+
+import { rejectionError } from "../../../ingress/index.ts";
+import type { EngineAccess } from "../../../runtime/index.ts";
+import { failureOf, readHistory, UnsafeRestart, type CommandHistory } from "../journal/command-history.ts";
+import { filterWithPauses, findWithPauses } from "../journal/cooperative-work.ts";
+import { hasEffect, hasSucceeded, stepLabel, type Step } from "../journal/journal-step.ts";
+import { planInheritance, NO_INHERITANCE, unknownOutcomesOf } from "./inheritance.ts";
+import type { InputEdit } from "./input-edit.ts";
+import type { OperatorChoices } from "./operator-choices.ts";
+import { restartWarnings } from "./plan-warnings.ts";
+import type { RecordedState } from "./recorded-state.ts";
+import { firstStepWithId, idsChangedByRestart, restartPointOf } from "./restart-point.ts";
+import { keptStateOf, planState } from "./state-plan.ts";
+import {
+  askOperator,
+  decideSteps,
+  inheritsWork,
+  type QuestionContext,
+  type RestartDecisions,
+  type RestartPlanOptions,
+} from "./step-decisions.ts";
+
+export type Restart = {
+  readonly row: Readonly<Invocation>;
+  readonly history: CommandHistory;
+  readonly record: RestartRecord;
+  /** The kept calls whose callees are restarted too. */
+  readonly calls: readonly Step[];
+  /** The commands after the copied journal that keep their results. */
+  readonly keptLater?: ReadonlySet<Step>;
+  /** The signal indexes in the kept journal. */
+  readonly signals: readonly number[];
+  /** An explanation of why this restart point was chosen. */
+  readonly reason?: string;
+  /** The invocation's latest restart ("" for none), and its state, if the plan depends on them. */
+  readonly previous?: string;
+  readonly state?: RecordedState | undefined;
+  /** True if the plan assumes that the new invocation gets its lock immediately. */
+  readonly needsLock: boolean;
+};
+
+export type RestartOverrides = {
+  readonly deployment?: string | undefined;
+  readonly edit?: InputEdit | undefined;
+};
+
+export type FailureOptions = RestartPlanOptions & {
+  /** True if another restart of the same request gets the lock first. */
+  readonly isClaimed: boolean;
+  /** True if an earlier slice of the same restart created the lock holder. That lock does not cause a call to be reissued. */
+  readonly sharesLock: boolean;
+};
+
+export type RestartPlanner = Pick<EngineAccess, "tables" | "invocationIdFor"> & {
+  /** Set if `tables` includes copies from other partitions. See `remote-callees.ts`. */
+  readonly isRemote?: (id: string) => boolean;
+};
+
+/** The fixed cost of planning one restart. */
+const PLAN_COST = 5 * ROW_READ_COST;
+
+function fromInput(
+  engine: RestartPlanner,
+  { id, target }: Readonly<Invocation>,
+  { deployment, edit }: RestartOverrides,
+): RestartRecord {
+  const fresh = engine.invocationIdFor({ ...target, isRun: false });
+  const { placement } = engine.tables.partitions;
+  const newId = placement === undefined ? fresh : colocateId(placement, fresh, id);
+  return {
+    kind: "restart",
+    id,
+    newId,
+    fromCommand: 0,
+    deployment,
+    ...(edit === undefined ? {} : { input: edit.command }),
+  };
+}
+
+/** Throws if the state machine would reject a restart, regardless of what it keeps. */
+export function requireRestartable(tables: Tables, row: Readonly<Invocation>, deployment?: string): void {
+  const record = { kind: "restart", id: row.id, newId: "", fromCommand: 0, deployment } as const;
+  requireAccepted(record, checkRestart(tables, row, record));
+}
+
+function requireAccepted({ id, deployment }: RestartRecord, outcome: ApplyOutcome | undefined): void {
+  if (outcome?.ok === false)
+    throw rejectionError(outcome, {
+      invocationId: id,
+      ...(deployment === undefined ? {} : { deploymentId: deployment }),
+    });
+}
+
+/** Returns a restart that depends on nothing but the journal. Throws if the state machine would reject its record. */
+function* checked(tables: Tables, history: CommandHistory, record: RestartRecord): PausableWork<Restart> {
+  const { row, journal } = history;
+  requireAccepted(record, checkRestart(tables, row, record));
+  // A plan that inherits the seed comes from `restartPointOf`, which has already read every callee.
+  const copy =
+    record.carryOver?.inherited.seedId === undefined
+      ? checkedRestartJournal(tables, journal, record)
+      : buildRestartJournal(journal, record);
+  const kept = keepsOnlyInput(record) ? { entries: [] } : yield* copy;
+  if ("ok" in kept) requireAccepted(record, kept);
+  const signals: number[] = [];
+  for (const { type, body } of "entries" in kept ? kept.entries : []) {
+    if (type !== MessageType.Signal) continue;
+    const { index } = decodeMessage(type, body) as SignalNotification;
+    if (index !== undefined && index !== CANCEL_SIGNAL) signals.push(index);
+    yield 1;
+  }
+  yield PLAN_COST;
+  return { row, history, record, calls: [], signals, needsLock: false };
+}
+
+/**
+ * Builds a restart that keeps the journal up to a command that an operator chose, optionally with a different result for
+ * that command.
+ */
+export function* restartFromCommand(
+  engine: RestartPlanner,
+  row: Readonly<Invocation>,
+  {
+    deployment,
+    fromCommand,
+    result,
+    edit,
+    choices,
+  }: RestartOverrides &
+    Pick<RestartRecord, "fromCommand"> & { readonly result?: Result; readonly choices: OperatorChoices },
+): PausableWork<Restart> {
+  const { tables } = engine;
+  const record = {
+    ...fromInput(engine, row, { deployment, edit }),
+    fromCommand,
+    ...(result === undefined ? {} : { result }),
+  };
+  const history = yield* readHistory(tables, row);
+  const kept = history.steps.slice(0, fromCommand + 1);
+  // The check of the journal stops at the first missing callee. Looking up all of them now requests their copies together.
+  for (const { callee, doneAt } of engine.isRemote === undefined ? [] : kept) {
+    if (callee !== undefined && doneAt === Infinity) tables.invocations.get(callee);
+    yield ROW_READ_COST;
+  }
+  const rejection = (reason: string): HoldfastError =>
+    new HoldfastError("restart-point-invalid", {
+      invocationId: row.id,
+      from: `command ${fromCommand}`,
+      reason,
+    });
+  const own = result === undefined ? undefined : yield* firstStepWithId(kept, idsChangedByRestart(row));
+  if (own !== undefined)
+    throw rejection(
+      `command ${own.index} passes the invocation's own ID, and the new invocation has a different ID`,
+    );
+  const outdated = edit && (yield* findWithPauses(kept, ROW_READ_COST, (step) => edit.isPassedOnBy(step)));
+  if (outdated !== undefined)
+    throw rejection(
+      `command ${outdated.index} passes a value that the edit changes. Use --from ${outdated.index - 1} or lower`,
+    );
+  let inherited: RestartInheritance | undefined;
+  try {
+    const cut = { before: fromCommand + 1, newId: record.newId, budget: { entries: 0, bytes: 0 } };
+    inherited = yield* unknownOutcomesOf(tables, history, cut, { choices, edit, depth: 0 });
+  } catch (error) {
+    throw error instanceof UnsafeRestart ? rejection(error.message) : error;
+  }
+  askAboutUndone({ choices, history }, result === undefined ? kept : kept.slice(0, fromCommand));
+  const state = fromCommand === 0 ? undefined : yield* keptStateOf(tables, history, fromCommand + 1, choices);
+  if (state !== undefined) inherited = { ...(inherited ?? NO_INHERITANCE), state };
+  // The calls that ended with the failed handler are repeated, unless the restart also keeps that failure.
+  const stopped = kept.filter(
+    ({ stoppedAt, index }) =>
+      stoppedAt !== undefined &&
+      fromCommand < (history.ending?.index ?? Infinity) &&
+      (result === undefined || index < fromCommand),
+  );
+  if (inherited === undefined && stopped.length === 0) return yield* checked(tables, history, record);
+  const dropped = stopped.flatMap(({ stoppedAt }) => stoppedAt ?? []);
+  const carryOver = { dropped, callees: [], inherited: inherited ?? NO_INHERITANCE };
+  const calls = yield* filterWithPauses(stopped, ROW_READ_COST, ({ callee = "" }) => {
+    const called = tables.invocations.get(callee);
+    return called !== undefined && failureOf(called) !== undefined;
+  });
+  return { ...(yield* checked(tables, history, { ...record, carryOver })), calls };
+}
+
+function askAboutUndone(asking: QuestionContext, kept: readonly Step[]): void {
+  for (const step of kept) {
+    if (!hasSucceeded(step) || (step.outcome !== "undone" && !step.isUndoUnknown)) continue;
+    const reason = `${stepLabel(step)} ${step.isUndoUnknown ? "may have been" : "was"} undone, and the restart would keep its result. To run it again, use --from ${step.index - 1}`;
+    askOperator(asking, step, "undone", reason, ["keep"]);
+  }
+}
+
+/**
+ * Builds a restart that performs the remaining work of a failed invocation. Its kept calls still refer to the old callees.
+ * Throws UnsafeRestart.
+ */
+export function* restartFromFailure(
+  engine: RestartPlanner,
+  row: Readonly<Invocation>,
+  options: FailureOptions,
+): PausableWork<Restart> {
+  const { tables } = engine;
+  const previous = latestRestartId(row) ?? "";
+  const record = fromInput(engine, row, options);
+  const history = yield* readHistory(tables, row);
+  if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
+    return {
+      ...(yield* checked(tables, history, record)),
+      previous,
+      reason: "the invocation had not started",
+    };
+  const decisions = yield* decideSteps(tables, history, options);
+  const isExclusive = row.target.kind === "exclusive";
+  const isLocked = isExclusive && tables.objects.get(toObjectKey(row.target))?.holder !== undefined;
+  const state = yield* planState(tables, decisions, isLocked || options.isClaimed);
+  const point = yield* restartPointOf(tables, decisions, state, isLocked && !options.sharesLock);
+  // Up to version 5 of Restate's protocol, the random numbers depend on the invocation's ID, so no command can be copied.
+  const isFresh = hasLeftNothing(decisions) || rejectUnseeded(row.id, row.restateVersion) !== undefined;
+  const [before, calls] = isFresh ? [1, []] : [point.before, point.calls];
+  const cut = { before, newId: record.newId, budget: { entries: 0, bytes: 0 } };
+  // With new random numbers, any command may differ from the original.
+  const { inherited, keptLater } = yield* planInheritance(
+    tables,
+    isFresh ? { ...decisions, horizon: 0 } : decisions,
+    state,
+    cut,
+  );
+  if (!isFresh && row.restateVersion > 0) askAboutUuids(decisions);
+  const { seedId: _seedId, takesSignals: _takesSignals, ...unseeded } = inherited;
+  const carryOver = {
+    dropped: point.dropped,
+    callees: [],
+    ...(isFresh ? { inherited: unseeded } : { inherited, keepsSignals: true as const }),
+  };
+  const isChecked =
+    inherited.state?.rereads === false &&
+    inherited.state.expected.some((each) => !("isUnread" in each)) &&
+    (isLocked || options.isClaimed);
+  const reason = [
+    point.reason,
+    ...(calls.length > 0 ? ["the invocations that it called also resume"] : []),
+    ...(isChecked ? ["it waits for its lock, and stops if the state that it read changes"] : []),
+  ].join("; ");
+  return {
+    ...(yield* checked(tables, history, { ...record, fromCommand: before - 1, carryOver })),
+    previous,
+    state,
+    needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
+    calls,
+    keptLater,
+    reason: [reason, ...restartWarnings(decisions, state, inherited, keptLater)].join(". Warning: "),
+  };
+}
+
+/** Restate's SDKs give steps no key, so handlers use UUIDs instead. A provider would repeat its old response for such a key. */
+function askAboutUuids(decisions: RestartDecisions): void {
+  for (const [step, decision] of decisions.fates) {
+    if (decision !== "repeat" || step.role === undefined || step.outcome === "done") continue;
+    const reason = `${stepLabel(step)} would run again with the same UUIDs. If it uses one as an idempotency key, restart without --from`;
+    askOperator(decisions, step, "same-uuid", reason, ["rerun"]);
+  }
+}
+
+/**
+ * Returns true if every step of the invocation either failed without effect or was undone. The restart then starts from
+ * scratch with new random numbers, so any key that the handler derives from them is also new.
+ */
+function hasLeftNothing({ history: { row, work, signals }, cause, fates }: RestartDecisions): boolean {
+  const { inherited } = row;
+  if (
+    inherited?.seedId !== undefined ||
+    inheritsWork(inherited) ||
+    (inherited?.keys.bases.length ?? 0) + (inherited?.keys.steps.length ?? 0) > 0
+  )
+    return false;
+  const [, first] = work;
+  // The input was rejected, or the handler threw before issuing any command.
+  if (first === undefined) return cause.kind === "threw";
+  if (first.role === undefined || !hasEffect(first) || cause.kind === "stopped") return false;
+  if (row.settledSignals.size + signals.length > 0) return false;
+  const isVoid = ([step, decision]: [Step, string]): boolean =>
+    step.role !== undefined &&
+    (decision === "repeat" || step.role === "ticket" || step.failure?.isTicketUsed === true);
+  return [...fates].every(isVoid);
+}

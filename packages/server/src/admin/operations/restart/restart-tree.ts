@@ -1,0 +1,171 @@
+/** Plans the restart of an invocation together with its failed callees, and decides whether it fits into one slice. */
+import {
+  keepsOnlyInput,
+  toObjectKey,
+  ROW_READ_COST,
+  type Invocation,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
+
+import {
+  failureOf,
+  newestSuccessor,
+  rejectRemovedRestart,
+  UnsafeRestart,
+} from "../journal/command-history.ts";
+import { BYTES_PER_COST } from "../journal/cooperative-work.ts";
+import { stepLabel } from "../journal/journal-step.ts";
+import type { OperatorChoices } from "./operator-choices.ts";
+import {
+  restartFromFailure,
+  type RestartOverrides,
+  type RestartPlanner,
+  type Restart,
+} from "./restart-records.ts";
+import { CALL_DEPTH_MAX } from "./step-decisions.ts";
+
+/** The number of journal entries that a slice copies, per unit of `sliceSize`. */
+export const ENTRIES_PER_UNIT = 20;
+
+export type RestartTree = {
+  readonly root: Restart;
+  /** The restarts to apply before the root, innermost first. Empty for a large tree, whose slices plan their own callees. */
+  readonly callees: readonly Restart[];
+  readonly isLarge: boolean;
+  /** The failed callees in other partitions. The plan waits for their old outcomes, so restart them and plan again. */
+  readonly remote?: readonly string[];
+};
+
+/** The restarts that precede a tree within a large restart. */
+export type PrecedingRestarts = {
+  /** The new IDs of the invocations that the current slice restarts, by old ID. */
+  readonly newIds: ReadonlyMap<string, string>;
+  /** The keys of the objects that those restarts will lock. */
+  readonly locks: ReadonlySet<string>;
+  /** Returns true for an invocation that the large restart may have created. It is not restarted again if it has failed. */
+  readonly isNew: (row: Readonly<Invocation>) => boolean;
+};
+
+/** Returns the size of a journal, in entries. A large entry counts as several. */
+export function journalSize({ journalLength, journalBytes }: Readonly<Invocation>): number {
+  return journalLength + journalBytes / BYTES_PER_COST;
+}
+
+function exceedsSlice({ settings }: Tables, size: number): boolean {
+  return size > ENTRIES_PER_UNIT * settings.sliceSize;
+}
+
+function withoutCallees(tables: Tables, root: Restart): RestartTree {
+  return {
+    root,
+    callees: [],
+    isLarge: !keepsOnlyInput(root.record) && exceedsSlice(tables, journalSize(root.row)),
+  };
+}
+
+/** Plans one tree. Without `preceding`, it checks every callee. Otherwise, it stops as soon as the tree is known to be large. */
+export class TreePlanner {
+  readonly #engine: RestartPlanner;
+  readonly #choices: OperatorChoices;
+  readonly #preceding: PrecedingRestarts | undefined;
+  readonly #newIds = new Map<string, string>();
+  readonly #locks = new Set<string>();
+  readonly #callees: Restart[] = [];
+  readonly #remote = new Set<string>();
+  #count = 0;
+  #size = 0;
+
+  constructor(engine: RestartPlanner, choices: OperatorChoices, preceding?: PrecedingRestarts) {
+    this.#engine = engine;
+    this.#choices = choices;
+    this.#preceding = preceding;
+  }
+
+  /** `row` must have failed, and must still have its journal. Throws UnsafeRestart, or the state machine's rejection. */
+  *plan(row: Readonly<Invocation>, how: RestartOverrides): PausableWork<RestartTree> {
+    return yield* this.planCallees(yield* this.#planOne(row, how, 0));
+  }
+
+  /** Adds the failed callees to a restart. Throws like `plan`. */
+  *planCallees(own: Restart): PausableWork<RestartTree> {
+    this.#size = journalSize(own.row);
+    const root = own.calls.length === 0 ? own : yield* this.#withCallees(own, 0);
+    this.#choices.requireAnswers();
+    if (own.calls.length === 0) return withoutCallees(this.#engine.tables, own);
+    return {
+      root,
+      callees: this.#isLarge ? [] : this.#callees,
+      isLarge: this.#isLarge,
+      remote: [...this.#remote],
+    };
+  }
+
+  /** Returns the ID of the invocation that a call to `newest` must wait for, or undefined if `newest` needs a restart. */
+  successorOf(newest: Readonly<Invocation>): string | undefined {
+    if (failureOf(newest) === undefined || this.#preceding?.isNew(newest) === true) return newest.id;
+    rejectRemovedRestart(this.#engine.tables, newest);
+    if (this.#engine.isRemote?.(newest.id) === true) {
+      this.#remote.add(newest.id);
+      return newest.id;
+    }
+    return this.#newIds.get(newest.id) ?? this.#preceding?.newIds.get(newest.id);
+  }
+
+  get #isLarge(): boolean {
+    const { tables } = this.#engine;
+    return this.#count > tables.settings.sliceSize || exceedsSlice(tables, this.#size);
+  }
+
+  get #stops(): boolean {
+    return this.#preceding !== undefined && this.#isLarge;
+  }
+
+  *#planOne(row: Readonly<Invocation>, how: RestartOverrides, depth: number): PausableWork<Restart> {
+    const key = row.target.kind === "exclusive" ? toObjectKey(row.target) : undefined;
+    const isClaimed = key !== undefined && (this.#locks.has(key) || this.#preceding?.locks.has(key) === true);
+    if (key !== undefined) this.#locks.add(key);
+    const options = { ...how, choices: this.#choices, depth, isClaimed, sharesLock: this.#sharesLock(row) };
+    return yield* restartFromFailure(this.#engine, row, options);
+  }
+
+  #sharesLock({ target }: Readonly<Invocation>): boolean {
+    if (this.#preceding === undefined || target.kind !== "exclusive") return false;
+    const { objects, invocations } = this.#engine.tables;
+    const holder = invocations.get(objects.get(toObjectKey(target))?.holder ?? "");
+    return holder?.source.kind === "restart" && this.#preceding.isNew(holder);
+  }
+
+  *#withCallees(restart: Restart, depth: number): PausableWork<Restart> {
+    const { tables } = this.#engine;
+    const callees = new Map<string, string>();
+    for (const step of restart.calls) {
+      yield ROW_READ_COST;
+      if (this.#stops) break;
+      const called = tables.invocations.get(step.callee ?? "");
+      if (called === undefined) continue;
+      const newest = newestSuccessor(tables, called);
+      try {
+        callees.set(called.id, this.successorOf(newest) ?? (yield* this.#addCallee(newest, depth + 1)));
+      } catch (error) {
+        if (!(error instanceof UnsafeRestart) || depth > 0) throw error;
+        throw new UnsafeRestart(`in ${stepLabel(step)} (${newest.id}), ${error.message}`);
+      }
+    }
+    const { record } = restart;
+    if (record.carryOver === undefined || this.#isLarge) return restart;
+    return { ...restart, record: { ...record, carryOver: { ...record.carryOver, callees: [...callees] } } };
+  }
+
+  *#addCallee(row: Readonly<Invocation>, depth: number): PausableWork<string> {
+    if (depth > CALL_DEPTH_MAX)
+      throw new UnsafeRestart(`its failed calls are nested more than ${CALL_DEPTH_MAX} levels deep`);
+    this.#count += 1;
+    this.#size += journalSize(row);
+    if (this.#stops) return row.id;
+    const restart = yield* this.#withCallees(yield* this.#planOne(row, {}, depth), depth);
+    if (!this.#isLarge) this.#callees.push(restart);
+    this.#newIds.set(row.id, restart.record.newId);
+    return restart.record.newId;
+  }
+}

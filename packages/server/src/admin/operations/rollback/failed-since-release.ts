@@ -1,0 +1,241 @@
+/**
+ * Finds the invocations that failed permanently on the releases being rolled back, and that need a restart. A failure's callers
+ * and their callees can be in any partition, so each round continues the searches that stopped at the border of a partition.
+ */
+
+import {
+  type Invocation,
+  isAbortedRestart,
+  latestRestartId,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
+import { truncateText, TagCounter, maskMessageValues, type RollBack } from "@holdfast/protocol";
+
+import { type EngineAccess, type PartitionJob, runJob, runJobOnAll } from "../../../runtime/index.ts";
+import { checkedInvocation } from "../check/compatibility-check.ts";
+import { eachMatch } from "../invocations/invocation-search.ts";
+import { failureOf, newestSuccessor } from "../journal/command-history.ts";
+import { withPauses } from "../journal/cooperative-work.ts";
+import { Sends, cancelledReason } from "../restart/bulk-exclusions.ts";
+import { outdatedRestartOf } from "../restart/outdated-restart.ts";
+import type { ServiceRollback } from "./service-rollbacks.ts";
+
+/** The maximum number of ids that one filter accepts. */
+const IDS_MAX = 1_000;
+const MESSAGE_LENGTH_MAX = 200;
+/** The maximum number of distinct errors that are counted, and that are reported. */
+const ERRORS_COUNTED = 1_000;
+const ERRORS_REPORTED = 5;
+
+type FailurePeriod = { readonly service: string; readonly deployment: string; readonly since: number };
+
+async function* failedRows(
+  engine: EngineAccess,
+  periods: readonly FailurePeriod[],
+): AsyncGenerator<Readonly<Invocation>, void, void> {
+  for (const { service, deployment, since } of periods) {
+    for await (const matches of eachMatch(engine, { service, deployment, result: "failure" })) {
+      for (const { id } of matches) {
+        await engine.pause();
+        const row = engine.tables.invocations.get(id);
+        if (row !== undefined && row.completedAt >= since) yield row;
+      }
+    }
+  }
+}
+
+function messageOf(row: Readonly<Invocation>): string {
+  return truncateText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
+}
+
+class FailedTally {
+  readonly #ids: string[] = [];
+  readonly #tags = new TagCounter();
+  readonly #errors = new Map<string, { readonly message: string; count: number }>();
+
+  add(id: string, tags: Readonly<Record<string, string>>, message: string): void {
+    this.#ids.push(id);
+    this.#tags.add(tags);
+    const key = maskMessageValues(message);
+    const error = this.#errors.get(key);
+    if (error !== undefined) error.count += 1;
+    else if (this.#errors.size < ERRORS_COUNTED) this.#errors.set(key, { message, count: 1 });
+  }
+
+  result(): RollBack["failed"] {
+    const common = [...this.#errors.values()].toSorted((a, b) => b.count - a.count).slice(0, ERRORS_REPORTED);
+    const example = common[0]?.message;
+    return {
+      count: this.#ids.length,
+      ids: this.#ids.slice(0, IDS_MAX),
+      tags: this.#tags.counts(),
+      ...(example && { example }),
+      ...(common.length > 0 && { errors: common }),
+    };
+  }
+}
+
+/** Returns, for each source deployment, the time since which it has run code that is newer than the target. */
+function periodsOf({ history, target, sources }: ServiceRollback): FailurePeriod[] {
+  const { service, releases, changes } = history;
+  return sources.map(({ stored: { deployment } }) => {
+    const later = releases.find(
+      ({ stored }) => stored.deployment === deployment && stored.number > target.stored.number,
+    );
+    // If there is no later release, this undoes a rollback, and only the failures since that rollback count.
+    return { service, deployment, since: later?.stored.registeredAt ?? changes.at(-1)?.at ?? 0 };
+  });
+}
+
+/**
+ * Returns the outermost caller that the invocation's failure propagated to. Restarting only the callee could, for example,
+ * charge a customer for an order that remains failed. Returns undefined if a caller handled the failure, is no longer
+ * retained, or has already been restarted. If the next caller is in another partition, it calls `onRemote` and returns
+ * the outermost caller so far.
+ */
+function* toRunAgain(
+  tables: Tables,
+  failed: Readonly<Invocation>,
+  sends: Sends,
+  onRemote: (caller: { readonly id: string; readonly callee: string }) => void,
+): PausableWork<Readonly<Invocation> | undefined> {
+  for (let row: Readonly<Invocation> | undefined = failed; row !== undefined;) {
+    const isRestarted = latestRestartId(row) !== undefined && outdatedRestartOf(row) === undefined;
+    if (failureOf(row) === undefined || isRestarted || isAbortedRestart(row)) return undefined;
+    let first: Readonly<Invocation> | undefined = row;
+    while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
+    if (first?.source.kind !== "invocation" || (yield* sends.has(first.source.id, first.id))) return row;
+    if (tables.partitions.remoteOwnerOf(first.source.id) !== undefined) {
+      onRemote({ id: first.source.id, callee: first.id });
+      return row;
+    }
+    row = tables.invocations.get(first.source.id);
+  }
+  return undefined;
+}
+
+/** The maximum number of searches in one request to a partition. */
+const BATCH_MAX = 500;
+
+type Tags = Readonly<Record<string, string>>;
+/** The search for a failure's outermost caller, which is `id` so far. `caller` is set if the search continues elsewhere. */
+type CallerSearch = {
+  readonly message: string;
+  readonly tags: Tags;
+  readonly id: string;
+  readonly ownTags?: Tags | undefined;
+  readonly caller?: { readonly id: string; readonly callee: string } | undefined;
+};
+/** The search for a cancelled invocation below `top`, which continues at `id`. */
+type CalleeSearch = { readonly top: string; readonly id: string; readonly isCalledOff?: true };
+
+async function searchCallers(
+  engine: EngineAccess,
+  from: CallerSearch,
+  id: string,
+  sends: Sends,
+): Promise<CallerSearch[]> {
+  const { tables } = engine;
+  let caller: CallerSearch["caller"];
+  const row = tables.invocations.get(id);
+  const top =
+    row && (await withPauses(engine, () => toRunAgain(tables, row, sends, (next) => (caller = next))));
+  return top === undefined ? [] : [{ ...from, id: top.id, ownTags: checkedInvocation(top).tags, caller }];
+}
+
+export const RELEASE_FAILURES_JOB: PartitionJob<readonly FailurePeriod[], readonly CallerSearch[]> = {
+  job: "release-failures",
+  async run(engine, periods) {
+    const [sends, found] = [new Sends(engine.tables), [] as CallerSearch[]];
+    for await (const row of failedRows(engine, periods)) {
+      const { id, tags = {} } = checkedInvocation(row);
+      found.push(...(await searchCallers(engine, { id, tags, message: messageOf(row) }, id, sends)));
+    }
+    return found;
+  },
+};
+
+export const FAILURE_CALLERS_JOB: PartitionJob<readonly CallerSearch[], readonly CallerSearch[]> = {
+  job: "failure-callers",
+  async run(engine, searches) {
+    const [sends, found] = [new Sends(engine.tables), [] as CallerSearch[]];
+    for (const { caller: { id = "", callee = "" } = {}, ...search } of searches) {
+      await engine.pause();
+      const isSent = await withPauses(engine, () => sends.has(id, callee));
+      found.push(...(isSent ? [search] : await searchCallers(engine, search, id, sends)));
+    }
+    return found;
+  },
+};
+
+export const FAILURE_CALLEES_JOB: PartitionJob<readonly CalleeSearch[], readonly CalleeSearch[]> = {
+  job: "failure-callees",
+  async run(engine, searches) {
+    const { tables } = engine;
+    const next: CalleeSearch[] = [];
+    for (const { top, id } of searches) {
+      await engine.pause();
+      const row = tables.invocations.get(id);
+      if (row === undefined) continue;
+      const [start, remote] = [newestSuccessor(tables, row).id, [] as string[]];
+      const why = await withPauses(engine, () => cancelledReason(tables, top, start, remote));
+      for (const callee of remote) next.push({ top, id: callee });
+      if (why !== undefined) next.push({ top, id, isCalledOff: true });
+    }
+    return next;
+  },
+};
+
+export async function failedSinceRelease(
+  engine: EngineAccess,
+  rollbacks: readonly ServiceRollback[],
+): Promise<RollBack["failed"]> {
+  const periods = rollbacks.flatMap(periodsOf);
+  const tops = new Map<string, CallerSearch>();
+  for (
+    let searches = (await runJobOnAll(engine, RELEASE_FAILURES_JOB, periods)).flat();
+    searches.length > 0;
+  ) {
+    const open: CallerSearch[] = [];
+    for (const search of searches) {
+      await engine.pause();
+      if (search.caller !== undefined) open.push(search);
+      else if (!tops.has(search.id)) tops.set(search.id, search);
+    }
+    searches = await runAtOwners(engine, FAILURE_CALLERS_JOB, open, ({ caller }) => caller?.id ?? "");
+  }
+  const seen = new Set<string>();
+  for (
+    let searches = Array.from(tops.keys(), (id): CalleeSearch => ({ top: id, id }));
+    searches.length > 0;
+  ) {
+    const found = await runAtOwners(engine, FAILURE_CALLEES_JOB, searches, ({ id }) => id);
+    for (const { top, isCalledOff } of found) if (isCalledOff === true) tops.delete(top);
+    searches = found.filter(({ top, id }) => tops.has(top) && !seen.has(top + id) && seen.add(top + id));
+  }
+  const tally = new FailedTally();
+  for (const { id, tags, ownTags, message } of tops.values()) {
+    await engine.pause();
+    tally.add(id, { ...tags, ...ownTags }, message);
+  }
+  return tally.result();
+}
+
+async function runAtOwners<Search>(
+  engine: EngineAccess,
+  job: PartitionJob<readonly Search[], readonly Search[]>,
+  searches: readonly Search[],
+  idOf: (search: Search) => string,
+): Promise<Search[]> {
+  const { partitions } = engine.tables;
+  const found: Array<readonly Search[]> = [];
+  for (let at = 0; at < searches.length; at += BATCH_MAX) {
+    const byOwner = Map.groupBy(
+      searches.slice(at, at + BATCH_MAX),
+      (search) => partitions.remoteOwnerOf(idOf(search)) ?? partitions.placement?.partition ?? 0,
+    );
+    found.push(...(await Promise.all(Array.from(byOwner, ([to, own]) => runJob(engine, to, job, own)))));
+  }
+  return found.flat();
+}

@@ -1,0 +1,105 @@
+/** Collects the warnings for a rollback plan. */
+
+import { countNoun, type EndpointManifest } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../../runtime/index.ts";
+import { callsWithoutHandler } from "../deployments/calls-without-handler.ts";
+import { totalOutcomes } from "../history/handler-health.ts";
+import type { RatedRelease, ReleaseSource } from "../history/releases.ts";
+import { rollbackRisks } from "./rollback-risks.ts";
+import { rolledBackRelease, type ServiceRollback } from "./service-rollbacks.ts";
+
+/** Returns the warnings for a rollback. `found` is the manifest that the target's address currently serves. */
+export function rollbackWarnings(
+  engine: ReleaseSource & Pick<EngineAccess, "health">,
+  rollbacks: readonly [ServiceRollback, ...ServiceRollback[]],
+  found: EndpointManifest,
+): readonly string[] {
+  const { tables } = engine;
+  const [{ history, target }] = rollbacks;
+  const isAlong = (name: string): boolean => rollbacks.some((rollback) => rollback.history.service === name);
+  const isServed = (name: string): boolean => found.services.some((service) => service.name === name);
+  const left = rolledBackRelease(rollbacks[0]).info.deployment;
+  const staying = [...tables.services].flatMap(([name, { deployment }]) => {
+    if (isAlong(name) || deployment === target.info.deployment) return [];
+    if (isServed(name)) return [`Service ${name} has moved to ${deployment} and is not rolled back.`];
+    if (deployment !== left) return [];
+    return [`The earlier deployment does not serve ${name}, which stays on ${deployment}.`];
+  });
+  const isNameLost = target.stored.reported !== undefined && found.release === undefined;
+  const isCurrentHealthy =
+    history.current !== target &&
+    history.current.info.health === "healthy" &&
+    rollbacks.every(
+      ({ history: { current } }) =>
+        current.info.health !== "failing" &&
+        current.handlers.every(({ failingStreak }) => failingStreak === 0),
+    ) &&
+    engine.health().deploymentsUnreachable?.includes(left) !== true;
+  return [
+    ...rollbacks.flatMap((rollback) => healthWarnings(rollback, rollback === rollbacks[0])),
+    ...unprovenHandlers(rollbacks[0]),
+    ...rollbackRisks(engine, rollbacks),
+    ...(isNameLost
+      ? [`${target.info.url} no longer reports a release name, so different code may be running there.`]
+      : []),
+    ...(isCurrentHealthy
+      ? [
+          `Release ${history.current.info.name} of ${history.service} looks healthy: ${history.current.info.healthReason}. Rejected requests are not counted.`,
+        ]
+      : []),
+    ...staying,
+    ...rollbacks.flatMap((rollback) => stoppedWork(engine, rollback.history.service, found)),
+  ];
+}
+
+/** Returns warnings about the unstarted calls that the target cannot run. */
+function stoppedWork(engine: ReleaseSource, service: string, found: EndpointManifest): readonly string[] {
+  const next = found.services.find(({ name }) => name === service);
+  return (next === undefined ? [] : callsWithoutHandler(engine, next)).map((warning) => `${warning}.`);
+}
+
+function healthWarnings(
+  { history: { service }, target: { info, handlers } }: ServiceRollback,
+  isNamed: boolean,
+): readonly string[] {
+  const subject = `Release ${info.name} of ${service}`;
+  if (info.health === "unproven" && !isNamed) return [];
+  const hasFailed = handlers.some(({ outcomes }) => outcomes.failed + outcomes.stalled > 0);
+  if (info.health === "rolled-back")
+    return [`${subject}${hasFailed ? " may be broken" : ""}: ${info.healthReason}.`];
+  if (info.health !== "healthy") return [`${subject} is ${info.health}: ${info.healthReason}.`];
+  return handlers.flatMap(({ outcomes, verdict, failingStreak }) => {
+    const calls = `of ${service}/${outcomes.handler}`;
+    // A single stalled call is enough for a warning. A terminal error can be a normal outcome, but a stalled call never is.
+    const streak = failingStreak || Math.min(outcomes.streak, outcomes.stalled);
+    if (verdict === "healthy" && streak > 0)
+      return [
+        `The last ${streak === 1 ? "call" : `${streak} calls`} ${calls} on ${info.name} failed, after earlier calls had succeeded. ` +
+          "If a dependency is still down, the rollback will not help.",
+      ];
+    const failures = outcomes.failed + outcomes.stalled;
+    if (verdict === "healthy" || failures === 0) return [];
+    return [`${failures} of ${countNoun(totalOutcomes(outcomes), "call")} ${calls} failed on ${info.name}.`];
+  });
+}
+
+/**
+ * Warns about handlers that are failing on the current release and are unproven on the target. The target may be rated
+ * healthy only because of its other handlers.
+ */
+function unprovenHandlers({
+  history: { service, releases, current },
+  target,
+}: ServiceRollback): readonly string[] {
+  if (target.info.health !== "healthy") return [];
+  return current.handlers.flatMap(({ verdict, outcomes: { handler } }) => {
+    const hasWorked = ({ handlers }: RatedRelease): boolean =>
+      handlers.some((own) => own.outcomes.handler === handler && own.verdict === "healthy");
+    const last = verdict === "failing" && !hasWorked(target) ? releases.findLast(hasWorked) : undefined;
+    if (last === undefined) return [];
+    return [
+      `Handler ${service}/${handler} is unproven on ${target.info.name}. It last worked on ${last.info.name}.`,
+    ];
+  });
+}

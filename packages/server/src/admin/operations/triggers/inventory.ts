@@ -1,0 +1,155 @@
+/** Lists the triggers that are active under a routing of services to deployments. */
+
+import {
+  hashText,
+  scheduleSettings,
+  indexSubscribers,
+  type EventBatchRow,
+  type ScheduleRow,
+  type Tables,
+} from "@holdfast/engine";
+import {
+  activeSchedules,
+  type HandlerManifest,
+  type ScheduleSettings,
+  type ServiceManifest,
+  type TriggerKind,
+} from "@holdfast/protocol";
+
+import { SUBSCRIPTIONS } from "../../../ingress/index.ts";
+import { calendarId, type EngineAccess } from "../../../runtime/index.ts";
+
+/** The code that receives new calls, by service. */
+export type ServiceRouting = ReadonlyMap<
+  string,
+  { readonly manifest: ServiceManifest; readonly deployment: string }
+>;
+
+export type Trigger = {
+  readonly kind: TriggerKind;
+  readonly name: string;
+  readonly service: string;
+  readonly handler: string;
+  /** Unique among the triggers of a kind. */
+  readonly id: string;
+  /** The IDs that a declared rename connects with this one. */
+  readonly formerIds?: readonly string[];
+  /** Equal for the triggers that the same event, or occurrences with the same times and arguments, start. */
+  readonly source?: string;
+  /** True for a trigger that an operator or a program created, instead of a manifest. */
+  readonly isStored?: true;
+  readonly schedule?: {
+    readonly settings: ScheduleSettings;
+    readonly row: Readonly<ScheduleRow> | undefined;
+  };
+  /** For open batches, the number of events in them. */
+  readonly events?: number;
+};
+
+type HandlerName = Pick<Trigger, "service" | "handler">;
+
+/** A batch has up to 4 MiB, so pages are small. */
+const BATCH_PAGE_ROWS = 20;
+
+export function handlerName({ service, handler }: HandlerName): string {
+  return `${service}/${handler}`;
+}
+
+export function routedHandler(
+  routing: ServiceRouting,
+  { service, handler }: HandlerName,
+): HandlerManifest | undefined {
+  return routing.get(service)?.manifest.handlers.find(({ name }) => name === handler);
+}
+
+export function declaredTriggers({ schedules }: Tables, routing: ServiceRouting): Trigger[] {
+  const services = Array.from(routing.values(), ({ manifest }) => manifest);
+  const triggers = activeSchedules(services).map(({ name, formerNames, settings: declared }): Trigger => {
+    const row = [name, ...formerNames].map((each) => schedules.get(each)).find(Boolean);
+    const settings = scheduleSettings({ declared, set: row?.set ?? {} });
+    return {
+      ...scheduleTrigger(name, settings, row),
+      formerIds: [...formerNames, ...(row?.formerNames ?? [])],
+    };
+  });
+  for (const [name, subscribers] of indexSubscribers(services, "on")) {
+    for (const { service, handler } of subscribers) {
+      const formerIds =
+        routedHandler(routing, { service, handler })?.renamedFrom?.map((each) => `${each} ${name}`) ?? [];
+      const id = `${service}/${handler} ${name}`;
+      triggers.push({ kind: "event", name, service, handler, id, formerIds, source: `event ${name}` });
+    }
+  }
+  for (const { name: service, handlers } of services) {
+    for (const { name: handler, verifies, renamedFrom: formerIds = [] } of handlers) {
+      const name = `${service}/${handler}`;
+      if (verifies === true) triggers.push({ kind: "webhook", name, service, handler, id: name, formerIds });
+    }
+  }
+  return triggers;
+}
+
+function scheduleTrigger(
+  name: string,
+  settings: ScheduleSettings,
+  row: Readonly<ScheduleRow> | undefined,
+): Trigger {
+  const { service, handler, key, scope, limitKey, input } = settings;
+  const source = `schedule ${calendarId(settings)} ${hashText(JSON.stringify([key, scope, limitKey, input]))}`;
+  return { kind: "schedule", name, service, handler, id: name, source, schedule: { settings, row } };
+}
+
+/** Returns the Kafka subscriptions, run-time schedules and open batches of the given handlers. Yields to other work. */
+export async function storedTriggers(
+  engine: EngineAccess,
+  handlers: ReadonlySet<string>,
+): Promise<Trigger[]> {
+  const triggers: Trigger[] = [];
+  if (handlers.size === 0) return triggers;
+  const { tables } = engine;
+  for (const id of SUBSCRIPTIONS.names(tables)) {
+    const { service = "", handler = "" } = SUBSCRIPTIONS.tryGet(tables, id) ?? {};
+    if (handlers.has(handlerName({ service, handler })))
+      triggers.push({ kind: "kafka", name: id, service, handler, id, isStored: true });
+  }
+  for (const row of tables.schedules.all()) {
+    const settings = scheduleSettings(row);
+    if (row.declared === undefined && row.ended === undefined && handlers.has(handlerName(settings)))
+      triggers.push({ ...scheduleTrigger(row.name, settings, row), isStored: true });
+    await engine.pause();
+  }
+  const batches = new Map<string, Trigger>();
+  for await (const { target, events } of openBatches(engine)) {
+    const { service, handler } = target;
+    const name = handlerName(target);
+    const count = events.length + (batches.get(name)?.events ?? 0);
+    if (handlers.has(name))
+      batches.set(name, { kind: "batch", name, service, handler, id: name, isStored: true, events: count });
+  }
+  return [...triggers, ...batches.values()];
+}
+
+/** Returns true if the routing has a handler that can take the work of a stored trigger. */
+export function isTriggerServed(routing: ServiceRouting, trigger: Trigger): boolean {
+  const handler = routedHandler(routing, trigger);
+  if (handler === undefined || handler.verifies === true) return false;
+  if (trigger.kind === "batch") return handler.batch !== undefined;
+  if (trigger.schedule === undefined || handler.kind === "run") return true;
+  return ((trigger.schedule.settings.key ?? "") === "") === (handler.kind === "plain");
+}
+
+/** Yields the batches that have not started, pausing for other engine work in between. Only the coordinator has any. */
+export async function* openBatches(
+  engine: EngineAccess,
+): AsyncGenerator<Readonly<EventBatchRow>, void, void> {
+  for (let from = "batches/"; ;) {
+    const page = engine.tables.events.batches.scan(from, "batches0", BATCH_PAGE_ROWS);
+    for (const [key] of page) {
+      await engine.pause();
+      const batch = engine.tables.events.batches.get(key);
+      if (batch !== undefined) yield batch;
+    }
+    if (page.length < BATCH_PAGE_ROWS) return;
+    from = `${page.at(-1)?.[0]}\u0000`;
+  }
+}

@@ -1,0 +1,32 @@
+/** Prevents an operator from giving a JavaScript handler a number that the handler would read as a different one. */
+
+import type { Tables } from "@holdfast/engine";
+import { oversizedNumbers } from "@holdfast/protocol";
+
+import { rejectOversized } from "../../../base/index.ts";
+import { deploymentsOf } from "../deployments/deployment-lookup.ts";
+
+/** The names that the SDKs of languages with 64-bit integers report during discovery. */
+const SDKS = new Set(["go", "java", "kotlin", "python", "ruby", "rust"].map((name) => `restate-sdk-${name}`));
+
+/** Every deployment of the service counts, because a pinned invocation or a rollback can bring a value to any of them. */
+export function acceptsLargeNumbers(tables: Tables, service: string): boolean {
+  const serving = deploymentsOf(tables, service);
+  return serving.length > 0 && serving.every(({ manifest }) => SDKS.has(manifest.sdk.split("/")[0] ?? ""));
+}
+
+/**
+ * Rejects the `oversized` numbers of a new value, unless the service accepts them. A number that the `replaced` values already
+ * contain is allowed, so that the other fields of such a value can be edited.
+ */
+export function checkLargeNumbers(
+  tables: Tables,
+  service: string,
+  oversized: readonly string[],
+  replaced: Iterable<Uint8Array | undefined> = [],
+): void {
+  if (oversized.length === 0 || acceptsLargeNumbers(tables, service)) return;
+  const decoder = new TextDecoder();
+  const existing = new Set([...replaced].flatMap((value) => oversizedNumbers(decoder.decode(value))));
+  rejectOversized(oversized.find((number) => !existing.has(number)));
+}

@@ -1,0 +1,104 @@
+/**
+ * Moves in-flight invocations to a deployment if a replay check finds them compatible with its code. Each move is a record
+ * that identifies the journal and the code that were checked, so an invocation that has made progress in the meantime is not
+ * moved. After a crash, each invocation is on one deployment or the other.
+ */
+
+import { setTimeout as wait } from "node:timers/promises";
+
+import type { Invocation } from "@holdfast/engine";
+import { HoldfastError, type CheckReport, type Verdict } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../../runtime/index.ts";
+import { checkInvocations, type CheckOptions } from "../check/compatibility-check.ts";
+import { requireDeployment } from "../deployments/deployment-lookup.ts";
+import { isBlockedByCode } from "./unserved-invocations.ts";
+
+/** The delays, in milliseconds, before rechecking invocations that were running or have made progress since their verdict. */
+const AGAIN_MS = [50, 250, 1_000];
+
+export type MoveOptions = CheckOptions & {
+  /**
+   * Returns true if a paused invocation should resume after its move. By default, it resumes if it was paused for lack of
+   * compatible code.
+   */
+  readonly resumes?: (row: Readonly<Invocation>) => boolean;
+  /** Returns true if an invocation with this verdict should move. By default, only compatible invocations move. */
+  readonly takes?: (row: Readonly<Invocation>, verdict: Verdict) => boolean;
+};
+
+export type MoveResults = {
+  /** The verdicts of the first pass. Incompatible invocations are left unchanged. */
+  readonly report: CheckReport;
+  readonly moved: number;
+  /**
+   * Compatible invocations that could not be moved, because they were executing a step each time a move was attempted. A
+   * later move may succeed.
+   */
+  readonly busy: readonly string[];
+};
+
+/**
+ * Moves compatible invocations to `deployment`. Invocations that are not pinned to a deployment are skipped, because they
+ * start on the newest one. Invocations that are already on `deployment` are resumed if they had stopped because of its
+ * earlier code.
+ */
+export async function moveInvocations(
+  engine: EngineAccess,
+  deployment: string,
+  options: MoveOptions = {},
+): Promise<MoveResults> {
+  let moves = await moveOnce(engine, deployment, options);
+  for (const ms of AGAIN_MS) {
+    if (moves.busy.length === 0 || options.isStopped?.() === true) break;
+    await wait(ms, undefined, { ref: false });
+    const { moved, busy } = await moveOnce(engine, deployment, { ...options, filter: { ids: moves.busy } });
+    moves = { report: moves.report, moved: moves.moved + moved, busy };
+  }
+  return moves;
+}
+
+async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions): Promise<MoveResults> {
+  const code = requireDeployment(engine.tables, to);
+  const { id: deployment, revisions } = code;
+  const busy: string[] = [];
+  const inFlight = new Set<Promise<void>>();
+  let moved = 0;
+  const move = async (row: Readonly<Invocation>, journalLength: number): Promise<void> => {
+    const { id, status, target } = row;
+    const resumes = (options.resumes ?? isBlockedByCode)(row);
+    if (row.deployment === deployment && !(resumes && (status === "paused" || status === "backing-off")))
+      return;
+    if (status === "running") {
+      engine.askToSuspend(id);
+      busy.push(id);
+      return;
+    }
+    const revision = revisions[target.service] ?? 0;
+    const outcome = await engine.propose({ kind: "move", id, deployment, revision, journalLength, resumes });
+    if (outcome.ok && outcome.detail?.unchanged === true) busy.push(id);
+    else if (outcome.ok) moved += 1;
+  };
+  const failures: unknown[] = [];
+  const report = await checkInvocations(engine, code, {
+    ...options,
+    isLeftOut: (row) => row.deployment === undefined || options.isLeftOut?.(row) === true,
+    onVerdict: (judged) => {
+      options.onVerdict?.(judged);
+      const row = engine.tables.invocations.get(judged.id);
+      if (row === undefined || options.isStopped?.() === true) return;
+      if (!(options.takes?.(row, judged.verdict) ?? judged.verdict.kind === "goes-on")) return;
+      const done: Promise<void> = move(row, judged.journalLength)
+        // If the engine is overloaded, the move is retried later.
+        .catch(
+          (error: unknown) =>
+            void (error instanceof HoldfastError ? busy.push(row.id) : failures.push(error)),
+        )
+        .finally(() => inFlight.delete(done));
+      inFlight.add(done);
+    },
+  });
+  await Promise.all(inFlight);
+  if (failures.length > 0) throw failures[0];
+  return { report, moved, busy };
+}

@@ -1,0 +1,240 @@
+/**
+ * Finds in-flight invocations that are waiting for a version that no deployment serves, and reports them as a health problem
+ * and a metric.
+ */
+
+import { IN_PROCESS_SCHEME, newestFailure, type Invocation, type Tables } from "@holdfast/engine";
+import {
+  CheckReportBuilder,
+  missingHandlerFinding,
+  UNSERVED_CAUSES,
+  unservedHeadline,
+  type CheckReport,
+  type ReplayFinding,
+  type UnservedCause,
+} from "@holdfast/protocol";
+
+import { type MetricSample, sample, type ServerProblem } from "../../../base/index.ts";
+import { type EngineAccess, LEGACY_INCOMPATIBLE_MESSAGE } from "../../../runtime/index.ts";
+import { checkedInvocation, eachOpenInvocation } from "../check/compatibility-check.ts";
+import type { ParsedFilter } from "../invocations/invocation-search.ts";
+
+export type UnservedCounts = Readonly<Record<UnservedCause, number>>;
+
+/**
+ * An "incompatible" verdict from the invocation's own deployment. It remains valid until the invocation records a command or
+ * is moved.
+ */
+export type IncompatibleVerdict = {
+  readonly objection: ReplayFinding;
+  readonly deployment: string;
+  readonly commandCount: number;
+};
+
+/** The columns by which the store groups its invocation counts. `deployment` is "" before the first attempt. */
+export type DeployedHandler = {
+  readonly service: string;
+  readonly handler: string;
+  readonly deployment: string;
+};
+
+const INCOMPATIBLE_CODES: ReadonlySet<string> = new Set([
+  "journal-mismatch",
+  "incompatible-code",
+  "deployment-not-found",
+]);
+
+export const REPLACEMENT_WARNING =
+  "If you replace the code at this address again, invocations that started on the current code can also become incompatible. Run holdfast check first";
+
+/**
+ * Returns true if the last attempt failed because the code was incompatible or missing, and no operator has paused the
+ * invocation since.
+ */
+export function isBlockedByCode(row: Readonly<Invocation>): boolean {
+  if (isPausedByOperator(row)) return false;
+  const { code = "", message = "" } = newestFailure(row) ?? {};
+  return INCOMPATIBLE_CODES.has(code) || LEGACY_INCOMPATIBLE_MESSAGE.test(message);
+}
+
+export function isPausedByOperator({ status, events }: Readonly<Invocation>): boolean {
+  return status === "paused" && events.findLast(({ kind }) => kind === "paused")?.code === "paused";
+}
+
+export function deployedHandlerOf({
+  target: { service, handler },
+  deployment = "",
+}: Readonly<Invocation>): DeployedHandler {
+  return { service, handler, deployment };
+}
+
+function hasHandler(
+  tables: Tables,
+  deployment: string | undefined,
+  { service, handler }: DeployedHandler,
+): boolean {
+  const served = tables.deployments
+    .get(deployment ?? "")
+    ?.manifest.services.find(({ name }) => name === service);
+  return served?.handlers.some(({ name }) => name === handler) === true;
+}
+
+/** Returns the deployment that receives new calls, if it differs from `place.deployment` and has the handler. */
+export function moveTargetOf(tables: Tables, place: DeployedHandler): string | undefined {
+  const latest = tables.service(place.service)?.deployment;
+  return latest !== place.deployment && hasHandler(tables, latest, place) ? latest : undefined;
+}
+
+/** Returns the reason why no attempt can start at `place`, or undefined if the handler is registered. */
+function missingCodeReason(tables: Tables, place: DeployedHandler): ReplayFinding | undefined {
+  const { service, handler, deployment } = place;
+  if (deployment !== "" && tables.deployments.get(deployment) === undefined)
+    return {
+      kind: "stops",
+      cause: "deployment-removed",
+      reason: `deployment ${deployment} was removed`,
+      edit: `Register compatible code. To move the invocations and resume paused ones, run: ${toLatest(deployment)} --resume`,
+    };
+  if (hasHandler(tables, deployment || tables.service(service)?.deployment, place)) return undefined;
+  if (moveTargetOf(tables, place) === undefined)
+    return {
+      ...missingHandlerFinding(place),
+      edit: "Deploy code that restores this handler. Invocations that have not executed any step then resume automatically",
+    };
+  return {
+    kind: "stops",
+    cause: "handler-gone",
+    reason: `deployment ${deployment} has no handler ${service}/${handler}, but the latest deployment has it`,
+    edit: `To move the compatible invocations there and resume paused ones, run: ${toLatest(deployment)} --service ${service} --handler ${handler} --resume`,
+  };
+}
+
+function unreachableEdit(tables: Tables, place: DeployedHandler, unreachable: ReadonlySet<string>): string {
+  const { deployment } = place;
+  const target = moveTargetOf(tables, place);
+  if (target !== undefined && !unreachable.has(target))
+    return `Restart its handlers, or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`;
+  if (tables.deployments.get(deployment)?.url.startsWith(IN_PROCESS_SCHEME) === true)
+    return "Restart its handlers";
+  return `Restart its handlers. If their address has changed, run: holdfast deployments move ${deployment} URL`;
+}
+
+/**
+ * Returns the command that moves the invocations to the latest deployment. Unlike `resume --on`, a move replays each journal
+ * first, and skips incompatible invocations.
+ */
+function toLatest(deployment: string): string {
+  return `holdfast invocations move --deployment ${deployment}`;
+}
+
+/**
+ * Returns each `DeployedHandler` that has in-flight invocations but no registered handler. This function uses the store's counts
+ * instead of reading its rows, so the result may include places that no longer have any invocations.
+ */
+export async function missingHandlers(engine: EngineAccess): Promise<readonly DeployedHandler[]> {
+  const { tables, store } = engine;
+  const places = new Map<string, DeployedHandler>();
+  const see = ({ service, handler, deployment }: DeployedHandler): void =>
+    void places.set(`${service}/${handler} ${deployment}`, { service, handler, deployment });
+  for (const [, row] of tables.invocations.loaded()) {
+    if (row !== undefined && row.status !== "completed") see(deployedHandlerOf(row));
+    const pause = engine.pause();
+    if (pause !== undefined) await pause;
+  }
+  // Read the store last, because a checkpoint moves rows from memory to the store.
+  for (const group of store.countInvocations())
+    if (group.status !== "completed" && group.count > 0) see(group);
+  return [...places.values()].filter((place) => missingCodeReason(tables, place) !== undefined);
+}
+
+export type UnservedCandidates = {
+  readonly places: readonly DeployedHandler[];
+  readonly unfit: ReadonlyMap<string, IncompatibleVerdict>;
+  /** The deployments that do not respond. */
+  readonly away: ReadonlySet<string>;
+  /** If false, omits the invocations on the `unreachable` deployments. Their number is known without reading them. */
+  readonly listsAway: boolean;
+};
+
+export async function findUnserved(engine: EngineAccess, suspects: UnservedCandidates): Promise<CheckReport> {
+  const { places, unfit, away, listsAway } = suspects;
+  const filters: ParsedFilter[] = [
+    ...places.map(({ deployment, ...target }) => (deployment === "" ? target : { ...target, deployment })),
+    ...(listsAway ? Array.from(away, (deployment) => ({ deployment })) : []),
+    ...(unfit.size > 0 ? [{ ids: [...unfit.keys()] }] : []),
+    ...(engine.health().stopped === 0 ? [] : [{ status: ["paused", "backing-off"] } as const]),
+  ];
+  const tally = new CheckReportBuilder();
+  const found = new Set<string>();
+  for (const filter of filters) {
+    for await (const row of eachOpenInvocation(engine, filter)) {
+      const objection = found.has(row.id) ? undefined : unservedReason(engine.tables, row, suspects);
+      if (objection === undefined || (objection.cause === "unreachable" && !listsAway)) continue;
+      found.add(row.id);
+      tally.add(row.target, checkedInvocation(row), objection);
+    }
+  }
+  return tally.report();
+}
+
+function unservedReason(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  { unfit, away }: UnservedCandidates,
+): ReplayFinding | undefined {
+  const { deployment = "" } = row;
+  if (away.has(deployment))
+    return {
+      kind: "stops",
+      cause: "unreachable",
+      reason: `deployment ${deployment} is unreachable`,
+      edit: unreachableEdit(tables, deployedHandlerOf(row), away),
+    };
+  const judged = unfit.get(row.id);
+  const isCurrent = judged?.deployment === deployment && judged.commandCount === row.commandCount;
+  const known =
+    missingCodeReason(tables, deployedHandlerOf(row)) ?? (isCurrent ? judged.objection : undefined);
+  if (known !== undefined || !isBlockedByCode(row)) return known;
+  return {
+    kind: "stops",
+    cause: "replaced",
+    reason: "the code is incompatible with the journal",
+    edit: `Restore the code that recorded the journal, or guard the change with ctx.since. ${REPLACEMENT_WARNING}`,
+    detail: newestFailure(row)?.message ?? "",
+  };
+}
+
+/** Counts unserved invocations by cause. `unreachable` is the number of invocations on unreachable deployments. */
+export function countUnserved(report: CheckReport | undefined, unreachable: number): UnservedCounts {
+  const counts = { removed: 0, unreachable: unreachable, "handler-gone": 0, mismatch: 0 };
+  for (const { cause, count } of report?.groups ?? [])
+    counts[cause === "deployment-removed" ? "removed" : cause === "handler-gone" ? cause : "mismatch"] +=
+      count;
+  return counts;
+}
+
+const CAUSE_TEXTS: Readonly<Record<UnservedCause, string>> = {
+  removed: "deployment removed",
+  unreachable: "deployment unreachable",
+  "handler-gone": "handler removed",
+  mismatch: "incompatible code",
+};
+
+export function totalUnserved(counts: UnservedCounts): number {
+  return UNSERVED_CAUSES.reduce((sum, cause) => sum + counts[cause], 0);
+}
+
+export function unservedProblem(counts: UnservedCounts, listedBy: string): ServerProblem {
+  const causes = UNSERVED_CAUSES.filter((cause) => counts[cause] > 0);
+  const parts = causes.map((cause) =>
+    causes.length === 1 ? CAUSE_TEXTS[cause] : `${CAUSE_TEXTS[cause]}: ${counts[cause]}`,
+  );
+  return {
+    code: "version-unserved",
+    message: `${unservedHeadline(totalUnserved(counts))} (${parts.join(", ")}). To list them, run ${listedBy}`,
+  };
+}
+
+export function measureUnserved(counts: UnservedCounts): MetricSample[] {
+  return UNSERVED_CAUSES.map((cause) => sample("holdfast_unserved_invocations", counts[cause], cause));
+}

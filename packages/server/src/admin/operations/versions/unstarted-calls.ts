@@ -1,0 +1,212 @@
+/**
+ * Keeps delayed and queued calls off a new deployment with which they are incompatible. `checkStart` enforces this when a call
+ * starts. `pinIncompatibleCalls` decides earlier, so that a deployment that these calls need does not appear drained.
+ *
+ * A replay runs the handler's code outside of steps. Unless the release was registered with a check, only its manifest is
+ * consulted.
+ */
+import { toObjectKey, checkDeployment, releaseHistory, type Invocation, type Tables } from "@holdfast/engine";
+import {
+  finalVerdict,
+  decodeMessage,
+  EVENTS_HEADER,
+  MessageType,
+  type EventHeader,
+  type InputCommand,
+  verdictOfManifest,
+  type Verdict,
+} from "@holdfast/protocol";
+
+import {
+  acceptedAt,
+  documentText,
+  earlierDeployments,
+  type EngineAccess,
+  type ReplayChecker,
+  type StartRejection,
+  storeDocuments,
+} from "../../../runtime/index.ts";
+import { eachOpenInvocation, HTTP_CHECKS_MAX } from "../check/compatibility-check.ts";
+import { ReplayBaselines } from "../check/replay-baselines.ts";
+import { invocationCase, runReplayCheck } from "../check/replay-cases.ts";
+import { isUnresponsive } from "../deployments/deployment-probe.ts";
+
+/** The calls that the background pass has replayed against `release` and accepted, with their `replayInputs`. */
+type AcceptedCalls = { readonly release: number; readonly calls: Map<string, string> };
+
+/** The accepted calls of each engine, by service. */
+const acceptedCalls = new WeakMap<EngineAccess, Map<string, AcceptedCalls>>();
+
+function acceptedCallsOf(engine: EngineAccess, service: string): Map<string, string> {
+  const release = releaseHistory(engine.tables, service)?.changes.at(-1)?.release ?? 0;
+  const services = acceptedCalls.get(engine) ?? new Map<string, AcceptedCalls>();
+  acceptedCalls.set(engine, services);
+  let accepted = services.get(service);
+  if (accepted?.release !== release) services.set(service, (accepted = { release, calls: new Map() }));
+  return accepted.calls;
+}
+
+/** Returns a string that changes with the stored data that a replay of the call can read. */
+function replayInputs({ objects }: Tables, { target, journalLength }: Readonly<Invocation>): string {
+  const object = target.kind === "plain" ? undefined : objects.get(toObjectKey(target));
+  const settled = [...(object?.promises.values() ?? [])].filter(({ result }) => result !== undefined);
+  return `${journalLength} ${object?.stateVersion ?? 0} ${settled.length}`;
+}
+
+/** Returns true if calls may be replayed against the service's current release. Activations and removals run no check. */
+function allowsReplays(tables: Tables, service: string): boolean {
+  const history = releaseHistory(tables, service);
+  const change = history?.changes.at(-1);
+  if (change === undefined || change.cause === "activation" || change.cause === "removal") return false;
+  return history?.releases.find(({ number }) => number === change.release)?.checksCalls === true;
+}
+
+function isBatch(tables: Tables, row: Readonly<Invocation>): boolean {
+  const [input] = row.source.kind === "event" ? tables.journal(row, 1) : [];
+  if (input === undefined) return false;
+  const { headers } = decodeMessage(MessageType.Input, input.body) as InputCommand;
+  const events = JSON.parse(headers.find(([name]) => name === EVENTS_HEADER)?.[1] ?? "[]") as EventHeader[];
+  // Only the events of a batch have a length.
+  return events[0]?.[3] !== undefined;
+}
+
+/** Returns the first deployment that responds. */
+async function firstReachable(
+  engine: EngineAccess,
+  ids: readonly string[],
+  probes: Probes,
+): Promise<string | undefined> {
+  for (const id of ids) {
+    const code = engine.tables.deployments.get(id);
+    if (code === undefined) continue;
+    const probe = probes.get(id) ?? isUnresponsive(engine, code);
+    probes.set(id, probe);
+    if (!(await probe)) return id;
+  }
+  return undefined;
+}
+
+/** Whether each deployment has failed to respond. */
+type Probes = Map<string, Promise<boolean>>;
+
+/** Implements `StartCheck`. */
+export async function checkStart(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  trials: ReplayChecker,
+): Promise<StartRejection | undefined> {
+  const accepted = acceptedCallsOf(engine, row.target.service);
+  const baselines = new ReplayBaselines(engine);
+  try {
+    if (accepted.get(row.id) === replayInputs(engine.tables, row)) return undefined;
+    return await checkCall(engine, row, trials, baselines, new Map());
+  } finally {
+    accepted.delete(row.id);
+    baselines.close();
+  }
+}
+
+async function checkCall(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  trials: ReplayChecker,
+  baselines: ReplayBaselines,
+  probes: Probes,
+): Promise<StartRejection | undefined> {
+  const { tables } = engine;
+  const { service } = row.target;
+  const code = tables.deployments.get(tables.service(service)?.deployment ?? "");
+  if (code === undefined) return undefined;
+  const earlier = earlierDeployments(tables, service, acceptedAt(row)).filter(
+    (id) => checkDeployment(tables, id, row) === undefined,
+  );
+  // An attempt that is being held back has not run.
+  const call = invocationCase(engine, { ...row, attempt: 0 }, true);
+  const known = verdictOfManifest(code.manifest, {
+    ...call.subject,
+    ...(isBatch(tables, row) && { isBatch: true }),
+  });
+  if (known?.kind === "stops") {
+    // Without its handler, the call runs no code, and it resumes automatically when a release restores the handler.
+    const fallback = await firstReachable(engine, earlier, probes);
+    return fallback === undefined ? undefined : { reason: known.reason, fallback };
+  }
+  if (known !== undefined || !allowsReplays(tables, service)) return undefined;
+  const input = call.input();
+  const [accepted, inputs] = [acceptedCallsOf(engine, service), replayInputs(tables, row)];
+  const accept = (): void => {
+    // More events can arrive before the call starts, so a call that waits for one is checked again then.
+    if (!input.events?.all.length) accepted.set(row.id, inputs);
+  };
+  const verdict = await runReplayCheck(trials, input, code.id);
+  const { outlook }: Verdict = verdict;
+  if (
+    verdict.kind !== "stops" &&
+    outlook?.failure === undefined &&
+    !outlook?.untaken.length &&
+    !outlook?.rejected?.length
+  ) {
+    if (verdict.kind === "goes-on" || verdict.cause !== "unreachable") accept();
+    return undefined;
+  }
+  let rejection: StartRejection | undefined;
+  let wasCompared = false;
+  // The previous release may fail too, so go back as far as the release that accepted the call.
+  for (const current of earlier) {
+    const baseline = await baselines.of({ ...call, current }, input);
+    if (baseline === "unreachable" || baseline === "incompatible") continue;
+    wasCompared = true;
+    const compared = finalVerdict(verdict, baseline);
+    if (compared.kind !== "stops") continue;
+    rejection = { reason: compared.reason, fallback: current };
+    if (baseline?.failure === undefined || baseline.failure.followsTimeout) break;
+  }
+  if (wasCompared && rejection === undefined) accept();
+  if (verdict.kind !== "stops" || wasCompared) return rejection;
+  return { reason: verdict.reason, fallback: undefined };
+}
+
+/**
+ * Pins the service's incompatible delayed and queued calls to an earlier deployment that can run them. A document records the
+ * finished pass, so that a server start does not repeat it.
+ */
+export async function pinIncompatibleCalls(
+  engine: EngineAccess,
+  service: string,
+  isClosed: () => boolean,
+): Promise<void> {
+  const { tables } = engine;
+  const code = tables.deployments.get(tables.service(service)?.deployment ?? "");
+  const hasFallback = (createdAt: number): boolean =>
+    earlierDeployments(tables, service, createdAt).some((id) => tables.deployments.get(id) !== undefined);
+  if (code === undefined || !hasFallback(0)) return;
+  const isStopped = (): boolean => isClosed() || tables.service(service)?.deployment !== code.id;
+  const change = releaseHistory(tables, service)?.changes.at(-1);
+  const pass = { key: `checked-calls/${service}`, text: `${code.id} ${change?.release} ${change?.at}` };
+  if (documentText(tables, pass.key) === pass.text) return;
+  const createdBefore = (change?.at ?? 0) + 1;
+  const probes: Probes = new Map();
+  const rows = eachOpenInvocation(engine, {
+    service,
+    createdBefore,
+    status: ["scheduled", "queued", "ready"],
+  });
+  const [trials, baselines] = [engine.trialsOn(code), new ReplayBaselines(engine)];
+  const work = async (): Promise<void> => {
+    for await (const row of rows) {
+      if (isStopped()) return;
+      if (row.deployment !== undefined || !hasFallback(row.createdAt)) continue;
+      const { id, journalLength } = row;
+      const deployment = (await checkCall(engine, row, trials, baselines, probes))?.fallback;
+      if (deployment === undefined || isStopped() || tables.invocations.get(id)?.deployment !== undefined)
+        continue;
+      const revision = tables.deployments.get(deployment)?.revisions[service] ?? 0;
+      await engine.propose({ kind: "move", id, deployment, revision, journalLength, resumes: false });
+    }
+  };
+  const results = await Promise.allSettled(Array.from({ length: HTTP_CHECKS_MAX }, work));
+  trials.close();
+  baselines.close();
+  for (const result of results) if (result.status === "rejected") throw result.reason;
+  if (!isStopped()) storeDocuments(engine, [pass]);
+}

@@ -1,0 +1,116 @@
+import type { DocumentChange } from "@holdfast/engine";
+import type {
+  AlertTestReport,
+  CheckReport,
+  ClusterInfo,
+  ClusterPartitionInfo,
+  ConfigEntryInfo,
+  HealthInfo,
+  AcknowledgeRequest,
+  Incident,
+  IncidentCounts,
+  IncidentReport,
+  LimitInfo,
+  VersionInfo,
+} from "@holdfast/protocol";
+import type { PackedBackup } from "@holdfast/storage/backup";
+
+import type { HttpHandler, MetricSample, ReceiveBudget, ServerProblem } from "../../base/index.ts";
+import type { Kafka, WebhookQueue } from "../../ingress/index.ts";
+import type { QueryHost } from "../../sql/index.ts";
+import type { OperatorAction } from "../operations/access/operator-actions.ts";
+import type { AdminToken } from "../operations/access/operator-auth.ts";
+import type { AuditLimits } from "../operations/audit/audit-log.ts";
+import type { EngineHistory } from "../operations/history/engine-history.ts";
+import type { RecordedEvent } from "../operations/incidents/incident-timeline.ts";
+
+/** Operator access to a cluster of servers that share a log. */
+export interface ClusterAccess {
+  /** Distinguishes the shared log from a copy under another name. See `fencingIdOf`. */
+  readonly fencingId: string;
+  info(): ClusterInfo;
+  /** Set if there are several partitions. */
+  readonly partition?: { partitions(): Promise<readonly ClusterPartitionInfo[]> } | undefined;
+  /** Returns the reason why a handover could lose work, if there is one. */
+  checkLog(): Promise<{ readonly message: string } | undefined>;
+  /** Hands leadership over to another server. */
+  handOver(): void;
+  problems(): readonly ServerProblem[];
+  measure(): readonly MetricSample[];
+}
+
+/** The settings of the admin API. */
+export type AdminSettings = {
+  /** The token for the "admin" role. If it is undefined and there are no `tokens`, requests need no token. */
+  readonly token: string | undefined;
+  /** Additional tokens, each with a name and a role. */
+  readonly tokens?: readonly AdminToken[];
+  /** The accepted names in the Host header. If empty, any name is accepted. See `allowedHosts`. */
+  readonly hosts: readonly string[];
+  readonly bodyBytesMax: number;
+  readonly budget: ReceiveBudget;
+  readonly keyBytesMax: number;
+  readonly idempotencyKeyBytesMax: number;
+  readonly jsonDepthMax: number;
+  /** Runs SQL queries. Absent if they are disabled. */
+  readonly queries?: QueryHost;
+  /** Absent if the server keeps no history. */
+  readonly history?: EngineHistory;
+  /** Absent if the server does not check for incidents. */
+  readonly incidents?: {
+    report(): Promise<IncidentReport>;
+    detail(id: string): Promise<{ readonly incident: Incident; readonly events: readonly RecordedEvent[] }>;
+    counts(): IncidentCounts;
+    /**
+     * Acknowledges an incident, or removes the acknowledgement if `request` is undefined. `documents` are stored in the same
+     * record as the change. They are not stored if nothing changes. `removedBy` names the operator who removes it.
+     */
+    setAcknowledgement(
+      id: string,
+      request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
+      documents: (incident: Incident) => readonly DocumentChange[],
+      removedBy?: string,
+    ): Promise<Incident>;
+  };
+  /** Absent if this engine runs no Kafka subscriptions. */
+  readonly kafka?: Kafka;
+  /** Absent if this engine queues no webhook deliveries. */
+  readonly webhookQueue?: WebhookQueue;
+  /** Absent if this engine sends no alerts. */
+  readonly alerts?: {
+    select(name: string | undefined): string[];
+    test(names: readonly string[]): Promise<AlertTestReport>;
+  };
+  /** Additional sources of samples for `/metrics`, besides the engine. */
+  readonly meters?: ReadonlyArray<{ measure(): readonly MetricSample[] }>;
+  /** Absent if this server is not part of a cluster. */
+  readonly cluster?: ClusterAccess;
+  /** If absent, no invocations are moved or resumed when code changes. */
+  readonly versions?: {
+    /** Call when the code at a deployment's address may have been replaced. */
+    codeReplaced(deployment: string): void;
+    unserved(): Promise<CheckReport>;
+    /** Returns the unreachable deployments, including those that no attempt has tried to reach. */
+    away(): ReadonlySet<string>;
+  };
+  /** The handlers that forward a request to each partition. Absent if there is only one. */
+  readonly forwarders?: readonly HttpHandler[] | undefined;
+  /** Creates a backup. Absent if backups are not available. */
+  readonly backup?: () => Promise<PackedBackup>;
+  /** Aborts when the server closes, before in-flight requests are dropped. */
+  readonly closing?: AbortSignal;
+  readonly startedAt: number;
+  /** Returns the current problems of the server and its environment. Default: the problems that the engine reports. */
+  readonly problems?: () => readonly ServerProblem[];
+  /** Called after each change, after each bulk action, and when a request for a change is rejected. */
+  readonly onAction?: (action: OperatorAction) => void;
+  /** The retention limits of the audit log. */
+  readonly audit?: AuditLimits;
+  /** Runs a task soon, and then every hour while the server is running. By default, the task never runs. */
+  readonly hourly?: (run: () => Promise<void>) => void;
+  /** Reports disk usage. By default, no disk information is available. */
+  readonly disk?: () => HealthInfo["disk"];
+  readonly version: VersionInfo;
+  readonly limits: readonly LimitInfo[];
+  readonly config: readonly ConfigEntryInfo[];
+};

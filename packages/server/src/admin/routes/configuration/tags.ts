@@ -1,0 +1,68 @@
+/** The `/tags` routes, which show where the tags on new invocations come from, and manage operator-defined tag paths. */
+
+import {
+  formatJsonPath,
+  HoldfastError,
+  JSON_PATH_RULE,
+  parseJsonPath,
+  truncateText,
+} from "@holdfast/protocol";
+
+import { invalidRequest, readFields, record, required, text } from "../../../base/index.ts";
+import { findHandler, findService, rejectionError } from "../../../ingress/index.ts";
+import { tagName } from "../../operations/invocations/invocation-search.ts";
+import { tagInfos } from "../../operations/search/tags.ts";
+import { jsonBody, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+
+const DISPLAY_LENGTH = 100;
+
+export function listTags(exchange: AdminExchange): AdminResponse {
+  const { service } = readQuery(exchange, "service");
+  return { body: { items: tagInfos(exchange.engine.tables, service) } };
+}
+
+export async function putTags(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const input = readFields(jsonBody(exchange), { service: text, handler: text, paths: record(text) });
+  const service = required(input.service, "service");
+  const { handler } = input;
+  const known = findService(exchange.engine.tables, service);
+  if (handler !== undefined) findHandler(known, handler);
+  const paths = [...required(input.paths, "paths")].map(([name, path]) => {
+    const parsed = parseJsonPath(path);
+    if (parsed === undefined)
+      throw invalidRequest(`"${truncateText(path, DISPLAY_LENGTH)}" is not ${JSON_PATH_RULE}`, {
+        field: "paths",
+      });
+    return [tagName(name, "paths"), formatJsonPath(parsed)] as const;
+  });
+  if (paths.length === 0) throw invalidRequest('"paths" must contain at least one tag', { field: "paths" });
+  return change(exchange, service, handler, Object.fromEntries(paths));
+}
+
+/** Removes an operator-defined tag path, even if its service has been removed. */
+export async function deleteTag(exchange: AdminExchange): Promise<AdminResponse> {
+  const input = readQuery(exchange, "service", "handler", "name");
+  const [service, name] = [required(input.service, "service"), required(input.name, "name")];
+  const { handler } = input;
+  const isSet = exchange.engine.tables.tagPaths.some(
+    (each) => each.service === service && each.handler === handler && each.name === name,
+  );
+  if (isSet) return change(exchange, service, handler, { [name]: null });
+  throw new HoldfastError("tag-not-found", {
+    name: truncateText(name, DISPLAY_LENGTH),
+    target: truncateText(handler === undefined ? service : `${service}/${handler}`, DISPLAY_LENGTH),
+  });
+}
+
+/** Sets or removes tag paths, and responds with all tags of the service. */
+async function change(
+  { engine }: AdminExchange,
+  service: string,
+  handler: string | undefined,
+  paths: Readonly<Record<string, string | null>>,
+): Promise<AdminResponse> {
+  const outcome = await engine.propose({ kind: "set-tag-paths", service, handler, paths });
+  if (!outcome.ok) throw rejectionError(outcome, { service });
+  return { body: { items: tagInfos(engine.tables, service) } };
+}

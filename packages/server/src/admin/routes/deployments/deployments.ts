@@ -1,0 +1,105 @@
+/** `/deployments`: list, register, activate, describe, remove. */
+
+import { IN_PROCESS_SCHEME, type ReleaseRequest } from "@holdfast/engine";
+import { isReleaseName, RELEASE_NAME_RULE } from "@holdfast/protocol";
+
+import { boolean, invalidRequest, readFields, record, required, text } from "../../../base/index.ts";
+import { rejectionError } from "../../../ingress/index.ts";
+import { allDeployments, requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
+import {
+  deploymentUsage,
+  proposeRemoval,
+  usageBeforeRemoval,
+} from "../../operations/deployments/deployment-usage.ts";
+import {
+  type Registration,
+  registerEndpoint,
+  deploymentInfo,
+  readUrl,
+} from "../../operations/deployments/registration.ts";
+import { restateDeployment } from "../../operations/restate-views/deployment-view.ts";
+import {
+  jsonBody,
+  param,
+  queryBoolean,
+  readQuery,
+  type AdminResponse,
+  type AdminExchange,
+} from "../exchange.ts";
+
+export async function listDeployments(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const usage = (await deploymentUsage(exchange.engine)).whole();
+  const rows = allDeployments(exchange.engine.tables);
+  const unreachable = exchange.settings.versions?.away();
+  const items = rows.map((row) => deploymentInfo(usage, row, unreachable));
+  return { body: { items, deployments: rows.map(restateDeployment) } };
+}
+
+export async function getDeployment(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const usage = (await deploymentUsage(exchange.engine)).whole();
+  const row = requireDeployment(exchange.engine.tables, param(exchange, "id"));
+  const info = deploymentInfo(usage, row, exchange.settings.versions?.away());
+  return { body: { ...restateDeployment(row), ...info } };
+}
+
+export async function registerDeployment(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const {
+    url,
+    release: label,
+    checkCalls,
+    ...input
+  } = readFields(jsonBody(exchange), {
+    url: text,
+    release: text,
+    checkCalls: boolean,
+    additionalHeaders: record(text),
+    force: boolean,
+    breaking: boolean,
+    dryRun: boolean,
+    metadata: record(text),
+  });
+  const address = readUrl(required(url, "url"));
+  if (label !== undefined && !isReleaseName(label))
+    throw invalidRequest(RELEASE_NAME_RULE, { field: "release" });
+  const release: ReleaseRequest = {
+    ...(label !== undefined && { label }),
+    ...(checkCalls === true && { checksCalls: true }),
+  };
+  return await register(exchange, address, { ...input, ...(Object.keys(release).length > 0 && { release }) });
+}
+
+/**
+ * `POST /deployments/{id}/activate`. Unlike a forced registration, it asserts that the code at the address is the registered
+ * release.
+ */
+export async function activateDeployment(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const input = readFields(jsonBody(exchange), { breaking: boolean, dryRun: boolean });
+  const { id, url } = requireDeployment(exchange.engine.tables, param(exchange, "id"));
+  if (url.startsWith(IN_PROCESS_SCHEME))
+    throw invalidRequest(`${id} runs in the server process and is activated whenever that process starts`);
+  return await register(exchange, url, { ...input, force: true, release: { intent: "activation" } });
+}
+
+async function register(exchange: AdminExchange, url: string, input: Registration): Promise<AdminResponse> {
+  const body = await registerEndpoint(exchange.engine, exchange.deployments, url, input, (id) =>
+    exchange.settings.versions?.codeReplaced(id),
+  );
+  const headers = body.deployment === undefined ? [] : ["location", `/deployments/${body.deployment.id}`];
+  return { status: body.created ? 201 : 200, body, headers };
+}
+
+export async function removeDeployment(exchange: AdminExchange): Promise<AdminResponse> {
+  const { engine } = exchange;
+  const { force } = readQuery(exchange, "force");
+  const { id } = requireDeployment(engine.tables, param(exchange, "id"));
+  const isForced = queryBoolean(force, "force");
+  const usage = await usageBeforeRemoval(engine, isForced);
+  const row = requireDeployment(engine.tables, id);
+  const outcome = await proposeRemoval(engine, usage, id, isForced);
+  if (!outcome.ok) throw rejectionError(outcome, { deploymentId: row.id, invocations: usage.live(row) });
+  return { body: { id: row.id, removed: true, invocationsLeft: usage.live(row) } };
+}

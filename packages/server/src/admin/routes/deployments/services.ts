@@ -1,0 +1,129 @@
+/**
+ * The `/services` routes, which list services and handlers with all effective options. The responses also include Restate's
+ * fields.
+ */
+
+import type { HandlerSettings, ServiceRow } from "@holdfast/engine";
+import {
+  HANDLER_DURATIONS,
+  type HandlerDurations,
+  type HandlerInfo,
+  type HandlerManifest,
+  type ServiceInfo,
+  releaseId,
+  type ReleaseHistory,
+} from "@holdfast/protocol";
+
+import { toIso } from "../../../base/index.ts";
+import { findService } from "../../../ingress/index.ts";
+import type { EngineAccess } from "../../../runtime/index.ts";
+import {
+  allDeployments,
+  autoUpgradeHandlers,
+  requireReleases,
+} from "../../operations/deployments/deployment-lookup.ts";
+import { deploymentUsage, type DeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
+import { restateService } from "../../operations/restate-views/service-view.ts";
+import { acceptsLargeNumbers } from "../../operations/values/large-numbers.ts";
+import { param, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+
+export async function listServices(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const { engine } = exchange;
+  const usage = (await deploymentUsage(engine)).whole();
+  const names = [...engine.tables.services.keys()].toSorted();
+  const rows = names.map((name) => findService(engine.tables, name));
+  return {
+    body: {
+      items: rows.map((row) => serviceInfo(engine, usage, row)),
+      services: rows.map((row) => restateService(engine.tables, row)),
+    },
+  };
+}
+
+export async function getService(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const { engine } = exchange;
+  const usage = (await deploymentUsage(engine)).whole();
+  const row = findService(engine.tables, param(exchange, "service"));
+  const ours = serviceInfo(engine, usage, row);
+  const theirs = restateService(engine.tables, row);
+  // Both lists are sorted by name.
+  const handlers = ours.handlers.map((handler, index) => ({ ...theirs.handlers[index], ...handler }));
+  return { body: { ...theirs, ...ours, handlers } };
+}
+
+function serviceInfo(engine: EngineAccess, usage: DeploymentUsage, row: ServiceRow): ServiceInfo {
+  const { manifest } = row;
+  const { documentation, metadata } = manifest;
+  const serving = allDeployments(engine.tables).filter((deployment) =>
+    deployment.manifest.services.some(({ name }) => name === manifest.name),
+  );
+  return {
+    name: manifest.name,
+    kind: manifest.kind,
+    revision: row.revision,
+    deployment: row.deployment,
+    public: manifest.ingressPrivate !== true,
+    ...(documentation === undefined ? {} : { documentation }),
+    ...(metadata === undefined ? {} : { metadata }),
+    handlers: manifest.handlers
+      .map((handler) => handlerInfo(engine, row, handler))
+      .toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+    ...(acceptsLargeNumbers(engine.tables, manifest.name) ? { acceptsLargeNumbers: true } : {}),
+    deployments: serving.map((deployment) => ({
+      id: deployment.id,
+      revision: deployment.revisions[manifest.name] ?? 0,
+      activeInvocations: usage.live(deployment),
+    })),
+  };
+}
+
+function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerManifest): HandlerInfo {
+  const settings = engine.tables.handlerSettings(row.deployment, row.manifest.name, handler.name);
+  const { documentation, metadata, inputRule, outputRule, promises, idempotencyHeader } = handler;
+  const { inputSchema = inputRule?.jsonSchema, outputSchema = outputRule?.jsonSchema } = handler;
+  return {
+    name: handler.name,
+    kind: handler.kind,
+    public: !settings.ingressPrivate,
+    ...(documentation === undefined ? {} : { documentation }),
+    ...(metadata === undefined ? {} : { metadata }),
+    ...(inputSchema === undefined ? {} : { inputSchema }),
+    ...(inputRule?.contentType === undefined ? {} : { inputContentType: inputRule.contentType }),
+    ...(handler.isRaw === true ? { raw: true, inputContentType: "*/*" } : {}),
+    ...(handler.verifies === true ? { verifies: true } : {}),
+    ...(idempotencyHeader === undefined ? {} : { idempotencyHeader }),
+    ...(handler.on === undefined ? {} : { on: handler.on }),
+    ...(handler.cancelOn === undefined ? {} : { cancelOn: handler.cancelOn }),
+    ...(handler.batch === undefined ? {} : { batch: handler.batch }),
+    ...(outputSchema === undefined ? {} : { outputSchema }),
+    ...(promises === undefined ? {} : { promises }),
+    ...durationsOf(handler, settings),
+    ...(handler.timeoutMs === undefined ? {} : { timeoutMs: handler.timeoutMs }),
+    ...(handler.onFailure && { onFailure: `${handler.onFailure.service}/${handler.onFailure.handler}` }),
+    lazyState: settings.lazyState,
+    retryPolicy: settings.retryPolicy,
+    ...(autoUpgradeHandlers(row.manifest).includes(handler.name) ? { versioning: "newest" } : {}),
+  };
+}
+
+/** Returns the duration settings that apply to the handler. */
+function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): HandlerDurations {
+  const applying = HANDLER_DURATIONS.filter(({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run");
+  return Object.fromEntries(applying.map(({ field }) => [field, settings[field]])) as HandlerDurations;
+}
+
+export async function listReleases(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const usage = (await deploymentUsage(exchange.engine, true)).whole();
+  const { service, releases, changes } = requireReleases(usage, param(exchange, "service"));
+  const body: ReleaseHistory = {
+    service,
+    releases: releases.map(({ info }) => info).toReversed(),
+    changes: changes
+      .map(({ at, release, cause }) => ({ at: toIso(at), release: releaseId(release), cause }))
+      .toReversed(),
+  };
+  return { body };
+}

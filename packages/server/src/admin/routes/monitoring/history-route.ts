@@ -1,0 +1,85 @@
+/** The `/history` route. */
+
+import {
+  HoldfastError,
+  parseDuration,
+  parseInstant,
+  SERIES_KINDS,
+  type HistoryInfo,
+} from "@holdfast/protocol";
+
+import { invalidRequest, oneOf, sendBytes } from "../../../base/index.ts";
+import type { HistoryQuery } from "../../operations/history/history-query.ts";
+import { HISTORY_RETENTION_MS } from "../../operations/history/resolution-tiers.ts";
+import { readQuery, type AdminExchange } from "../exchange.ts";
+
+const PARAMETERS = ["last", "from", "to", "points", "kinds", "service", "handler", "key", "by"] as const;
+
+type Parameters = Readonly<Partial<Record<(typeof PARAMETERS)[number], string>>>;
+
+export async function getHistory(exchange: AdminExchange): Promise<undefined> {
+  const parameters = readQuery(exchange, ...PARAMETERS);
+  const { points, kinds, service, handler, key, by = "handler" } = parameters;
+  const query: HistoryQuery = {
+    ...periodOf(parameters, exchange.engine.now()),
+    points: points === undefined ? undefined : pointsOf(points),
+    kinds: kinds?.split(",").map((kind) => oneOf(...SERIES_KINDS)(kind, "kinds")),
+    by: oneOf("handler", "service", "server")(by, "by"),
+    service,
+    handler,
+    key,
+  };
+  const { history } = exchange.settings;
+  if (history === undefined)
+    throw new HoldfastError("not-found", {}, { message: "This engine does not record history" });
+  sendBytes(
+    exchange.res,
+    200,
+    "application/json",
+    await encode(await history.read(query, "all"), exchange.engine),
+  );
+}
+
+/** Encodes one series at a time, because a month of history can have a million points. */
+async function encode(
+  { series, ...rest }: HistoryInfo,
+  engine: AdminExchange["engine"],
+): Promise<Uint8Array[]> {
+  const chunks = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"series":[`)];
+  for (const [index, one] of series.entries()) {
+    chunks.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(one)}`));
+    await engine.pause();
+  }
+  return [...chunks, Buffer.from("]}")];
+}
+
+function periodOf({ last, from, to }: Parameters, now: number): HistoryQuery {
+  if (from === undefined && to === undefined) {
+    const lastMs = parseDuration(last ?? "24h");
+    if (lastMs === undefined || lastMs <= 0 || lastMs > HISTORY_RETENTION_MS)
+      throw invalidRequest('"last" must be a duration of up to 30 days, such as 6h or 7d', { field: "last" });
+    return { lastMs };
+  }
+  if (last !== undefined)
+    throw invalidRequest('specify either "last", or "from" and "to"', { field: "last" });
+  if (from === undefined) throw invalidRequest('"to" requires "from"', { field: "from" });
+  const [start, end] = [timeOf(from, "from"), to === undefined ? Infinity : timeOf(to, "to")];
+  if (start >= end) throw invalidRequest('"from" must be earlier than "to"', { field: "from" });
+  if (start > now) throw invalidRequest('"from" must not be in the future', { field: "from" });
+  const oldest = now - HISTORY_RETENTION_MS;
+  if (end <= oldest) throw invalidRequest('"to" must be within the last 30 days', { field: "to" });
+  return { from: Math.max(start, oldest), to: end };
+}
+
+function timeOf(text: string, field: string): number {
+  const at = /^\d{1,16}(\.\d+)?$/.test(text) ? Math.floor(Number(text)) : parseInstant(text);
+  if (at !== undefined) return at;
+  throw invalidRequest(`"${field}" must be epoch milliseconds or a time such as 2026-11-23T10:00:00Z`, {
+    field,
+  });
+}
+
+function pointsOf(text: string): number {
+  if (/^\d{1,15}$/.test(text) && Number(text) >= 2) return Number(text);
+  throw invalidRequest('"points" must be an integer of at least 2', { field: "points" });
+}

@@ -1,0 +1,177 @@
+/** `POST /query`: runs one SELECT over the documented views. It sees everything accepted before the request. */
+
+import { HoldfastError, findRoundedInteger } from "@holdfast/protocol";
+
+import {
+  invalidRequest,
+  list,
+  readFields,
+  rejectOversized,
+  required,
+  sendBytes,
+  text,
+} from "../../../base/index.ts";
+import type { EngineAccess, PartitionCalls, Procedure } from "../../../runtime/index.ts";
+import {
+  ARROW_STREAM_TYPE,
+  type QueryFailure,
+  type QueryFormat,
+  type QueryParameter,
+  QueryRefusal,
+  type QueryTask,
+  STATEMENT_LENGTH_MAX,
+} from "../../../sql/index.ts";
+import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
+import type { AdminSettings } from "../admin-settings.ts";
+import { jsonBody, readQuery, type AdminExchange } from "../exchange.ts";
+
+const JSON_TYPE = "application/json";
+/** A format with the column names and one array per row, for `holdfast sql`. */
+const TABLE_TYPE = "application/vnd.holdfast.table+json";
+
+const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
+  json: JSON_TYPE,
+  table: TABLE_TYPE,
+  arrow: ARROW_STREAM_TYPE,
+};
+
+export async function handleQuery(exchange: AdminExchange): Promise<undefined> {
+  readQuery(exchange);
+  const { engine, res, settings } = exchange;
+  const input = readFields(jsonBody(exchange), { query: text, parameters: list(parameter) });
+  rejectOversized(findRoundedInteger(exchange.body));
+  const sql = required(input.query, "query");
+  const parameters = input.parameters ?? [];
+  // Check the size before the query is queued, because it takes up memory while it waits.
+  checkLength(sql, parameters);
+  const { queries, path, freshen } = requireQueries(engine, settings);
+  const gone = new AbortController();
+  res.on("close", () => gone.abort());
+  const format = formatOf(exchange.req.headers.accept);
+  const request = { sql, parameters, hidesPayloads: !maySeePayloads(exchange.operator) };
+  const { partitions } = engine;
+  const collect =
+    partitions &&
+    (async () => {
+      const now = Date.now();
+      const rows = await fetchRemoteRows(partitions, { ...request, now }, queries.limits.timeMs);
+      return { count: partitions.placement.count, now, rows };
+    });
+  try {
+    const { chunks } = await queries.run({ ...request, path, format }, gone.signal, freshen, collect);
+    sendBytes(res, 200, CONTENT_TYPES[format], chunks);
+  } catch (error) {
+    if (gone.signal.aborted) return;
+    throw error instanceof QueryRefusal ? toQueryError(error.failure) : error;
+  }
+}
+
+/** Returns this partition's rows for a query that another partition runs. */
+export async function exportQueryRows(
+  engine: EngineAccess,
+  settings: AdminSettings,
+  { now, ...request }: RowsRequest,
+): Promise<readonly Uint8Array[]> {
+  const { queries, path, freshen } = requireQueries(engine, settings);
+  const partitions = { count: engine.partitions?.placement.count ?? 1, now };
+  try {
+    const task = { ...request, path, format: "table", partitions } as const;
+    return (await queries.run(task, new AbortController().signal, freshen)).chunks;
+  } catch (error) {
+    throw error instanceof QueryRefusal ? toQueryError(error.failure) : error;
+  }
+}
+
+function requireQueries(engine: EngineAccess, { queries }: AdminSettings) {
+  const path = engine.store.filePath;
+  if (queries === undefined || path === undefined) {
+    throw new HoldfastError("query-unavailable", { reason: "this engine keeps its data in memory only" });
+  }
+  return { queries, path, freshen: (): Promise<void> => freshStore(engine, queries.limits.timeMs) };
+}
+
+/** Brings the store up to date, so that the query sees everything accepted before it. */
+async function freshStore(engine: EngineAccess, timeMs: number): Promise<void> {
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  const late = setTimeout(() => {
+    const reason = `the store could not be brought up to date within ${timeMs} ms`;
+    reject(new HoldfastError("query-unavailable", { reason, name: "query.timeLimit", limit: timeMs }));
+  }, timeMs);
+  engine.checkpoint().then(resolve, reject);
+  try {
+    await promise;
+  } finally {
+    clearTimeout(late);
+  }
+}
+
+/**
+ * Chooses the response format as Restate's server does: JSON if the Accept header is exactly the JSON type, and Arrow by
+ * default.
+ */
+function formatOf(accept: string | undefined): QueryFormat {
+  if (accept === JSON_TYPE) return "json";
+  return accept === TABLE_TYPE ? "table" : "arrow";
+}
+
+function checkLength(sql: string, parameters: readonly QueryParameter[]): void {
+  const length = parameters.reduce<number>((sum, each) => sum + String(each).length, sql.length);
+  if (length <= STATEMENT_LENGTH_MAX) return;
+  const reason = `it is longer than ${STATEMENT_LENGTH_MAX} characters, including parameters`;
+  throw new HoldfastError("query-invalid", { reason });
+}
+
+function parameter(value: unknown, path: string): QueryParameter {
+  if (value === null || typeof value === "string" || typeof value === "number") return value;
+  throw invalidRequest(`"${path}" must be a string, a number or null`, { field: path });
+}
+
+function toQueryError(failure: QueryFailure): HoldfastError {
+  switch (failure.kind) {
+    case "invalid": {
+      const { reason, hint } = failure;
+      return new HoldfastError("query-invalid", { reason }, hint === undefined ? {} : { hint });
+    }
+    case "limit": {
+      const { what, name, limit } = failure;
+      return new HoldfastError("query-limit-exceeded", { what, name, limit });
+    }
+    case "export": {
+      const { view, limit } = failure;
+      const message = `The rows that the query needs from one partition exceed ${limit} bytes in the view ${view}`;
+      const hint =
+        "Select fewer columns, or add a condition on that view's own columns. Alternatively, raise query.memoryBytesMax.";
+      return new HoldfastError(
+        "query-limit-exceeded",
+        { what: view, name: "query.memoryBytesMax", limit },
+        { message, hint },
+      );
+    }
+    case "failed":
+      return new HoldfastError("query-failed", { reason: failure.message.split("\n")[0] });
+  }
+}
+
+export type RowsRequest = Pick<QueryTask, "sql" | "parameters" | "hidesPayloads"> & { readonly now: number };
+
+/** Without a request, the procedure only shows that the partition is available. */
+export const QUERY_ROWS: Procedure<RowsRequest | undefined, readonly Uint8Array[]> = { name: "query-rows" };
+
+/** How long a query waits for a partition that is unavailable, in ms. */
+const AVAILABLE_MS = 3_000;
+
+/** Fails if any partition fails. */
+async function fetchRemoteRows(
+  partitions: PartitionCalls,
+  request: RowsRequest,
+  timeMs: number,
+): Promise<Uint8Array[]> {
+  const { count, partition: own } = partitions.placement;
+  const others = Array.from({ length: count }, (_, each) => each).filter((each) => each !== own);
+  const rows = others.map(async (partition) => {
+    await partitions.call(partition, QUERY_ROWS, undefined, { timeoutMs: AVAILABLE_MS });
+    // The timeout applies once to the partition's checkpoint, and once to its query.
+    return await partitions.call(partition, QUERY_ROWS, request, { timeoutMs: 2 * timeMs + AVAILABLE_MS });
+  });
+  return (await Promise.all(rows)).flat();
+}

@@ -1,0 +1,145 @@
+/** The `/health`, `/counts`, `/metrics`, `/whoami`, `/limits` and `/config` routes. */
+
+import type { HealthInfo, Identity, InvocationStatus, ServerCounts } from "@holdfast/protocol";
+
+import {
+  type HttpRequest,
+  type HttpResponse,
+  METRICS_CONTENT_TYPE,
+  type MetricSample,
+  negotiateMetricsFormat,
+  sendBytes,
+  toIso,
+  writeMetrics,
+} from "../../../base/index.ts";
+import { callAllPartitions, type EngineAccess } from "../../../runtime/index.ts";
+import { allDeployments } from "../../operations/deployments/deployment-lookup.ts";
+import { serverProblems, measureProblems } from "../../operations/health/server-problems.ts";
+import {
+  gatherHealth,
+  type PartitionHealth,
+  type PartitionCounts,
+  READ_COUNTS,
+  gatherMetrics,
+} from "../../operations/health/server-status.ts";
+import { COUNT_GROUPS } from "../../operations/invocations/invocation-counts.ts";
+import { activePauses } from "../../operations/limits/limit-rule-usage.ts";
+import { sumBy } from "../../operations/pagination/merge-pages.ts";
+import { queryBoolean, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+
+export async function getHealth(exchange: AdminExchange): Promise<AdminResponse> {
+  const { engine } = exchange;
+  const isCounted = queryBoolean(readQuery(exchange, "counts").counts, "counts");
+  const { info } = localHealth(exchange);
+  const health = engine.partitions === undefined ? info : await gatherHealth(engine.partitions, info);
+  // Omit the counts if they would be incomplete. The report then has a problem that says why.
+  const hasCounts = isCounted && health.partitions.every(({ status }) => status !== "unavailable");
+  const body: HealthInfo = hasCounts ? { ...health, invocations: await countByStatus(engine) } : health;
+  return { status: health.status === "failed" ? 503 : 200, body };
+}
+
+export function localHealth({
+  engine,
+  settings,
+}: Pick<AdminExchange, "engine" | "settings">): PartitionHealth {
+  const health = engine.health();
+  const disk = settings.disk?.();
+  const unreachable = [...(settings.versions?.away() ?? health.deploymentsUnreachable)];
+  const info: HealthInfo = {
+    // The status ignores handler and clock problems, because restarting the server for those would only interrupt its work.
+    status: health.status,
+    startedAt: toIso(settings.startedAt),
+    partitions: [
+      {
+        id: 0,
+        status: health.status === "failed" ? "failed" : "active",
+        appliedPosition: health.appliedPosition,
+        durablePosition: health.durablePosition,
+        checkpointPosition: health.checkpointPosition,
+      },
+    ],
+    runningAttempts: health.runningAttempts,
+    deployments: {
+      total: allDeployments(engine.tables).length,
+      unreachable: unreachable.length,
+    },
+    memory: { residentBytes: process.memoryUsage.rss() },
+    ...(disk === undefined ? {} : { disk }),
+    ...(engine.diskBudget === undefined ? {} : { data: engine.diskBudget.usage }),
+    ...activePauses(engine.tables),
+    ...(settings.incidents === undefined ? {} : { incidents: settings.incidents.counts() }),
+    problems: settings.problems?.() ?? serverProblems(engine),
+  };
+  return { info, unreachable };
+}
+
+export function getIdentity(exchange: AdminExchange): AdminResponse {
+  readQuery(exchange);
+  const { name, role } = exchange.operator;
+  const body: Identity = name === undefined ? { role } : { name, role };
+  return { body };
+}
+
+export function getLimits(exchange: AdminExchange): AdminResponse {
+  readQuery(exchange);
+  return { body: { items: exchange.settings.limits } };
+}
+
+export function getConfig(exchange: AdminExchange): AdminResponse {
+  readQuery(exchange);
+  return { body: { items: exchange.settings.config } };
+}
+
+async function countByStatus(engine: EngineAccess): Promise<Partial<Record<InvocationStatus, number>>> {
+  const counts: Partial<Record<string, number>> = {};
+  for (const [status, { count }] of (
+    await callAllPartitions(engine, COUNT_GROUPS, { filter: {}, by: "status" })
+  ).flat())
+    counts[status] = (counts[status] ?? 0) + count;
+  return counts;
+}
+
+/** Every open console polls this route, so it only reads counters and never waits for a checkpoint. */
+export async function getCounts(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const { tables } = exchange.engine;
+  const all = await callAllPartitions(exchange.engine, READ_COUNTS, undefined);
+  const total = (name: keyof PartitionCounts): number => sumBy(all, (counts) => counts[name]);
+  const body: ServerCounts = {
+    inFlight: total("inFlight"),
+    backingOff: total("backingOff"),
+    paused: total("paused"),
+    services: tables.services.size,
+    schedules: tables.schedules.totals.schedules,
+    limitRules: tables.limitRules.size,
+    runningJobs: exchange.bulk.list().filter(({ finished }) => !finished).length,
+    decisions: total("decisions"),
+  };
+  return { body };
+}
+
+export async function getMetrics(exchange: AdminExchange): Promise<undefined> {
+  const { engine, req, res } = exchange;
+  readQuery(exchange);
+  sendMetrics(
+    req,
+    res,
+    await (engine.partitions === undefined ? localMetrics(exchange) : gatherMetrics(engine.partitions)),
+  );
+}
+
+export async function localMetrics({
+  engine,
+  settings,
+}: Pick<AdminExchange, "engine" | "settings">): Promise<readonly MetricSample[]> {
+  return [
+    ...(await engine.measure()),
+    ...measureProblems(settings.problems?.() ?? serverProblems(engine)),
+    ...(settings.meters ?? []).flatMap((meter) => meter.measure()),
+  ];
+}
+
+export function sendMetrics(req: HttpRequest, res: HttpResponse, samples: readonly MetricSample[]): void {
+  const format = negotiateMetricsFormat(req.headers.accept);
+  sendBytes(res, 200, METRICS_CONTENT_TYPE[format], [Buffer.from(writeMetrics(samples, format))]);
+}

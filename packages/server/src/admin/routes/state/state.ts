@@ -1,0 +1,235 @@
+/** The `/services/{service}/state` routes, which read and repair the state of objects and workflows. */
+
+import { objectLists, objectKey, toObjectKey, splitObjectKey, type ObjectRow } from "@holdfast/engine";
+import {
+  HoldfastError,
+  type Page,
+  type StateChangeResponse,
+  type StateInfo,
+  type StateKeyInfo,
+} from "@holdfast/protocol";
+
+import {
+  eachStateEdit,
+  RAW_BYTES_FIELD,
+  sendBytes,
+  STATE_VERSION_MAX,
+  type StateChange,
+} from "../../../base/index.ts";
+import { findService, rejectionError, requireKey, requireScope } from "../../../ingress/index.ts";
+import { callAllPartitions, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { hiddenValue, maySeePayloads } from "../../operations/access/payload-redaction.ts";
+import { mergePages } from "../../operations/pagination/merge-pages.ts";
+import { keyInfo } from "../../operations/search/object-search.ts";
+import { checkLargeNumbers } from "../../operations/values/large-numbers.ts";
+import { param, queryCount, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+
+type Entry = readonly [name: string, value: Uint8Array];
+export type StateAddress = { readonly service: string; readonly key: string; readonly scope?: string };
+/** "clear" deletes all lists of the key, and "patch" deletes those that it names. */
+type Mode = "patch" | "replace" | "clear";
+
+const PAGE_DEFAULT = 100;
+const PAGE_MAX = 1_000;
+/** The maximum number of attempts to apply a change if the state keeps changing concurrently. */
+const TRIES_MAX = 5;
+/** The number of entries that are processed between two pauses. */
+const ENTRIES_PER_STEP = 1_000;
+
+export async function listState(exchange: AdminExchange): Promise<AdminResponse> {
+  const { engine } = exchange;
+  const service = param(exchange, "service");
+  const { limit, cursor, scope } = readQuery(exchange, "limit", "cursor", "scope");
+  requireScope(scope);
+  const pageSize = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
+  // Start right after the last key of the previous page. No string sorts between a key and that key with a NUL appended.
+  const from =
+    cursor === undefined ? objectKey(service, "", scope) : `${objectKey(service, cursor, scope)}\u0000`;
+  const pages = await callAllPartitions(engine, LIST_STATE_KEYS, {
+    from,
+    to: objectKey(service, "\uffff", scope),
+    pageSize,
+  });
+  const body = mergePages(pages, pageSize, ({ key }) => key);
+  // The keys of a removed service are listed too.
+  if (cursor === undefined && body.items.every(({ version }) => version === 0))
+    requireState(exchange, service);
+  return { body };
+}
+
+type KeyRange = { readonly from: string; readonly to: string; readonly pageSize: number };
+
+export const LIST_STATE_KEYS: Procedure<KeyRange, Page<StateKeyInfo>> = {
+  name: "admin.state-keys",
+  async run(engine, { from, to, pageSize }) {
+    const items: StateKeyInfo[] = [];
+    for (const [key, row] of engine.tables.objects.each(from, to)) {
+      if (items.length === pageSize) return { items, nextCursor: items.at(-1)?.key ?? "" };
+      items.push(keyInfo(splitObjectKey(key).key, row));
+      await engine.pause();
+    }
+    return { items };
+  },
+};
+
+/** Sends the values as they are stored, because parsing them would multiply their size in memory. */
+export async function getState(exchange: AdminExchange): Promise<undefined> {
+  const address = requireAddress(exchange, readQuery(exchange, "scope"));
+  const row = stateRow(exchange, address);
+  const lists = Array.from(objectLists(exchange.engine.tables, row), ([name, { next, bytes }]) => ({
+    name,
+    length: next,
+    bytes,
+  }));
+  const rest: Omit<StateInfo, "entries"> = {
+    ...address,
+    version: row?.stateVersion ?? 0,
+    ...(row?.holder === undefined ? {} : { lockedBy: row.holder }),
+    queued: row?.inboxLength ?? 0,
+    ...(lists.length === 0 ? {} : { lists }),
+  };
+  const chunks: Uint8Array[] = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"entries":{`)];
+  // Iterate over a copy, because the state may change while the loop yields to other work.
+  for (const [index, [name, value]] of Array.from(row?.state ?? []).entries()) {
+    const json = maySeePayloads(exchange.operator)
+      ? await formatValue(exchange.engine, value)
+      : hidden(value);
+    chunks.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), json);
+    await exchange.engine.pause();
+  }
+  chunks.push(Buffer.from("}}"));
+  sendBytes(exchange.res, 200, "application/json", chunks);
+}
+
+export function putState(exchange: AdminExchange): Promise<AdminResponse> {
+  return changeFromBody(exchange, "replace");
+}
+
+export function patchState(exchange: AdminExchange): Promise<AdminResponse> {
+  return changeFromBody(exchange, "patch");
+}
+
+async function changeFromBody(exchange: AdminExchange, mode: Mode): Promise<AdminResponse> {
+  const { engine, body, req } = exchange;
+  const address = requireAddress(exchange, readQuery(exchange, "scope"));
+  const contentType = req.headers["content-type"];
+  const input = await engine.bodies.runOrReject("readStateChange", body, {
+    contentType,
+    isPatch: mode === "patch",
+  });
+  checkLargeNumbers(
+    engine.tables,
+    address.service,
+    input.oversized,
+    stateRow(exchange, address)?.state.values(),
+  );
+  const removedLists: string[] = [];
+  const lists = stateRow(exchange, address)?.lists;
+  if (lists !== undefined) {
+    let steps = 0;
+    for (const [name, value] of eachStateEdit(input.edits)) {
+      if (value === undefined && lists.has(name)) removedLists.push(name);
+      if (++steps % ENTRIES_PER_STEP === 0) await engine.pause();
+    }
+  }
+  return changeState(exchange, address, input, mode, removedLists);
+}
+
+/** Returns the entries that result from applying the edits to `base`. Pauses regularly if there are many. */
+export async function editedEntries(
+  engine: EngineAccess,
+  edits: Uint8Array,
+  base: Iterable<Entry> = [],
+): Promise<{ readonly entries: readonly Entry[]; readonly prebuilt: Map<string, Uint8Array> }> {
+  const state = new Map<string, Uint8Array>();
+  let steps = 0;
+  for (const source of [base, eachStateEdit(edits)]) {
+    for (const [name, value] of source) {
+      if (value === undefined) state.delete(name);
+      else state.set(name, value);
+      if (++steps % ENTRIES_PER_STEP === 0) await engine.pause();
+    }
+  }
+  const entries: Entry[] = [];
+  for (const entry of state) if (entries.push(entry) % ENTRIES_PER_STEP === 0) await engine.pause();
+  return { entries, prebuilt: state };
+}
+
+export function clearState(exchange: AdminExchange): Promise<AdminResponse> {
+  const { expectedVersion, scope } = readQuery(exchange, "expectedVersion", "scope");
+  const address = requireAddress(exchange, { scope });
+  const change = { expectedVersion: versionInQuery(expectedVersion), edits: new Uint8Array(0) };
+  return changeState(exchange, address, change, "clear");
+}
+
+export function versionInQuery(text: string | undefined): number | undefined {
+  return text === undefined ? undefined : queryCount(text, "expectedVersion", 0, STATE_VERSION_MAX);
+}
+
+/** Computes the new state from the current state, and proposes it on the condition that the state version has not changed. */
+export async function changeState(
+  exchange: AdminExchange,
+  address: StateAddress,
+  { expectedVersion, edits }: StateChange,
+  mode: Mode,
+  removedLists: readonly string[] = [],
+): Promise<AdminResponse> {
+  const { engine } = exchange;
+  for (let tries = 1; ; tries++) {
+    const row = stateRow(exchange, address);
+    const version = expectedVersion ?? row?.stateVersion ?? 0;
+    // If the state changes while this pauses, its version changes too, and the record is rejected.
+    const edited = await editedEntries(engine, edits, mode === "patch" ? row?.state : undefined);
+    const outcome = await engine.propose({
+      kind: "patch-state",
+      ...address,
+      expectedVersion: version,
+      ...edited,
+      ...(mode === "clear" && row?.lists !== undefined ? { clearsLists: true } : {}),
+      ...(removedLists.length === 0 ? {} : { removedLists }),
+    });
+    if (outcome.ok) {
+      const body: StateChangeResponse = { version: outcome.detail?.version ?? version + 1 };
+      return { body };
+    }
+    const mayTryAgain = outcome.code === "state-version-conflict" && expectedVersion === undefined;
+    if (mayTryAgain && tries < TRIES_MAX) continue;
+    throw rejectionError(outcome, { ...address, version });
+  }
+}
+
+export function requireAddress(
+  exchange: AdminExchange,
+  { scope }: { readonly scope?: string | undefined },
+): StateAddress {
+  const service = param(exchange, "service");
+  const key = param(exchange, "key");
+  // State outlives its service, and must remain visible and erasable.
+  const version = exchange.engine.tables.objects.get(objectKey(service, key, scope))?.stateVersion ?? 0;
+  if (version === 0) requireState(exchange, service);
+  requireKey(service, key, exchange.settings.keyBytesMax);
+  return { service, key, ...requireScope(scope) };
+}
+
+export function requireState(exchange: AdminExchange, service: string): void {
+  if (findService(exchange.engine.tables, service).manifest.kind !== "service") return;
+  throw new HoldfastError("state-not-allowed", { service, reason: "it is a plain service" });
+}
+
+function stateRow(exchange: AdminExchange, address: StateAddress): Readonly<ObjectRow> | undefined {
+  return exchange.engine.tables.objects.get(toObjectKey(address));
+}
+
+/**
+ * Wraps a non-JSON value as base64. Such a value was written by an SDK that uses another encoding. JSON that looks like this
+ * wrapper is wrapped too, so that writing it back does not change it.
+ */
+async function formatValue({ bodies }: EngineAccess, value: Uint8Array): Promise<Uint8Array> {
+  if (await bodies.runOrReject("isPlainStateValue", value, undefined)) return value;
+  const base64 = Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");
+  return Buffer.from(`{"${RAW_BYTES_FIELD}":"${base64}"}`);
+}
+
+function hidden(value: Uint8Array): Uint8Array {
+  return Buffer.from(JSON.stringify(hiddenValue(value)));
+}

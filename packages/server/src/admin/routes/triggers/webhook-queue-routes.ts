@@ -1,0 +1,137 @@
+/** The routes that list, retry and delete queued webhook deliveries. Each partition has its own queue. */
+
+import {
+  QUEUED_DELIVERY_STATUSES,
+  type AuditEntry,
+  type Page,
+  type QueuedDelivery,
+  type WebhookQueueChange,
+  type WebhookQueueFilter,
+} from "@holdfast/protocol";
+
+import { invalidRequest, toIso } from "../../../base/index.ts";
+import type { WebhookQueueEntry } from "../../../ingress/index.ts";
+import { auditDocument, callAllPartitions, type Procedure } from "../../../runtime/index.ts";
+import { changeAction } from "../../operations/access/operator-actions.ts";
+import type { Operator } from "../../operations/access/operator-auth.ts";
+import { sumBy } from "../../operations/pagination/merge-pages.ts";
+import {
+  queryBoolean,
+  queryCount,
+  readQuery,
+  type AdminResponse,
+  type AdminExchange,
+  type AdminScope,
+} from "../exchange.ts";
+
+type ListRequest = { readonly filter: WebhookQueueFilter; readonly cursor: string; readonly limit: number };
+type ChangeRequest = {
+  readonly verb: "retry" | "delete";
+  readonly filter: WebhookQueueFilter;
+  readonly operator: Operator;
+};
+
+const FILTERS = ["id", "service", "handler", "key", "status"] as const;
+const [PAGE_SIZE, PAGE_SIZE_MAX] = [100, 1_000];
+
+export const queueListProcedure = ({ settings }: AdminScope): Procedure<ListRequest, QueuedDelivery[]> => ({
+  name: "admin.webhook-queue-list",
+  run: (_, { filter, cursor, limit }) =>
+    (settings.webhookQueue?.select(filter) ?? [])
+      .filter(({ id }) => id > cursor)
+      .sort(byId)
+      .slice(0, limit)
+      .map(describe),
+});
+
+export const queueChangeProcedure = ({ settings, audit }: AdminScope): Procedure<ChangeRequest, number> => ({
+  name: "admin.webhook-queue-change",
+  async run(_, { verb, filter, operator }) {
+    const target = FILTERS.flatMap((name) => (filter[name] === undefined ? [] : `${name}=${filter[name]}`));
+    let entry: AuditEntry | undefined;
+    const count = await settings.webhookQueue?.[verb](filter, () => {
+      entry = audit.entryOf(operator, {
+        action: `${verb} queued webhooks`,
+        target: target.join(" ") || "all",
+      });
+      return [auditDocument(entry)];
+    });
+    if (entry !== undefined) settings.onAction?.(changeAction(entry));
+    return count ?? 0;
+  },
+});
+
+export async function listQueuedDeliveries(exchange: AdminExchange): Promise<AdminResponse> {
+  const { cursor = "", limit: requested, ...fields } = readQuery(exchange, ...FILTERS, "cursor", "limit");
+  const limit = queryCount(requested, "limit", PAGE_SIZE, PAGE_SIZE_MAX);
+  const parts = await callAllPartitions(exchange.engine, queueListProcedure(exchange), {
+    filter: filterOf(fields),
+    cursor,
+    limit: limit + 1,
+  });
+  const found = parts.flat().sort(byId);
+  const items = found.slice(0, limit);
+  const nextCursor = found.length > limit ? items.at(-1)?.id : undefined;
+  return { body: { items, ...(nextCursor !== undefined && { nextCursor }) } satisfies Page<QueuedDelivery> };
+}
+
+export function retryQueuedDeliveries(exchange: AdminExchange): Promise<AdminResponse> {
+  return change(exchange, "retry", filterOf(readQuery(exchange, ...FILTERS)));
+}
+
+export function deleteQueuedDeliveries(exchange: AdminExchange): Promise<AdminResponse> {
+  const { all, ...fields } = readQuery(exchange, ...FILTERS, "all");
+  if (queryBoolean(all, "all") === Object.keys(fields).length > 0)
+    throw invalidRequest("specify either a filter, or all=true to delete every queued delivery");
+  return change(exchange, "delete", filterOf(fields));
+}
+
+async function change(
+  exchange: AdminExchange,
+  verb: ChangeRequest["verb"],
+  filter: WebhookQueueFilter,
+): Promise<AdminResponse> {
+  const counts = await callAllPartitions(exchange.engine, queueChangeProcedure(exchange), {
+    verb,
+    filter,
+    operator: exchange.operator,
+  });
+  return { body: { count: sumBy(counts, Number) } satisfies WebhookQueueChange };
+}
+
+function filterOf({
+  status: text,
+  ...rest
+}: Partial<Record<(typeof FILTERS)[number], string>>): WebhookQueueFilter {
+  const status = QUEUED_DELIVERY_STATUSES.find((each) => each === text);
+  if (status !== text) throw invalidRequest('"status" must be waiting or rejected', { field: "status" });
+  return { ...rest, status };
+}
+
+function byId(a: { readonly id: string }, b: { readonly id: string }): number {
+  return a.id < b.id ? -1 : 1;
+}
+
+function describe({
+  id,
+  service,
+  handler,
+  key,
+  receivedAt,
+  bytes,
+  rejection,
+  attempts,
+}: WebhookQueueEntry): QueuedDelivery {
+  const error = rejection?.message ?? attempts.lastError;
+  const status = rejection === undefined ? "waiting" : "rejected";
+  return {
+    id,
+    service,
+    handler,
+    key,
+    status,
+    receivedAt: toIso(receivedAt),
+    bytes,
+    ...(error !== undefined && { error }),
+  };
+}

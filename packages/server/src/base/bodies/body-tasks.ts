@@ -1,0 +1,74 @@
+/**
+ * The work whose cost grows with the size of a body. Each task is a pure function of the body and one argument, so it gives
+ * the same result in any thread. A result must be cheap to pass between threads: bytes and a few values, never parsed JSON.
+ */
+
+import { digestInput } from "@holdfast/engine";
+import type { ErrorCode, HoldfastError } from "@holdfast/protocol";
+
+import { prepareInput, checkValue } from "./call-input.ts";
+import { parseEventList } from "./event-list.ts";
+import { failureResponse } from "./failure-response.ts";
+import { extractValue, inspectJson } from "./json-inspection.ts";
+import { promiseResponse } from "./promise-response.ts";
+import { readRejection } from "./rejection-body.ts";
+import { isPlainStateValue, readRestateState, readStateChange } from "./state-change.ts";
+
+type Tasks = {
+  readonly checkValue: typeof checkValue;
+  readonly digestInput: typeof digestInput;
+  readonly extractValue: typeof extractValue;
+  readonly failureResponse: typeof failureResponse;
+  readonly inspectJson: typeof inspectJson;
+  readonly isPlainStateValue: typeof isPlainStateValue;
+  readonly parseEventList: typeof parseEventList;
+  readonly prepareInput: typeof prepareInput;
+  readonly promiseResponse: typeof promiseResponse;
+  readonly readRejection: typeof readRejection;
+  readonly readRestateState: typeof readRestateState;
+  readonly readStateChange: typeof readStateChange;
+};
+
+export type BodyTaskName = keyof Tasks;
+export type BodyTaskArgument<Name extends BodyTaskName> = Parameters<Tasks[Name]>[1];
+export type BodyTaskResult<Name extends BodyTaskName> = ReturnType<Tasks[Name]>;
+
+const TASKS: {
+  readonly [Name in BodyTaskName]: (
+    body: Uint8Array,
+    argument: BodyTaskArgument<Name>,
+  ) => BodyTaskResult<Name>;
+} = {
+  checkValue,
+  digestInput,
+  extractValue,
+  failureResponse,
+  inspectJson,
+  isPlainStateValue,
+  parseEventList,
+  prepareInput,
+  promiseResponse,
+  readRejection,
+  readRestateState,
+  readStateChange,
+};
+
+export type BodyTaskRequest<Name extends BodyTaskName = BodyTaskName> = {
+  readonly name: Name;
+  readonly body: Uint8Array;
+  readonly argument: BodyTaskArgument<Name>;
+};
+
+export type BodyTaskReply =
+  | { readonly result: unknown }
+  | {
+      readonly rejection: { readonly code: ErrorCode } & Pick<HoldfastError, "message" | "hint" | "details">;
+    };
+
+export function runBodyTask<Name extends BodyTaskName>({
+  name,
+  body,
+  argument,
+}: BodyTaskRequest<Name>): BodyTaskResult<Name> {
+  return TASKS[name](body, argument);
+}

@@ -1,0 +1,173 @@
+/**
+ * Validates the body of a call before an invocation is created. It checks the content type, JSON syntax and depth, and
+ * rejects values that the handler's schema would definitely reject. The handler checks the rest.
+ */
+
+import { Validator, type OutputUnit, type Schema, type SchemaDraft } from "@cfworker/json-schema";
+import { HoldfastError, type ServerSchema } from "@holdfast/protocol";
+
+import { isJsonType, jsonErrorReason } from "../http/json-request.ts";
+import { isCertainlyJson } from "../json-scan.ts";
+import { decodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "../strict-json.ts";
+
+export type CheckedInput = {
+  /** The handler, promise or awakeable that the body is for, for error messages. */
+  readonly what: {
+    readonly service: string;
+    readonly handler: string;
+    readonly promise?: string;
+    readonly awakeable?: string;
+  };
+  /** The part of the schema that can be checked here. If undefined, any value is accepted. */
+  readonly certain: ServerSchema | undefined;
+};
+
+/** `at` is a JSON pointer. It is "" for the whole value. */
+export type SchemaProblem = { readonly at: string; readonly message: string };
+
+const PROBLEMS_MAX = 20;
+/** Validation of a longer text stops at the first mismatch, because a list of millions of mismatches would exhaust memory. */
+const FULL_REPORT_LENGTH_MAX = 128 * 1024;
+/**
+ * Matches JSON text for which a failed schema check is not conclusive. A `$` key may encode a non-JSON value
+ * (docs/reference/http-api.md, Values). A character beyond U+FFFF counts as one character in some libraries and patterns,
+ * and as two in others.
+ */
+const MAY_MEAN_MORE = /"\$|[\ud800-\udfff]|\\u[dD][89a-fA-F]/;
+/** Keywords whose errors only report that a nested value does not match. */
+const SUMMARIES = new Set(["properties", "items", "prefixItems", "$ref", "allOf", "additionalProperties"]);
+const DRAFTS: ReadonlyArray<readonly [RegExp, SchemaDraft]> = [
+  [/draft-0?4/, "4"],
+  [/draft-0?7/, "7"],
+  [/2019-09/, "2019-09"],
+];
+
+/** The cached validator of each schema. It is undefined if the library cannot use the schema. */
+const validators = new WeakMap<object, Validator | undefined>();
+
+/**
+ * Validates a body. Throws `content-type-mismatch`, `body-invalid-json` or `input-invalid`. An empty body means that there
+ * is no input.
+ */
+export function checkInput(
+  body: Uint8Array,
+  contentType: string | undefined,
+  input: CheckedInput,
+  depthMax: number,
+): void {
+  if (body.length === 0) {
+    if (input.certain?.isRequired === true)
+      throw inputInvalid(input, [{ at: "", message: "A value is required." }]);
+    return;
+  }
+  if (contentType !== undefined && !isJsonType(contentType)) {
+    throw contentTypeMismatch(input, contentType);
+  }
+  const isJson = isCertainlyJson(body, depthMax);
+  const schema = input.certain?.schema;
+  if (isJson && schema === undefined) return;
+  const text = decodeUtf8(body);
+  if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not valid UTF-8" });
+  if (!isJson) checkJsonLimits(text, depthMax);
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (error) {
+    throw new HoldfastError("body-invalid-json", { reason: jsonErrorReason(error) });
+  }
+  checkSchema(text, value, input);
+}
+
+function checkSchema(text: string, value: unknown, input: CheckedInput): void {
+  const problems = schemaProblems(input.certain?.schema, value, text.length > FULL_REPORT_LENGTH_MAX);
+  if (problems.length > 0 && !MAY_MEAN_MORE.test(text)) throw inputInvalid(input, problems);
+}
+
+/** Like `checkInput`, for a value that this process has encoded. Throws `input-invalid`. */
+export function checkEncoded(value: Uint8Array, input: CheckedInput): void {
+  if (input.certain === undefined) return;
+  const text = new TextDecoder().decode(value);
+  if (text === "") checkInput(value, undefined, input, 0);
+  else checkSchema(text, JSON.parse(text), input);
+}
+
+function checkJsonLimits(text: string, depthMax: number): void {
+  const excess = exceededJsonLimit(text, depthMax);
+  if (excess === "depth") {
+    const name = "ingress.jsonDepthMax";
+    const reason = `its nesting exceeds the limit ${name} of ${depthMax} levels`;
+    throw new HoldfastError("body-invalid-json", { reason, name, limit: depthMax });
+  }
+  if (excess === "keys") {
+    const reason = `its objects have more than ${JSON_KEYS_MAX} keys in total`;
+    throw new HoldfastError("body-invalid-json", { reason, limit: JSON_KEYS_MAX });
+  }
+}
+
+function schemaProblems(schema: unknown, value: unknown, stopsEarly: boolean): readonly SchemaProblem[] {
+  if (typeof schema !== "object" || schema === null) return [];
+  if (!validators.has(schema)) validators.set(schema, createValidator(schema, false));
+  const validator = stopsEarly ? createValidator(schema, true) : validators.get(schema);
+  if (validator === undefined) return [];
+  let outcome: ReturnType<Validator["validate"]>;
+  try {
+    outcome = validator.validate(value);
+  } catch {
+    // Validation throws if the schema has a dangling reference, which is not detected earlier. Skip the schema, because the
+    // handler runs its own check.
+    validators.set(schema, undefined);
+    return [];
+  }
+  return outcome.valid ? [] : describe(outcome.errors);
+}
+
+function createValidator(schema: object, stopsEarly: boolean): Validator | undefined {
+  const dialect = "$schema" in schema && typeof schema.$schema === "string" ? schema.$schema : "";
+  const draft = DRAFTS.find(([pattern]) => pattern.test(dialect))?.[1] ?? "2020-12";
+  try {
+    return new Validator(schema as Schema, draft, stopsEarly);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the innermost locations that do not match. */
+function describe(errors: readonly OutputUnit[]): readonly SchemaProblem[] {
+  const innermost = errors.filter(({ keyword }) => !SUMMARIES.has(keyword) && keyword !== "false");
+  const telling = innermost.length > 0 ? innermost : errors;
+  return telling
+    .slice(0, PROBLEMS_MAX)
+    .map(({ instanceLocation, error }) => ({ at: instanceLocation.replace(/^#/, ""), message: error }));
+}
+
+function contentTypeMismatch({ what }: CheckedInput, contentType: string): HoldfastError {
+  const { service, promise, awakeable } = what;
+  const details = { ...what, contentType };
+  if (promise === undefined && awakeable === undefined)
+    return new HoldfastError("content-type-mismatch", details);
+  const subject = awakeable === undefined ? `Promise "${promise}" of "${service}"` : `Awakeable ${awakeable}`;
+  return new HoldfastError("content-type-mismatch", details, {
+    message: `${subject} does not accept content type "${contentType}"`,
+    hint: "Send the value as JSON, with the header Content-Type: application/json.",
+  });
+}
+
+function inputInvalid(input: CheckedInput, problems: readonly SchemaProblem[]): HoldfastError {
+  const [first] = problems;
+  const place = first === undefined || first.at === "" ? "" : `at ${first.at}: `;
+  const more = problems.length > 1 ? ` (and ${problems.length - 1} more)` : "";
+  const reason = `${place}${first?.message ?? "the value is invalid"}${more}`;
+  const { service, promise, awakeable } = input.what;
+  const [kind, name] =
+    awakeable === undefined ? ["promise", `"${promise}" of "${service}"`] : ["awakeable", awakeable];
+  return new HoldfastError(
+    "input-invalid",
+    { ...input.what, reason, problems },
+    promise === undefined && awakeable === undefined
+      ? {}
+      : {
+          message: `The value for ${kind} ${name} does not match its schema: ${reason}`,
+          hint: `The error details list every mismatch. The ${kind} was not changed.`,
+        },
+  );
+}

@@ -1,0 +1,422 @@
+/**
+ * An HTTP listener. It wraps Node's HTTP/1.1 server, applies the configured limits, and responds to unparsable requests with
+ * a problem document. Each connection starts as a plain connection (plain-connection.ts), which parses only the common form
+ * of requests. The first request in any other form hands the connection over to Node's server.
+ */
+
+import { createServer, ServerResponse, type IncomingMessage, type Server } from "node:http";
+import type { AddressInfo, Socket } from "node:net";
+import { Duplex, Readable } from "node:stream";
+
+import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
+
+import type { RequestMeter } from "../metrics/request-meter.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "./exchange.ts";
+import { watchHalfClosed } from "./half-closed.ts";
+import { Http2Adapter, isHttp2 } from "./http2-adapter.ts";
+import { OpenSockets } from "./open-sockets.ts";
+import { overflowConnections } from "./overflow-connections.ts";
+import { PlainConnection } from "./plain-connection.ts";
+import type { ReceiveBudget } from "./receive-budget.ts";
+import { rawProblemResponse, RETRY_AFTER_S, sendError } from "./response.ts";
+import { TlsTerminator, type TlsOptions } from "./tls-terminator.ts";
+
+export type HttpServerOptions = {
+  readonly handler: HttpHandler;
+  readonly source: ErrorSource;
+  readonly host: string;
+  /** The port to listen on. 0 picks a free port. */
+  readonly port: number;
+  readonly headerBytesMax: number;
+  readonly urlBytesMax: number;
+  readonly headersMax: number;
+  readonly connectionsMax: number;
+  /** The maximum body size. The handler rejects a larger body as soon as its length is declared. */
+  readonly bodyBytesMax: number;
+  readonly budget: ReceiveBudget;
+  /** The timeout for receiving the headers and the body, in ms. */
+  readonly requestTimeoutMs: number;
+  readonly idleTimeoutMs: number;
+  /** The path prefixes whose responses may be streams. */
+  readonly streamedPaths?: readonly string[];
+  /** True if clients may also use HTTP/2. */
+  readonly http2?: boolean;
+  /** If set, requests without TLS are rejected. Undefined disables TLS. */
+  readonly tls?: TlsOptions | undefined;
+  readonly meter?: RequestMeter | undefined;
+  /** Called with errors that the server itself caused. */
+  readonly onInternalError: (error: unknown) => void;
+};
+
+const TIMEOUT_CHECK_MS = 1_000;
+/**
+ * The idle time after which the system sends keepalive probes, in ms. If the client does not respond, the connection is
+ * closed a few seconds later.
+ */
+const KEEP_ALIVE_MS = 60_000;
+/**
+ * The maximum body size on a plain connection. A larger body arrives in many chunks, so the overhead of Node's server does
+ * not matter.
+ */
+const PLAIN_BODY_BYTES_MAX = 1024 * 1024;
+
+export class HttpServer {
+  readonly #server: Server;
+  readonly #options: HttpServerOptions;
+  /** Connections over the limit, which only get an error response. */
+  readonly #rejected = new WeakSet<Socket>();
+  readonly #adopted = new OpenSockets();
+  readonly #plain = new Set<PlainConnection>();
+  readonly #http2: Http2Adapter | undefined;
+  readonly #tls: TlsTerminator | undefined;
+  readonly #sweeper: NodeJS.Timeout;
+  #connections = 0;
+  /**
+   * True if accepting a connection failed and none has been accepted since. This ensures that the failure is logged only
+   * once.
+   */
+  #isAcceptFailing = false;
+
+  private constructor(options: HttpServerOptions) {
+    this.#options = options;
+    this.#server = createServer(
+      {
+        maxHeaderSize: options.headerBytesMax + options.urlBytesMax,
+        requestTimeout: options.requestTimeoutMs,
+        headersTimeout: options.requestTimeoutMs,
+        keepAliveTimeout: options.idleTimeoutMs,
+        connectionsCheckingInterval: TIMEOUT_CHECK_MS,
+        keepAlive: true,
+        keepAliveInitialDelay: KEEP_ALIVE_MS,
+        // Holdfast checks for missing and duplicate Host headers itself, so that both get a problem document and a duplicate
+        // is not silently reduced to its first value.
+        requireHostHeader: false,
+        joinDuplicateHeaders: true,
+      },
+      (req, res) => {
+        // Handle HEAD like GET. Node's response omits the body.
+        if (req.method === "HEAD") req.method = "GET";
+        if (options.meter !== undefined) res.once("finish", () => this.#count(res));
+        this.#handle(req, res, req.socket, req.rawHeaders.length / 2);
+      },
+    );
+    // Disable Node's header limit, which silently drops excess headers. `#handle` enforces the configured limit.
+    this.#server.maxHeadersCount = 0;
+    // Respond to clients that have closed their sending side. Node supports this setting, but its types do not declare it.
+    Reflect.set(this.#server, "httpAllowHalfOpen", true);
+    this.#server.maxConnections = options.connectionsMax + overflowConnections(options.connectionsMax);
+    // Node's own connection listener, which receives the connections that are handed over.
+    const [handOver] = this.#server.listeners("connection");
+    if (handOver === undefined)
+      throw new Error("Cannot listen: the HTTP server of this Node.js version has no connection listener");
+    this.#server.removeAllListeners("connection");
+    if (options.http2 === true) {
+      const serve = (connection: Duplex): void => void handOver.call(this.#server, connection);
+      this.#http2 = new Http2Adapter({ ...options, serve });
+    }
+    const serveSocket = (socket: Socket): void => {
+      this.#countConnection(socket);
+      this.#servePlain(socket, (bytes) => {
+        if (this.#http2 !== undefined && isHttp2(bytes) && !this.#rejected.has(socket)) {
+          this.#http2.take(socket, bytes);
+          return;
+        }
+        if (socket.readableEnded) {
+          handOver.call(this.#server, Duplex.from({ readable: Readable.from([bytes]), writable: socket }));
+          return;
+        }
+        socket.unshift(bytes);
+        handOver.call(this.#server, socket);
+      });
+    };
+    const tls =
+      options.tls === undefined ? undefined : createTlsTerminator(options, options.tls, serveSocket);
+    this.#tls = tls;
+    this.#server.on("connection", tls === undefined ? serveSocket : (socket) => tls.take(socket));
+    this.#sweeper = setInterval(() => {
+      this.#sweep();
+    }, TIMEOUT_CHECK_MS).unref();
+    this.#server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
+      this.#handleClientError(error, socket);
+    });
+    this.#server.on("checkExpectation", (req: IncomingMessage, res: ServerResponse) => {
+      const error = new HoldfastError("expectation-failed", { expect: req.headers.expect ?? "" });
+      sendError(res, error, options.source, options.onInternalError);
+    });
+    this.#server.on("connect", (_req: IncomingMessage, socket: Socket) => {
+      const error = new HoldfastError("method-not-allowed", { method: "CONNECT" });
+      socket.end(this.#rejection(error, "allow: GET, POST\r\n"));
+    });
+  }
+
+  /** Starts a listener. Rejects with Node's error if the address cannot be bound. */
+  static async listen(options: HttpServerOptions): Promise<HttpServer> {
+    const server = new HttpServer(options);
+    await new Promise<void>((resolve, reject) => {
+      server.#server.once("error", reject);
+      server.#server.listen(options.port, options.host, () => {
+        server.#server.off("error", reject);
+        server.#server.on("error", (error) => server.#onAcceptFailed(error));
+        resolve();
+      });
+    });
+    return server;
+  }
+
+  /** Creates a server for a port that another process listens on. Pass its connections to `adopt`. */
+  static adopting(options: HttpServerOptions): HttpServer {
+    const server = new HttpServer(options);
+    // Node starts to enforce its timeouts on this event.
+    server.#server.emit("listening");
+    return server;
+  }
+
+  adopt(socket: Socket): void {
+    if (this.#adopted.size >= this.#server.maxConnections) {
+      socket.destroy();
+      return;
+    }
+    this.#adopted.add(socket);
+    // Set the options that Node's server gives its own connections.
+    socket.allowHalfOpen = true;
+    socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);
+    this.#server.emit("connection", socket);
+  }
+
+  /** The number of open connections, and their limit. */
+  get use(): { readonly source: ErrorSource; readonly connections: number; readonly connectionsMax: number } {
+    const { source, connectionsMax } = this.#options;
+    return { source, connections: this.#connections, connectionsMax };
+  }
+
+  get port(): number {
+    return (this.#server.address() as AddressInfo | null)?.port ?? this.#options.port;
+  }
+
+  /** URL for clients on this machine. */
+  get url(): string {
+    return listenerUrl(this.#options.host, this.port, this.#options.tls !== undefined);
+  }
+
+  /** Stops accepting requests, waits up to `graceMs` for the requests in flight, and then closes all connections. */
+  async close(graceMs = 0): Promise<void> {
+    const closed = new Promise<void>((resolve) => {
+      this.#server.close(() => {
+        resolve();
+      });
+    });
+    this.#server.closeIdleConnections();
+    this.#http2?.endSoon();
+    this.#tls?.endSoon();
+    for (const connection of this.#plain) connection.endSoon();
+    const timer = setTimeout(() => {
+      this.#server.closeAllConnections();
+      this.#http2?.destroy();
+      for (const connection of this.#plain) connection.destroy();
+      this.#tls?.destroy();
+      this.#adopted.destroy();
+    }, graceMs);
+    await Promise.all([closed, this.#adopted.whenClosed()]);
+    // Node's server reports that it has closed before its last sockets have closed.
+    for (const connection of this.#plain) connection.destroy();
+    clearTimeout(timer);
+    clearInterval(this.#sweeper);
+  }
+
+  /**
+   * Reports a failure to accept a connection, which is usually caused by a lack of file descriptors. The client can retry,
+   * and the server keeps serving its other connections.
+   */
+  #onAcceptFailed(error: Error): void {
+    if (this.#isAcceptFailing) return;
+    this.#isAcceptFailing = true;
+    this.#options.onInternalError(error);
+  }
+
+  #countConnection(socket: Socket): void {
+    this.#isAcceptFailing = false;
+    this.#connections += 1;
+    if (this.#connections > this.#options.connectionsMax) this.#rejected.add(socket);
+    socket.once("close", () => {
+      this.#connections -= 1;
+    });
+    socket.once("end", () => {
+      if (socket.allowHalfOpen) watchHalfClosed(socket);
+    });
+  }
+
+  #servePlain(socket: Socket, handOver: (bytes: Uint8Array) => void): void {
+    const {
+      headerBytesMax,
+      urlBytesMax,
+      bodyBytesMax,
+      idleTimeoutMs,
+      budget,
+      streamedPaths = [],
+    } = this.#options;
+    const connection = new PlainConnection({
+      socket,
+      limits: {
+        headBytesMax: headerBytesMax + urlBytesMax,
+        bodyBytesMax: Math.min(PLAIN_BODY_BYTES_MAX, bodyBytesMax),
+        streamedPaths,
+      },
+      keepAliveS: Math.floor(idleTimeoutMs / 1_000),
+      now: Date.now,
+      budget,
+      overBudget: () => this.#rejection(budget.refusal(), `retry-after: ${RETRY_AFTER_S}\r\n`),
+      cutShort: () => {
+        const reason = "the body is shorter than its Content-Length";
+        return this.#rejection(new HoldfastError("request-malformed", { reason }));
+      },
+      handle: (req, res) => {
+        this.#handle(req, res, socket, req.headerCount);
+      },
+      onAnswer: (res) => this.#count(res),
+      handOver,
+      onEnd: () => {
+        this.#plain.delete(connection);
+      },
+    });
+    this.#plain.add(connection);
+  }
+
+  /** Enforces the timeouts of plain connections. Node's server enforces them for its own connections. */
+  #sweep(): void {
+    const { requestTimeoutMs, idleTimeoutMs } = this.#options;
+    for (const connection of this.#plain) {
+      connection.sweep();
+      const { owed } = connection;
+      if (owed === undefined) continue;
+      const waitedMs = owed.sweeps * TIMEOUT_CHECK_MS;
+      if (owed.what === "next request") {
+        if (waitedMs > idleTimeoutMs) connection.destroy();
+      } else if (waitedMs > requestTimeoutMs) {
+        connection.refuse(this.#rejection(new HoldfastError("request-timeout")));
+      }
+    }
+  }
+
+  #count({ statusCode, refusal }: HttpResponse): void {
+    this.#options.meter?.answered(statusCode, refusal);
+  }
+
+  /** Builds the response to input that could not be handled as a request. */
+  #rejection(error: HoldfastError, headers?: string): string {
+    const { meter, source } = this.#options;
+    meter?.answered(error.status, error.code);
+    return rawProblemResponse(error, source, headers);
+  }
+
+  /** Responds to a request that the parser rejected or that timed out. */
+  #handleClientError(error: NodeJS.ErrnoException, socket: Socket): void {
+    if (error.code === "ECONNRESET" || !socket.writable || !mayRespond(socket)) {
+      socket.destroy();
+      return;
+    }
+    const headers = error.code === "HPE_INVALID_METHOD" ? "allow: GET, POST\r\n" : "";
+    socket.end(this.#rejection(clientErrorProblem(error, this.#options), headers), () => {
+      socket.destroy();
+    });
+  }
+
+  #handle(req: HttpRequest, res: HttpResponse, socket: Socket, headerCount: number): void {
+    const { source, handler, headersMax, urlBytesMax, onInternalError } = this.#options;
+    try {
+      if (this.#connections > this.#options.connectionsMax && this.#rejected.has(socket)) {
+        res.shouldKeepAlive = false;
+        throw tooManyConnections(this.#options);
+      }
+      // Node's parser also accepts versions 0.9 and 2.0 in a request line, but their messages are framed differently.
+      if (req.httpVersion !== "1.1" && req.httpVersion !== "1.0") {
+        res.shouldKeepAlive = false;
+        throw new HoldfastError("request-malformed", { reason: "only HTTP/1.1 and HTTP/1.0 are supported" });
+      }
+      if ((req.url ?? "").length > urlBytesMax)
+        throw new HoldfastError("url-too-long", { limit: urlBytesMax, name: "ingress.urlBytesMax" });
+      if (headerCount > headersMax) throw tooManyHeaders(headersMax);
+      handler(req, res);
+    } catch (error) {
+      sendError(res, error, source, onInternalError);
+    }
+  }
+}
+
+export function listenerUrl(host: string, port: number, usesTls: boolean): string {
+  const name = host === "0.0.0.0" || host === "::" ? "localhost" : host.includes(":") ? `[${host}]` : host;
+  return `${usesTls ? "https" : "http"}://${name}:${port}`;
+}
+
+function tooManyConnections({ connectionsMax, source }: HttpServerOptions): HoldfastError {
+  const name = `${source}.connectionsMax`;
+  const reason = `the limit of ${connectionsMax} open connections (${name}) has been reached`;
+  return new HoldfastError("overloaded", { reason, name, limit: connectionsMax });
+}
+
+function createTlsTerminator(
+  options: HttpServerOptions,
+  tls: TlsOptions,
+  serve: (socket: Socket) => void,
+): TlsTerminator {
+  const withoutTls = new HoldfastError(
+    "request-malformed",
+    { reason: "this port requires TLS" },
+    { hint: "Use an address that starts with https://." },
+  );
+  return new TlsTerminator({
+    ...tls,
+    http2: options.http2 === true,
+    handshakeTimeoutMs: options.requestTimeoutMs,
+    serve,
+    refusal: () => rawProblemResponse(withoutTls, options.source),
+  });
+}
+
+function tooManyHeaders(limit: number): HoldfastError {
+  return new HoldfastError(
+    "header-too-large",
+    { limit, name: "ingress.headersMax" },
+    { message: `The request has more than ${limit} headers` },
+  );
+}
+
+/**
+ * Returns true if the client would take a response written now as the response to the bad request, and not to an earlier
+ * request.
+ */
+function mayRespond(socket: Socket): boolean {
+  const pending: unknown = Reflect.get(socket, "_httpMessage");
+  if (!(pending instanceof ServerResponse)) return true;
+  const { req } = pending as ServerResponse<IncomingMessage>;
+  return !pending.headersSent && !req.complete;
+}
+
+function clientErrorProblem(error: NodeJS.ErrnoException, options: HttpServerOptions): HoldfastError {
+  switch (error.code) {
+    case "HPE_HEADER_OVERFLOW":
+      return new HoldfastError("header-too-large", {
+        limit: options.headerBytesMax + options.urlBytesMax,
+        name: "ingress.headerBytesMax",
+      });
+    case "HPE_CHUNK_EXTENSIONS_OVERFLOW":
+      return new HoldfastError("request-malformed", { reason: "its chunk extensions are too long" });
+    case "ERR_HTTP_REQUEST_TIMEOUT":
+      return new HoldfastError("request-timeout");
+    case "HPE_INVALID_URL":
+      return new HoldfastError(
+        "request-malformed",
+        { reason: parserReason(error) },
+        { hint: "Percent-encode all non-ASCII characters in the path." },
+      );
+    case "HPE_INVALID_METHOD":
+      return new HoldfastError("method-not-allowed", { method: "of this request" });
+    default:
+      return new HoldfastError("request-malformed", { reason: parserReason(error) });
+  }
+}
+
+/** Returns the parser's message without the "Parse Error:" prefix. */
+function parserReason(error: NodeJS.ErrnoException): string {
+  const reason = error.message.replace(/^Parse Error:?\s*/, "");
+  return reason === "" ? "it cannot be parsed" : reason;
+}

@@ -1,0 +1,20 @@
+import { METRIC_GROUPS, type MetricFamily } from "./metric-families.ts";
+
+/** Generates the tables in docs/reference/metrics.md. */
+export function generateMetricsDocs(): string {
+  return Object.entries(METRIC_GROUPS as Readonly<Record<string, Readonly<Record<string, MetricFamily>>>>)
+    .map(([heading, group]) => {
+      const rows = Object.entries(group).map(([name, { kind, labels = [], meaning, advice }]) => {
+        const shown = labels.map((label) => `\`${label}\``).join(", ");
+        return `| \`${name}\` | ${kind} | ${shown} | ${meaning}. | ${advice}. |`;
+      });
+      return [
+        `### ${heading}`,
+        "",
+        "| Metric | Type | Labels | Description | Guidance |",
+        "|---|---|---|---|---|",
+        ...rows,
+      ].join("\n");
+    })
+    .join("\n\n");
+}

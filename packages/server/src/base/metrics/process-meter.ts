@@ -1,0 +1,44 @@
+/** Measures the process: versions, memory, CPU time and event-loop delay. */
+
+import { getHeapStatistics } from "node:v8";
+
+import packageJson from "../../../package.json" with { type: "json" };
+import { DELAY_BOUNDS_MS, Histogram } from "./histogram.ts";
+import { sample, type MetricSample } from "./sample.ts";
+
+/** The interval between measurements of the event-loop delay. */
+const INTERVAL_MS = 100;
+
+export class ProcessMeter {
+  readonly #delays = new Histogram(DELAY_BOUNDS_MS);
+  readonly #timer: NodeJS.Timeout;
+  #due = performance.now() + INTERVAL_MS;
+
+  constructor() {
+    this.#timer = setInterval(() => this.#tick(), INTERVAL_MS).unref();
+  }
+
+  #tick(): void {
+    const now = performance.now();
+    this.#delays.add(Math.max(0, now - this.#due));
+    this.#due = now + INTERVAL_MS;
+  }
+
+  measure(): MetricSample[] {
+    const { user, system } = process.cpuUsage();
+    const { used_heap_size: heapUsed, heap_size_limit: heapLimit } = getHeapStatistics();
+    return [
+      sample("holdfast_info", 1, packageJson.version, process.versions.node),
+      sample("holdfast_start_time_seconds", performance.timeOrigin / 1_000),
+      sample("holdfast_cpu_seconds_total", (user + system) / 1_000_000),
+      sample("holdfast_memory_bytes", process.memoryUsage.rss()),
+      sample("holdfast_heap_used_bytes", heapUsed),
+      sample("holdfast_heap_limit_bytes", heapLimit),
+      sample("holdfast_event_loop_delay_seconds", this.#delays.read()),
+    ];
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+}

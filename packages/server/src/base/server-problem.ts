@@ -1,0 +1,3 @@
+import type { HealthInfo } from "@holdfast/protocol";
+
+export type ServerProblem = HealthInfo["problems"][number];

@@ -1,0 +1,218 @@
+/** The leader's view of its followers. Every second, each follower reports how far it has read the log. */
+
+import type { IncomingHttpHeaders } from "node:http";
+
+import { formatDuration, formatBytes } from "@holdfast/protocol";
+
+import type { Clock, ServerProblem } from "../base/index.ts";
+import type { LeaderWatch } from "./leader-watch.ts";
+import { toWriterId, type ClusterNode } from "./node.ts";
+import type { PeerClient, PeerHandler } from "./peer-link.ts";
+
+const INTERVAL_MS = 1_000;
+/** A server that has not reported for this long is considered down or partitioned, in ms. */
+const SILENT_MS = 5_000;
+const REPORT_MS = 2_000;
+/** The number of consecutive lost reports after which the connection to the leader counts as broken. */
+const LOST_MAX = 3;
+/**
+ * The number of consecutive lost reports after which operators are notified. A few reports can be lost during a normal
+ * takeover.
+ */
+const SILENT_COUNT = 5;
+/** The clock skew above which a problem is reported, in ms. The threshold is greater than a report's transit time. */
+const CLOCKS_DIFFER_MS = 5_000;
+/**
+ * The maximum lag of a successor, in log entries. A server reads this many in about a second. With a larger lag, callers
+ * would have to wait after a handover.
+ */
+const BEHIND_MAX = 10_000;
+/** A planned move requires a report that is at most this old, in ms, and a lag of at most this many entries. */
+const [CANDIDATE_MS, CANDIDATE_BEHIND_MAX] = [1_800, 1_000];
+export const REPORT_HEADER = "x-holdfast-report";
+
+export type FollowerReport = {
+  readonly name: string;
+  /** "host:port" */
+  readonly address: string;
+  readonly version: string;
+  /** Older versions omit it. */
+  readonly build?: string;
+  /** The time at which the server became a follower, in epoch milliseconds. */
+  readonly since: number;
+  /** The position up to which the server has read the log. */
+  readonly position: number;
+  /** The server's wall clock. Older versions omit it. */
+  readonly now?: number;
+  /** The reason why the server should not lead, as a sentence fragment. */
+  readonly unfit?: string;
+  /** The free space on the server's disk. Present only if the disk is nearly full. */
+  readonly lastFreeBytes?: number;
+  /** With several partitions, true if the server accepts this partition in a planned move. */
+  readonly isCandidate?: boolean;
+};
+
+/** `behind` is the number of entries that the follower had not read when it reported. */
+type Follower = Omit<FollowerReport, "now" | "lastFreeBytes" | "isCandidate"> & { readonly behind: number };
+/** `at` is the time at which the report arrived. `clockAheadMs` is how far the follower's clock is ahead of this server's. */
+type Received = {
+  readonly follower: Follower;
+  readonly at: number;
+  readonly clockAheadMs: number;
+  readonly lastFreeBytes: number | undefined;
+  readonly isCandidate: boolean;
+};
+
+export class FollowerRoster {
+  readonly #clock: Clock;
+  readonly #end: () => number;
+  readonly #reports = new Map<string, Received>();
+
+  /** `end` returns the position of the newest entry. */
+  constructor(clock: Clock, end: () => number) {
+    this.#clock = clock;
+    this.#end = end;
+  }
+
+  /** Records a follower's report. Returns false if the request is not a report. */
+  take(headers: Readonly<Record<string, unknown>>): boolean {
+    const text = headers[REPORT_HEADER];
+    if (typeof text !== "string") return false;
+    const { now, lastFreeBytes, isCandidate = false, ...report } = JSON.parse(text) as FollowerReport;
+    const follower = { ...report, behind: Math.max(0, this.#end() - report.position) };
+    const clockAheadMs = now === undefined ? 0 : now - this.#clock.now();
+    this.#reports.set(report.name, {
+      follower,
+      clockAheadMs,
+      lastFreeBytes,
+      isCandidate,
+      at: this.#clock.elapsed(),
+    });
+    return true;
+  }
+
+  /** The followers that have reported recently, sorted by name. */
+  get present(): readonly Follower[] {
+    return this.#fresh().map(({ follower }) => follower);
+  }
+
+  /** True if some follower is fit to lead and has caught up. */
+  get hasSuccessor(): boolean {
+    return this.present.some(({ unfit, behind }) => unfit === undefined && behind <= BEHIND_MAX);
+  }
+
+  /** The names of the followers that could take over in a planned move without a delay. */
+  get candidates(): readonly string[] {
+    const since = this.#clock.elapsed() - CANDIDATE_MS;
+    return this.#fresh().flatMap(({ follower: { name, unfit, behind }, isCandidate, at }) =>
+      isCandidate && at >= since && unfit === undefined && behind <= CANDIDATE_BEHIND_MAX ? [name] : [],
+    );
+  }
+
+  /** Returns the followers' clock and fitness problems. `own` is the name of this server. */
+  problems(own: string): readonly ServerProblem[] {
+    return [...this.#clockProblems(own), ...this.#fresh().flatMap(eligibilityProblems)];
+  }
+
+  #clockProblems(own: string): readonly ServerProblem[] {
+    return this.#fresh()
+      .filter(({ clockAheadMs }) => Math.abs(clockAheadMs) > CLOCKS_DIFFER_MS)
+      .map(({ follower, clockAheadMs }) => ({
+        code: "clocks-differ",
+        message:
+          `The clock of ${follower.name} is ${formatDuration(Math.abs(clockAheadMs), 1)} ${clockAheadMs > 0 ? "ahead of" : "behind"} the clock of the leader ${own}. ` +
+          "If a server with a fast clock takes over, sleeps and delays end too early. Synchronize all clocks with NTP",
+      }));
+  }
+
+  #fresh(): readonly Received[] {
+    const since = this.#clock.elapsed() - SILENT_MS;
+    for (const [name, { at }] of this.#reports) if (at < since) this.#reports.delete(name);
+    return [...this.#reports.values()].toSorted((a, b) => (a.follower.name < b.follower.name ? -1 : 1));
+  }
+
+  forget(): void {
+    this.#reports.clear();
+  }
+}
+
+function eligibilityProblems({
+  follower: { name, unfit },
+  lastFreeBytes,
+}: Received): readonly ServerProblem[] {
+  if (unfit !== undefined) return [ineligibleProblem(name, unfit)];
+  if (lastFreeBytes === undefined) return [];
+  const message = `The follower ${name} has ${formatBytes(lastFreeBytes)} of disk space left, and cannot take over once its disk is full. Free some space`;
+  return [{ code: "follower-disk-nearly-full", message }];
+}
+
+export function ineligibleProblem(name: string, reason: string): ServerProblem {
+  const message = `Server ${name} is not healthy enough to lead: ${reason}. It leads only if no other server can. Check its host`;
+  return { code: "server-unfit", message };
+}
+
+/** Returns a handler that records reports, and passes all other peer requests to `others`. */
+export function receiveReports(roster: FollowerRoster, others: PeerHandler): PeerHandler {
+  return (req, res) => {
+    if (roster.take(req.headers)) res.end();
+    else others(req, res);
+  };
+}
+
+/**
+ * Sends reports to the current leader until the returned function is called. `own` returns undefined while this server is
+ * the leader.
+ */
+export function startFollowerReports(options: {
+  readonly node: ClusterNode;
+  readonly version: string;
+  readonly watch: LeaderWatch;
+  readonly client: PeerClient;
+  readonly own: () => Omit<FollowerReport, "name" | "address" | "version"> | undefined;
+  /** Called with the leader when it has not responded for several seconds, and with undefined when it responds again. */
+  readonly onSilent: (leader: ClusterNode | undefined) => void;
+  /** Called after `watch` has been interrupted. */
+  readonly onInterrupted?: () => void;
+  /** Adds headers to each report, and reads those of the response. */
+  readonly news?:
+    | { headers(): Record<string, string>; learn(headers: IncomingHttpHeaders): void }
+    | undefined;
+}): () => void {
+  const { node, version, watch, client, onSilent } = options;
+  const address = toWriterId(node).slice(node.name.length + 1);
+  let isOver = false;
+  let lost = 0;
+  const report = (): void => {
+    const own = options.own();
+    const { lead } = watch;
+    if (lead !== undefined && own !== undefined) {
+      const value = JSON.stringify({ name: node.name, address, version, ...own } satisfies FollowerReport);
+      // A reason can contain characters that are not allowed in a header.
+      const headers = { ...options.news?.headers(), [REPORT_HEADER]: value.replaceAll(/[^ -~]/g, "?") };
+      const sent = client.request(lead.node, { headers, signal: AbortSignal.timeout(REPORT_MS) });
+      sent.on("error", () => {
+        lost += 1;
+        if (lost % LOST_MAX === 0) {
+          watch.interrupt();
+          options.onInterrupted?.();
+        }
+        if (lost === SILENT_COUNT) onSilent(lead.node);
+      });
+      sent.on("response", (response) => {
+        if (lost >= SILENT_COUNT) onSilent(undefined);
+        lost = 0;
+        options.news?.learn(response.headers);
+        response.resume();
+      });
+      sent.end();
+    }
+    // Report immediately when there is a new leader.
+    void watch.next(INTERVAL_MS, watch.lead?.epoch).then(() => {
+      if (!isOver) report();
+    });
+  };
+  report();
+  return () => {
+    isOver = true;
+  };
+}

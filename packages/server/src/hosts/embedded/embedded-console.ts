@@ -1,0 +1,112 @@
+/** The admin port of an embedded engine. It serves the same console and API as a server. There is no ingress port. */
+
+import { HoldfastError } from "@holdfast/protocol";
+
+import { readAdminTokens, type VersionWatch } from "../../admin/index.ts";
+import { ServerLog } from "../../base/index.ts";
+import type { Kafka, Outbox, WebhookQueue } from "../../ingress/index.ts";
+import type { Engine } from "../../runtime/index.ts";
+import { loadConfig, type LoadedConfig } from "../standalone/config.ts";
+import { Listeners } from "../standalone/listeners.ts";
+import { requireSafeNode } from "../standalone/node-version.ts";
+import { serveAdminApi, type ServeEngineDeps } from "../standalone/serve-engine.ts";
+import { checkOpenAdmin } from "../standalone/server.ts";
+import type { SettingKey } from "../standalone/settings.ts";
+import { openTls } from "../standalone/tls-settings.ts";
+
+/** The setting groups that apply to the embedded console. The engine has its own options. */
+const GROUPS = ["admin", "audit", "backup", "incidents", "query"] as const;
+
+type ConsoleSetting = Extract<SettingKey, `${(typeof GROUPS)[number]}.${string}`>;
+
+export type ConsoleOptions = {
+  /** The port to listen on. Use 0 to pick a free port. Default: 9070. */
+  readonly port?: number;
+  /** The address to listen on. An address that other machines can reach requires a token. Default: "127.0.0.1". */
+  readonly host?: string;
+  /** The bearer token for the admin role. */
+  readonly token?: string;
+  /** Additional server settings, e.g. `"admin.tokens"` or `"backup.to"`. See docs/reference/configuration.md. */
+  readonly settings?: { readonly [Key in ConsoleSetting]?: string | number | readonly string[] };
+};
+
+export type EmbeddedConsole = {
+  readonly url: string;
+  /**
+   * Starts serving requests. Resources that this method opens are added to `opened`. When `opened` is disposed of, the port
+   * closes first.
+   */
+  serve(engine: Engine, parts: ServedWith, opened: AsyncDisposableStack): Promise<void>;
+};
+
+type ServedWith = Pick<ServeEngineDeps, "store" | "processMeter"> & {
+  readonly outbox: Outbox | undefined;
+  readonly kafka: Kafka;
+  readonly webhookQueue: WebhookQueue;
+  readonly versions: VersionWatch;
+};
+
+/**
+ * Binds the port, and keeps it bound until `opened` is disposed of. Call this before opening the engine. Otherwise steps
+ * could start in a program that then fails because the port is in use. Rejects with `config-invalid`.
+ */
+export async function openConsole(
+  options: ConsoleOptions,
+  { dir, onWarning }: { readonly dir: string; readonly onWarning: (message: string) => void },
+  opened: AsyncDisposableStack,
+): Promise<EmbeddedConsole> {
+  const config = configOf(options, dir);
+  const { values } = config;
+  requireSafeNode(process.versions.node);
+  readAdminTokens(values["admin.tokens"]);
+  checkOpenAdmin(
+    values,
+    onWarning,
+    "Set console.token, or omit console.host. Environment variables are ignored.",
+  );
+  for (const warning of config.warnings) onWarning(warning);
+  const log = new ServerLog("warn", ({ message }) => onWarning(message));
+  opened.defer(() => log.close());
+  const tls = await openTls(values, opened);
+  const listeners = await Listeners.open(values, tls, log.defect, ["admin"]);
+  opened.defer(() => listeners.close(0));
+  const { server, reception } = listeners.admin;
+  return {
+    url: server.url,
+    serve: async (engine, parts, serving) => {
+      listeners.engine = engine;
+      const served = { ...parts, config, listeners, tls, log };
+      reception.open(await serveAdminApi(engine, served, serving, isConsoleSetting));
+      serving.defer(() => listeners.close());
+    },
+  };
+}
+
+/** Builds the configuration from the options. Environment variables belong to the application and are ignored. */
+function configOf(options: ConsoleOptions, dir: string): LoadedConfig {
+  if (typeof options !== "object" || options === null)
+    throw new TypeError("console must be an options object, e.g. { port: 9070 }.");
+  const { port, host, token, settings = {}, ...rest } = options;
+  const [unknown] = Object.keys(rest);
+  if (unknown !== undefined)
+    throw new TypeError(
+      `console has no option "${unknown}". Valid options are port, host, token and settings.`,
+    );
+  const named = Object.entries({ "admin.port": port, "admin.host": host, "admin.token": token });
+  const given = Object.fromEntries(named.filter(([, value]) => value !== undefined));
+  const config = loadConfig({ arguments: { ...settings, ...given, data: dir } });
+  const foreign = Object.keys(settings).find((key) => !isConsoleSetting(key));
+  if (foreign === undefined) return config;
+  throw new HoldfastError(
+    "config-invalid",
+    {},
+    {
+      message: `console.settings contains "${foreign}", which applies only to a standalone server`,
+      hint: `console.settings accepts settings that start with ${GROUPS.join(", ")}. To configure the engine, use the options settings and limits.`,
+    },
+  );
+}
+
+function isConsoleSetting(key: string): boolean {
+  return GROUPS.some((group) => key.startsWith(`${group}.`));
+}

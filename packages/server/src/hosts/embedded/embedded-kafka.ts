@@ -1,0 +1,51 @@
+/** The Kafka subscriptions of an embedded engine. */
+
+import type { Subscriptions } from "@holdfast/protocol";
+
+import {
+  type ClusterDefinition,
+  defaultCallLimits,
+  Kafka,
+  readClusters,
+  requireKafkaClient,
+} from "../../ingress/index.ts";
+import type { Engine } from "../../runtime/index.ts";
+import { ProblemLog } from "../standalone/problem-log.ts";
+
+export type KafkaOptions = {
+  /** The clusters that subscriptions can read from, such as `[{ name: "main", brokers: ["broker:9092"] }]`. */
+  readonly clusters: readonly ClusterDefinition[];
+};
+
+/** Starts the stored subscriptions, which run until `opened` is disposed. A console reports problems itself. */
+export async function openKafka(
+  engine: Engine,
+  options: KafkaOptions | undefined,
+  { onWarning, hasConsole }: { readonly onWarning: (message: string) => void; readonly hasConsole: boolean },
+  opened: AsyncDisposableStack,
+): Promise<Kafka> {
+  const clusters = readClusters(options === undefined ? [] : options.clusters);
+  if (clusters.size > 0) await requireKafkaClient();
+  const kafka = new Kafka(engine, { clusters, limits: defaultCallLimits, onWarning });
+  opened.defer(() => kafka.close(true));
+  if (!hasConsole) {
+    const log = new ProblemLog(
+      // Each failed record already causes a warning.
+      () => kafka.problems().filter(({ code }) => code !== "subscription-records-failed"),
+      ({ message }, lastedMs) => onWarning(lastedMs === undefined ? message : `Resolved: ${message}`),
+    );
+    opened.defer(() => log.close());
+  }
+  return kafka;
+}
+
+/** The program's own changes have no audit entries, because no operator makes them. */
+export function localSubscriptions(kafka: Kafka): Subscriptions {
+  return {
+    create: (request) => kafka.createSubscription(request, () => []),
+    list: async () => kafka.subscriptions(),
+    get: async (id) => kafka.subscription(id),
+    update: (id, update) => kafka.updateSubscription(id, update, () => []),
+    delete: (id) => kafka.deleteSubscription(id, () => []),
+  };
+}

@@ -1,0 +1,56 @@
+/** The outbox of an embedded engine. */
+
+import { parseDuration } from "@holdfast/protocol";
+
+import { systemClock } from "../../base/index.ts";
+import { defaultCallLimits, Outbox, OUTBOX_DEFAULTS } from "../../ingress/index.ts";
+import type { Engine } from "../../runtime/index.ts";
+
+/** The outbox options. They correspond to the server's `outbox.*` settings. */
+export type OutboxOptions = {
+  /** The database URL: "postgres://…", "mysql://…" or "sqlite:PATH". */
+  readonly url: string;
+  /** The name of the outbox table. Default: "holdfast_outbox". */
+  readonly table?: string;
+  /** The polling interval while the table is empty. Default: "200ms". */
+  readonly interval?: string;
+  /** How long copies of started rows are kept for a restore, such as "8d". By default, no copies are kept. */
+  readonly retention?: string;
+  /** How to handle a row whose input contains an integer that JavaScript would round. Default: "reject". */
+  readonly largeIntegers?: "reject" | "accept";
+};
+
+/** Opens the outbox, if one is configured. `onWarning` is called once when a problem starts, and once when it is resolved. */
+export async function openOutbox(
+  engine: Engine,
+  options: OutboxOptions | undefined,
+  onWarning: (message: string) => void,
+): Promise<Outbox | undefined> {
+  if (options === undefined) return undefined;
+  const { url, table = OUTBOX_DEFAULTS.table, interval, largeIntegers = "reject" } = options;
+  const intervalMs = interval === undefined ? OUTBOX_DEFAULTS.intervalMs : parseDuration(String(interval));
+  if (typeof url !== "string" || typeof table !== "string" || intervalMs === undefined || intervalMs < 1)
+    throw new TypeError(
+      'outbox must be { url, table?, interval? }, e.g. { url: "postgres://localhost/shop", interval: "200ms" }.',
+    );
+  if (largeIntegers !== "reject" && largeIntegers !== "accept")
+    throw new TypeError('outbox.largeIntegers must be "reject" or "accept".');
+  const retentionMs = options.retention === undefined ? 0 : parseDuration(String(options.retention));
+  if (retentionMs === undefined) throw new TypeError('outbox.retention must be a duration, such as "8d".');
+  let told: ReturnType<Outbox["problems"]> = [];
+  const onProblems = (problems: typeof told): void => {
+    const lacks = (list: typeof told, code: string): boolean => list.every((one) => one.code !== code);
+    for (const { code, message } of problems) if (lacks(told, code)) onWarning(message);
+    for (const { code, message } of told) if (lacks(problems, code)) onWarning(`Over: ${message}`);
+    told = problems;
+  };
+  return await Outbox.open(engine, systemClock, {
+    url,
+    table,
+    intervalMs,
+    retentionMs,
+    limits: { ...defaultCallLimits, acceptsLargeIntegers: largeIntegers === "accept" },
+    onProblems,
+    onWarning,
+  });
+}

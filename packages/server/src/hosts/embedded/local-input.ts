@@ -1,0 +1,133 @@
+/** Prepares the input of an in-process call or event, with the same rules for raw input and verifiers as the ingress. */
+
+import {
+  encodeEvent,
+  encodeValue,
+  IngressHeader,
+  isFirstWarning,
+  requireEventListLength,
+  requireRawBytes,
+  throwEventListError,
+  validatePayload,
+  type EncodedEvent,
+  type EventToSend,
+  type HandlerManifest,
+  type Header,
+} from "@holdfast/protocol";
+
+import { headerFilter, isCredentialHeader } from "../../base/index.ts";
+import {
+  missingKeyHeader,
+  verificationLimits,
+  VERIFIED_MARKER,
+  verifierHeaders,
+  verifyDelivery,
+  withoutSecrets,
+  type DeliveryKeys,
+} from "../../ingress/index.ts";
+import { type EngineAccess, VERIFICATION_WAIT_MS } from "../../runtime/index.ts";
+
+export type LocalInput = DeliveryKeys & { readonly value: Uint8Array; readonly headers: readonly Header[] };
+
+type LocalCall = DeliveryKeys & {
+  readonly service: string;
+  readonly input: unknown;
+  readonly headers: Readonly<Record<string, string>> | undefined;
+  readonly url: string | undefined;
+};
+
+/** Selects all headers except credentials and the headers that are reserved for the server. */
+const storedHeaders = headerFilter(["*"]);
+
+/** Returns a promise only if the handler has a verifier. `handler` is undefined if it is not registered. */
+export function prepareLocalInput(
+  engine: EngineAccess,
+  handler: HandlerManifest | undefined,
+  { service, key, idempotencyKey, input, url, headers: given }: LocalCall,
+): LocalInput | Promise<LocalInput> {
+  const bytes = handler?.isRaw === true ? requireRawBytes(input) : undefined;
+  const value = encodeValue(bytes ?? input, "input");
+  const headers: Header[] = Object.entries(given ?? {})
+    .filter(([, text]) => text !== undefined && text !== null)
+    .map(([name, text]) => [name, String(text)]);
+  if (handler?.verifies !== true && handler?.idempotencyHeader === undefined)
+    return { key, idempotencyKey, value, headers };
+  const byName = Object.fromEntries(headers.map(([name, text]) => [name.toLowerCase(), text]));
+  if (handler.verifies === true) {
+    const path = [service, ...(handler.kind === "plain" ? [] : [key]), handler.name];
+    const request = {
+      service,
+      handler: handler.name,
+      key,
+      url: String(url ?? "") || `/${path.map(encodeURIComponent).join("/")}`,
+      headers: verifierHeaders(byName),
+      body: bytes ?? value,
+      receivedAt: engine.now(),
+    };
+    return verifyDelivery(engine, handler, request, verificationLimits(VERIFICATION_WAIT_MS)).then(
+      (delivery) => ({
+        key: delivery.key,
+        idempotencyKey: delivery.idempotencyKey ?? idempotencyKey,
+        value,
+        // The application usually forwards the headers of its own request, which may contain credentials.
+        headers: [
+          ...withoutSecrets(engine.tables, { service, handler }, storedHeaders(byName)),
+          VERIFIED_MARKER,
+        ],
+      }),
+    );
+  }
+  const { idempotencyHeader: name = "" } = handler;
+  const named = byName[name] ?? idempotencyKey;
+  if (typeof named !== "string" || named === "") throw missingKeyHeader(name);
+  return { key, idempotencyKey: named, value, headers };
+}
+
+/** The headers from which a server reads call options. */
+const OPTION_HEADERS: ReadonlyMap<string, string> = new Map([
+  [IngressHeader.idempotencyKey, "the option idempotencyKey"],
+  [IngressHeader.limitKey, "the option limitKey"],
+  [IngressHeader.queue, "queue options, such as priority"],
+]);
+
+/**
+ * Warns about the headers that a server treats differently. In process, a header is only data for the handler. Released
+ * programs depend on that when they forward the headers of one request to several calls.
+ */
+export function warnOfServerHeaders(
+  headers: readonly Header[],
+  hasIdempotencyKey: boolean,
+  warn: (message: string) => void,
+): void {
+  const warnOnce = (message: string): void => {
+    if (isFirstWarning(warn, message)) warn(message);
+  };
+  for (const [given] of headers) {
+    const name = given.toLowerCase();
+    if (name === IngressHeader.idempotencyKey && hasIdempotencyKey) continue;
+    const option = OPTION_HEADERS.get(name);
+    if (option !== undefined)
+      warnOnce(
+        `The header "${name}" has no effect on an in-process call, but a server would apply it. Use ${option}.`,
+      );
+    else if (isCredentialHeader(name))
+      warnOnce(
+        `The credential header ${JSON.stringify(name)} is stored in the journal and passed to the handler, ` +
+          "but a server would drop it. Remove it from the call's headers.",
+      );
+  }
+}
+
+export async function prepareLocalEvent(event: EventToSend): Promise<EncodedEvent> {
+  const validated = validatePayload(event);
+  return encodeEvent(event, "then" in validated ? await validated : validated);
+}
+
+export function prepareLocalEvents(list: readonly EventToSend[]): Promise<EncodedEvent[]> {
+  requireEventListLength(list.length);
+  return Promise.all(
+    list.map((event, index) =>
+      prepareLocalEvent(event).catch((error: unknown) => throwEventListError(error, index)),
+    ),
+  );
+}

@@ -1,0 +1,122 @@
+/** Reads streams from an engine in the same process. It uses no timers, so it works with the test engine's clock. */
+
+import { setImmediate } from "node:timers/promises";
+
+import {
+  decodeStreamEvent,
+  HoldfastError,
+  type CancelStreamOptions,
+  type ReadStreamOptions,
+  type StreamEvent,
+  type StreamName,
+} from "@holdfast/protocol";
+
+import { requireScope } from "../../ingress/index.ts";
+import {
+  cancelWriters,
+  type EngineAccess,
+  FULL_GRANT,
+  grantedInvocation,
+  requireStreamName,
+  StreamFeed,
+  type StreamGrant,
+  verifyStreamToken,
+} from "../../runtime/index.ts";
+
+export function localStreamName(name: string, scope: string | undefined): StreamName {
+  return { name: requireStreamName(name), ...requireScope(scope || undefined) };
+}
+
+export class LocalStreams {
+  readonly #engine: EngineAccess;
+  readonly #wakes = new Set<() => void>();
+  /** Set when the engine stops. Resolves with the streams of the engine that replaces it, if any. */
+  #successor: Promise<LocalStreams | undefined> | undefined;
+
+  constructor(engine: EngineAccess) {
+    this.#engine = engine;
+  }
+
+  /** Moves the readers to `successor`. Without one, they throw `shutting-down`. */
+  stop(successor: Promise<LocalStreams | undefined> = Promise.resolve(undefined)): void {
+    this.#successor ??= successor;
+    for (const wake of this.#wakes) wake();
+  }
+
+  async *read<Item>(name: string, options: ReadStreamOptions): AsyncGenerator<StreamEvent<Item>, void> {
+    const stream = localStreamName(name, options.scope);
+    const cursor = { after: options.after, isOver: false };
+    for (let source = await this.#running(); ; source = await source.#running()) {
+      yield* source.#follow<Item>(stream, options, cursor);
+      if (cursor.isOver) return;
+    }
+  }
+
+  async cancel(name: string, { scope, token, invocationId }: CancelStreamOptions): Promise<number> {
+    const stream = localStreamName(name, scope);
+    return cancelWriters(this.#engine, stream, await this.#grant(stream, token), invocationId);
+  }
+
+  async #running(): Promise<LocalStreams> {
+    if (this.#successor === undefined) return this;
+    const successor = await this.#successor;
+    if (successor === undefined) throw new HoldfastError("shutting-down");
+    return successor.#running();
+  }
+
+  async #grant(stream: StreamName, token: CancelStreamOptions["token"]): Promise<StreamGrant> {
+    if (token === undefined) return FULL_GRANT;
+    return verifyStreamToken(this.#engine, stream, typeof token === "function" ? await token() : token);
+  }
+
+  /** Yields events until the feed is over, the engine stops or the token expires. */
+  async *#follow<Item>(
+    stream: StreamName,
+    { from, signal, codec, token, invocationId: requested }: ReadStreamOptions,
+    cursor: { after: string | undefined; isOver: boolean },
+  ): AsyncGenerator<StreamEvent<Item>, void> {
+    const grant = await this.#grant(stream, token);
+    const request = {
+      ...stream,
+      after: cursor.after,
+      from,
+      invocationId: grantedInvocation(grant, requested),
+    };
+    let resume = (): void => {};
+    const wake = (): void => resume();
+    const woken = (): Promise<void> => new Promise((resolve) => (resume = resolve));
+    using cleanup = new DisposableStack();
+    this.#wakes.add(wake);
+    signal?.addEventListener("abort", wake);
+    cleanup.defer(() => {
+      this.#wakes.delete(wake);
+      signal?.removeEventListener("abort", wake);
+    });
+    const isInterrupted = (): boolean => {
+      signal?.throwIfAborted();
+      return this.#successor !== undefined || grant.expiresAt <= this.#engine.now();
+    };
+    if (isInterrupted()) return;
+    // An engine that crashes never settles a wait for durability.
+    const opening = StreamFeed.open(this.#engine, request, wake);
+    cleanup.defer(() => void opening.then((opened) => opened.close(), wake));
+    let feed: StreamFeed | void = undefined;
+    while ((feed = await Promise.race([opening, woken()])) === undefined) if (isInterrupted()) return;
+    if (from === "now") cursor.after ??= feed.position;
+    while (!feed.isOver) {
+      if (isInterrupted()) return;
+      if (!feed.hasMore) {
+        await woken();
+        continue;
+      }
+      for (const event of feed.take()) {
+        signal?.throwIfAborted();
+        cursor.after = event.id;
+        yield decodeStreamEvent<Item>(event, stream, codec);
+      }
+      // Read a backlog at one page per tick.
+      if (feed.hasMore) await setImmediate();
+    }
+    cursor.isOver = true;
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Loads a server's data and reports what a start would do. A rehearsal builds only the state machine, which has no I/O. It has
+ * no engine, listener or cluster member, so it cannot run a handler, acknowledge a request or become the leader.
+ */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import type { Tables } from "@holdfast/engine";
+import { HoldfastError, redactAddress } from "@holdfast/protocol";
+import { DirectoryLockedError, readLayout } from "@holdfast/storage/data-directory";
+import { inspectTables } from "@holdfast/storage/doctor";
+
+import { checkOutbox, parseClusters } from "../../ingress/index.ts";
+import { readReceivers } from "../../monitoring/index.ts";
+import { IdSecret } from "../../runtime/index.ts";
+import type { Config, LoadedConfig } from "../standalone/config.ts";
+import { invalidLogCopy } from "../standalone/log-copy.ts";
+import { hasPartitions, configuredLayout } from "../standalone/stored-layout.ts";
+import { mergePendingWork, findPendingWork, type PendingWork } from "./pending-work.ts";
+import { replaySharedLog, type LogReplayResult } from "./replay-shared-log.ts";
+
+export type Rehearsal = PendingWork &
+  LogReplayResult & {
+    /** The configured systems that a start would write to, without their credentials. */
+    readonly destinations: ReadonlyArray<{ readonly setting: string; readonly address: string }>;
+  };
+
+const ADDRESS_SETTINGS = [
+  "log.url",
+  "cluster.checkpoints",
+  "outbox.url",
+  "backup.to",
+  "tracing.endpoint",
+] as const;
+
+/** Changes no data. Rejects with the errors of `startServer`, and with `config-invalid` if there is no data. */
+export async function rehearse(config: LoadedConfig): Promise<Rehearsal> {
+  const { values } = config;
+  if (values["outbox.url"] !== "")
+    await checkOutbox({ url: values["outbox.url"], table: values["outbox.table"] });
+  const destinations = destinationsOf(values);
+  const clusters = parseClusters(values["kafka.clusters"]);
+  const secret = new IdSecret(values["ids.secret"], values["ids.formerSecret"]);
+  const work: PendingWork[] = [];
+  const failures: HoldfastError[] = [];
+  const onTables = (tables: Tables): void => {
+    try {
+      secret.requireFor(tables);
+      work.push(findPendingWork(tables, clusters, Date.now()));
+    } catch (error) {
+      // The inspection of a directory would report a wrong setting as damage.
+      if (!(error instanceof HoldfastError)) throw error;
+      failures.push(error);
+    }
+  };
+  const replayed = await (values["log.url"] === "" ? replayDirectory : replaySharedLog)(config, onTables);
+  if (failures[0] !== undefined) throw failures[0];
+  const warnings = [...config.warnings, ...replayed.warnings];
+  return { ...replayed, warnings, ...mergePendingWork(work), destinations };
+}
+
+async function replayDirectory(
+  config: LoadedConfig,
+  onTables: (tables: Tables) => void,
+): Promise<LogReplayResult> {
+  const { data } = config.values;
+  if (
+    readLayout(data) === undefined &&
+    !["log", "checkpoint.db"].some((name) => existsSync(join(data, name)))
+  )
+    throw invalidLogCopy(`There is no data in ${data}`, "Restore a backup into the directory first.");
+  // With existing data, this only compares the layout with the settings.
+  if (hasPartitions(config)) configuredLayout(config);
+  const { inUseBy, problems, partitions } = await inspectTables(data, onTables);
+  if (inUseBy !== undefined) throw new DirectoryLockedError(data, undefined);
+  return { partitions: partitions?.length ?? 1, problems, warnings: [] };
+}
+
+function destinationsOf(values: Config): Rehearsal["destinations"] {
+  const receivers = readReceivers(values["incidents.webhook"], values["incidents.receivers"]);
+  return [
+    ...ADDRESS_SETTINGS.filter((setting) => values[setting] !== "").map((setting) => ({
+      setting,
+      address: redactAddress(values[setting]),
+    })),
+    // Any part of a receiver's URL can be a secret.
+    ...receivers.map(({ name, format }) => ({
+      setting: "incidents.receivers",
+      address: `${name} (${format})`,
+    })),
+  ];
+}

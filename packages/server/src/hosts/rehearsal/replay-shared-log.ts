@@ -1,0 +1,151 @@
+/** Rebuilds the tables of a shared log in a temporary directory, as a server with an empty data directory would. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+import {
+  checkLinks,
+  checkTables,
+  decodeRecords,
+  readLinkEnds,
+  StateMachine,
+  Tables,
+  type LinkEnds,
+} from "@holdfast/engine";
+import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
+import { describeError } from "@holdfast/protocol";
+import {
+  type EntryStore,
+  LogMovedError,
+  readPartitionMarker,
+  type SharedFiles,
+  SharedLog,
+} from "@holdfast/storage/shared";
+
+import { openCheckpointFiles } from "../../admin/index.ts";
+import {
+  checkpointOwner,
+  type CheckpointStorage,
+  CheckpointsUnavailableError,
+  openReplica,
+  replicaDirectory,
+} from "../../cluster/index.ts";
+import type { Config, LoadedConfig } from "../standalone/config.ts";
+import { invalidLogCopy } from "../standalone/log-copy.ts";
+import { partitionConfig } from "../standalone/partition-config.ts";
+import { LogUnreachableError, openEntryStore, wrapBackendErrors } from "../standalone/shared-log-backend.ts";
+import { partitionCountError, requireMatchingMarker } from "../standalone/shared-partitions.ts";
+
+export type LogReplayResult = {
+  readonly partitions: number;
+  /** Damage and inconsistencies in the data. */
+  readonly problems: readonly string[];
+  readonly warnings: readonly string[];
+};
+
+/** Calls `onTables` for each partition, in order. The tables are valid only during the call. */
+export async function replaySharedLog(
+  config: LoadedConfig,
+  onTables: (tables: Tables) => void,
+): Promise<LogReplayResult> {
+  const { "log.url": url, "partitions.count": count } = config.values;
+  await using opened = new AsyncDisposableStack();
+  const open = async (partition?: number): Promise<EntryStore> => {
+    const entries = await openEntryStore(url, partition, { mustExist: true });
+    return opened.adopt(readOnlyEntries(wrapBackendErrors(entries)), (each) => each.close());
+  };
+  const main = await open();
+  const marker = await readPartitionMarker(main);
+  if (marker !== undefined) await requireMatchingMarker(main, marker, config);
+  else if (count > 1) throw partitionCountError(1, count);
+  const problems: string[] = [];
+  const warnings: string[] = [];
+  const links = new Map<number, LinkEnds>();
+  const tails = new Map<EntryStore, number>();
+  for (let partition = 0; partition < count; partition++) {
+    await using replica = new AsyncDisposableStack();
+    const entries = marker === undefined ? main : await open(partition);
+    const { values } =
+      marker === undefined ? config : partitionConfig(config, { ...marker.layout, partition }, {});
+    const { tables, tail } = await replay(entries, values, (text) => warnings.push(text), replica);
+    onTables(tables);
+    problems.push(...checkTables(tables).problems.map(({ subject, problem }) => `${subject} ${problem}`));
+    links.set(partition, readLinkEnds(tables));
+    tails.set(entries, tail);
+  }
+  const grown = await Promise.all(
+    Array.from(tails, async ([entries, tail]) => (await entries.range()).last > tail),
+  );
+  // The partitions of a live log were read at different times, so their messages cannot be compared.
+  if (grown.includes(true))
+    warnings.push("A running server is writing to this log. A start would join its cluster");
+  else if (marker !== undefined) problems.push(...checkLinks(marker.layout, links));
+  return { partitions: count, problems, warnings };
+}
+
+async function replay(
+  entries: EntryStore,
+  values: Config,
+  onNotice: (message: string) => void,
+  opened: AsyncDisposableStack,
+): Promise<{ readonly tables: Tables; readonly tail: number }> {
+  const log = await SharedLog.open({ store: entries, writer: "rehearsal", edition: SHARED_LOG_EDITION });
+  if (log.end.kind === "moved") throw new LogMovedError(`The log has moved to ${log.end.writer}`);
+  if (log.tail() === 0) throw invalidLogCopy("The shared log at this address is empty");
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-rehearsal-"));
+  opened.defer(() => rmSync(directory, { recursive: true, force: true }));
+  const location = replicaDirectory(directory, onNotice);
+  const storage = { backend: entries.files, bucket: bucketOf(values) };
+  const store = await openReplica({ place: location, log, storage, onNotice }).catch((error: unknown) => {
+    if (!(error instanceof CheckpointsUnavailableError)) throw error;
+    throw new LogUnreachableError(`The shared checkpoints cannot be read: ${describeError(error.cause)}`, {
+      cause: error,
+    });
+  });
+  opened.defer(() => store.close());
+  const tables = new Tables(store);
+  const partition = new StateMachine(tables);
+  for await (const { payload } of log.read(store.appliedPosition() + 1))
+    for (const record of decodeRecords(payload)) partition.apply(record);
+  return { tables, tail: log.tail() };
+}
+
+function bucketOf(values: Config): CheckpointStorage["bucket"] {
+  const { "cluster.checkpoints": address, "backup.endpoint": endpoint, "backup.region": region } = values;
+  if (address === "") return undefined;
+  const files = readOnlyFiles(openCheckpointFiles(address, { endpoint, region, environment: process.env }));
+  return { files, owner: checkpointOwner(values["log.url"]) };
+}
+
+// Views of shared storage that cannot change it, whatever the code that uses them attempts.
+
+function readOnlyEntries(entries: EntryStore): EntryStore {
+  return {
+    location: entries.location,
+    localAddress: entries.localAddress,
+    range: () => entries.range(),
+    hasGaps: () => entries.hasGaps(),
+    read: (from) => entries.read(from),
+    recall: (name) => entries.recall(name),
+    close: () => entries.close(),
+    files: readOnlyFiles(entries.files),
+    beginAt: rejectWrite,
+    put: rejectWrite,
+    trim: rejectWrite,
+    agree: rejectWrite,
+  };
+}
+
+function readOnlyFiles(files: SharedFiles): SharedFiles {
+  return {
+    list: () => files.list(),
+    read: (name) => files.read(name),
+    write: rejectWrite,
+    remove: rejectWrite,
+  };
+}
+
+function rejectWrite(): Promise<never> {
+  return Promise.reject(new Error("A rehearsal cannot write to shared storage"));
+}

@@ -1,0 +1,198 @@
+/** What a cluster server adds if it is one partition of several: it shares news of leaders, and balances them. */
+
+import type { IncomingHttpHeaders } from "node:http";
+
+import { MINUTE, type ClusterInfo, type ClusterPartitionInfo } from "@holdfast/protocol";
+
+import { type ServerLog, systemClock } from "../../base/index.ts";
+import {
+  type ClusterMember,
+  type ClusterNode,
+  type FollowerRoster,
+  isForPartition,
+  LeaderMoveDebounce,
+  MISDIRECTED_STATUS,
+  PARTITION_HEADER,
+  type PartitionLeader,
+  type PeerHandler,
+  planLeaderMoves,
+  REPORT_HEADER,
+} from "../../cluster/index.ts";
+import type { Engine, Procedure } from "../../runtime/index.ts";
+import type { PartitionHost, SharedLogHost } from "./partition-host.ts";
+
+const LEADERS_HEADER = "x-holdfast-leaders";
+const BALANCE_MS = 250;
+/** A move must stay in the plan for this multiple of `cluster.takeOverAfter`. */
+const STEADY_TAKE_OVERS = 2;
+/** After an operator's handover, a server gets no partitions for this long, unless it restarts. */
+const REST_MS = 10 * MINUTE;
+/** How long a move delays new attempts while it waits for running steps to end. */
+const QUIESCE_MS = 1_000;
+/** The delay after a postponed move doubles from the first value to the second. */
+const [POSTPONE_MS_MIN, POSTPONE_MS_MAX] = [2_000, MINUTE];
+const INFO_MS = 2_000;
+const INFO: Procedure<undefined, ClusterInfo> = { name: "cluster-info" };
+
+export type ClusterPartitionDeps = {
+  readonly host: PartitionHost;
+  readonly shared: SharedLogHost;
+  readonly node: ClusterNode;
+  readonly member: ClusterMember;
+  readonly roster: FollowerRoster;
+  readonly isFit: () => boolean;
+  readonly takeOverMs: number;
+  readonly log: ServerLog;
+};
+
+export class ClusterPartition implements Disposable {
+  readonly #parts: ClusterPartitionDeps;
+  readonly number: number;
+  readonly #move: LeaderMoveDebounce;
+  readonly #timer: NodeJS.Timeout;
+  #cooldownUntil = 0;
+  #engine: Engine | undefined;
+  #moveAt = 0;
+  #postponeMs = POSTPONE_MS_MIN;
+  #whyBehind: string | undefined;
+
+  /** Returns undefined if the server has one partition. */
+  static of(
+    host: PartitionHost | undefined,
+    parts: Omit<ClusterPartitionDeps, "host" | "shared">,
+  ): ClusterPartition | undefined {
+    return host?.shared && new ClusterPartition({ ...parts, host, shared: host.shared });
+  }
+
+  private constructor(parts: ClusterPartitionDeps) {
+    this.#parts = parts;
+    this.number = parts.host.peers.placement.partition;
+    this.#move = new LeaderMoveDebounce(systemClock, STEADY_TAKE_OVERS * parts.takeOverMs);
+    this.#timer = setInterval(() => {
+      this.#reportProgress();
+      void this.#balance();
+    }, BALANCE_MS).unref();
+    parts.shared.onRest(() => this.#startCooldown());
+    parts.shared.tell({ kind: "address", node: parts.node });
+  }
+
+  /**
+   * False if this process must not get the partition in a planned move. A leader of an older edition could not follow this
+   * process, and the move would make a downgrade impossible. A takeover does not depend on this value.
+   */
+  get isCandidate(): boolean {
+    const { member } = this.#parts;
+    return !this.#isCoolingDown && member.isStandingBy && member.log?.followsOlderEdition !== true;
+  }
+
+  get #isCoolingDown(): boolean {
+    return systemClock.elapsed() < this.#cooldownUntil;
+  }
+
+  /**
+   * The headers of a report and of its response. They name the leaders of all partitions, because a process would not learn
+   * of a new leader while its own server's process for that partition is frozen or down.
+   */
+  headers(): Record<string, string> {
+    const leaders = this.#leads().map((lead) => ({ leader: lead?.node, epoch: lead?.epoch ?? 0 }));
+    return { [PARTITION_HEADER]: String(this.number), [LEADERS_HEADER]: JSON.stringify(leaders) };
+  }
+
+  /** Passes the reported leaders to the supervisor, which treats them as hints. */
+  learn({ [LEADERS_HEADER]: text }: IncomingHttpHeaders): void {
+    if (typeof text !== "string") return;
+    const known = this.#leads();
+    for (const [partition, leader] of (JSON.parse(text) as PartitionLeader[]).entries())
+      if (leader.epoch > (known[partition]?.epoch ?? 0))
+        this.#parts.shared.tell({ kind: "heard", partition, ...leader });
+  }
+
+  /** Exchanges the leaders with the sender of a report, serves procedure calls, and passes the rest to `others`. */
+  requests(others: PeerHandler): PeerHandler {
+    const next = this.#parts.host.peers.requests(others);
+    return (req, res) => {
+      if (req.headers[LEADERS_HEADER] !== undefined && req.headers[REPORT_HEADER] !== undefined) {
+        if (!isForPartition(req.headers, this.number)) return void res.writeHead(MISDIRECTED_STATUS).end();
+        this.learn(req.headers);
+        res.setHeaders(new Map(Object.entries(this.headers())));
+      }
+      next(req, res);
+    };
+  }
+
+  /** Call it when this process has become the leader. */
+  serve(engine: Engine, info: () => ClusterInfo): void {
+    this.#engine = engine;
+    this.#postponeMs = POSTPONE_MS_MIN;
+    engine.partitions?.serve(INFO, info);
+  }
+
+  async partitions(): Promise<readonly ClusterPartitionInfo[]> {
+    const results = (await this.#engine?.partitions?.callAll(INFO, undefined, { timeoutMs: INFO_MS })) ?? [];
+    return results.map((each, id) => ({
+      id,
+      ...(each.status === "fulfilled" ? each.value : { servers: [] }),
+    }));
+  }
+
+  /** Makes all processes of this server hand over their partitions. */
+  handOverAll(): void {
+    this.#parts.shared.tell({ kind: "rest" });
+  }
+
+  #startCooldown(): void {
+    this.#cooldownUntil = systemClock.elapsed() + REST_MS;
+    const { member, roster } = this.#parts;
+    // If all other servers are resting too, any of them takes over.
+    if (roster.hasSuccessor) void member.handOver(this.#successor());
+  }
+
+  #leads() {
+    const { peers } = this.#parts.host;
+    return Array.from({ length: peers.placement.count }, (_, partition) => peers.watchOf(partition).lead);
+  }
+
+  #successor(): string | undefined {
+    const { node, roster, isFit } = this.#parts;
+    const moves = planLeaderMoves({
+      leaders: this.#leads().map((lead) => lead?.node.name),
+      candidates: [...roster.candidates, ...(isFit() ? [node.name] : [])],
+      leaving: this.#isCoolingDown ? node.name : undefined,
+    });
+    return moves.get(this.number);
+  }
+
+  /** The supervisor knows that a starting process is behind, so this reports only changes after the first catch-up. */
+  #reportProgress(): void {
+    const { member, shared } = this.#parts;
+    const reason = member.whyBehind();
+    if (!member.hasStarted || reason === this.#whyBehind) return;
+    this.#whyBehind = reason;
+    shared.tell({ kind: "behind", reason });
+  }
+
+  async #balance(): Promise<void> {
+    const { member, node, log } = this.#parts;
+    const isLeading = member.state.role === "leading" && this.#leads()[this.number]?.node.name === node.name;
+    const to = this.#move.due(isLeading ? this.#successor() : undefined);
+    const engine = this.#engine;
+    if (to === undefined || engine === undefined || systemClock.elapsed() < this.#moveAt) return;
+    this.#moveAt = Infinity;
+    // An even spread is no reason to interrupt a step, but an operator's handover is.
+    if (await member.handOver(to, async () => this.#isCoolingDown || (await engine.quiesce(QUIESCE_MS)))) {
+      this.#moveAt = 0;
+      log.write("info", "rebalancing", `Handing over to ${to}, to spread the leaders evenly`, { to });
+      return;
+    }
+    if (this.#postponeMs === POSTPONE_MS_MIN)
+      log.write("info", "rebalancing", `The handover to ${to} is postponed until it interrupts no work`, {
+        to,
+      });
+    this.#moveAt = systemClock.elapsed() + this.#postponeMs;
+    this.#postponeMs = Math.min(2 * this.#postponeMs, POSTPONE_MS_MAX);
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
+}

@@ -1,0 +1,82 @@
+/** Builds the options for a server's engine from its configuration. */
+
+import { RETENTION_NAMES } from "@holdfast/engine";
+
+import { checkStart } from "../../admin/index.ts";
+import { EXIT_SOFTWARE_ERROR, type ServerLog, systemClock } from "../../base/index.ts";
+import {
+  createEndpoints,
+  type EngineOptions,
+  identityKeyPath,
+  IdSecret,
+  loadIdentityKey,
+  readEngineSettings,
+  SERVER_SETTING_KEYS,
+  type SpanSink,
+} from "../../runtime/index.ts";
+import { attemptFailureLogger } from "./attempt-failure-log.ts";
+import type { Config } from "./config.ts";
+import type { ServerOptions } from "./running-server.ts";
+
+export type EngineDeps = Pick<EngineOptions, "log" | "store" | "wasCrash" | "completions" | "sharedLogId"> & {
+  /** The directory that contains the key for signing requests to handlers. */
+  readonly directory: string;
+  readonly spans: SpanSink | undefined;
+  readonly serverLog: ServerLog;
+};
+
+export function engineOptions(
+  options: ServerOptions,
+  { directory, spans, serverLog, ...parts }: EngineDeps,
+): EngineOptions {
+  const { values, sources } = options.config;
+  const input = lookUp(SERVER_SETTING_KEYS, values) as { readonly settings: object };
+  const explicitRetentions = RETENTION_NAMES.filter(
+    (name) => sources[SERVER_SETTING_KEYS.settings[name]] !== "default",
+  );
+  return {
+    clock: systemClock,
+    usesBodyThreads: true,
+    bodyQueueBytesMax: values["ingress.receivingBytesMax"],
+    ...parts,
+    ...readEngineSettings({ ...input, settings: { ...input.settings, explicitRetentions } }),
+    placement: options.partition?.peers.placement,
+    drainMs: values["session.drainTimeout"],
+    idSecret: new IdSecret(values["ids.secret"], values["ids.formerSecret"]),
+    networks: {
+      allowed: values["deployments.allowedNetworks"],
+      denied: values["deployments.deniedNetworks"],
+    },
+    retentionIntervalMs: values["retention.interval"],
+    hasOutbox: values["outbox.url"] !== "",
+    endpoints: createEndpoints(options.services ?? []),
+    ...(values["identity.sign"] === "on"
+      ? { identity: loadIdentityKey(values["identity.keyFile"] || identityKeyPath(directory)) }
+      : {}),
+    ...(spans === undefined ? {} : { spans }),
+    checkStart,
+    hadOtherCode: options.hadOtherCode,
+    failures: attemptFailureLogger(serverLog),
+    onFailed: (reason) => handleEngineFailure(options, serverLog, reason),
+    onWarning: serverLog.warn,
+  };
+}
+
+/** Logs an engine failure and exits, or calls `onFailed` if it is set. Nothing may be acknowledged after this point. */
+export function handleEngineFailure({ onFailed }: ServerOptions, log: ServerLog, reason: Error): void {
+  log.write("error", "failed", `The engine has failed and is stopping: ${reason.message}`);
+  log.close();
+  if (onFailed === undefined) process.exit(EXIT_SOFTWARE_ERROR);
+  onFailed(reason);
+}
+
+type SettingKeys = { readonly [name: string]: keyof Config | SettingKeys };
+
+function lookUp(keys: SettingKeys, values: Config): object {
+  return Object.fromEntries(
+    Object.entries(keys).map(([name, key]) => [
+      name,
+      typeof key === "string" ? values[key] : lookUp(key, values),
+    ]),
+  );
+}

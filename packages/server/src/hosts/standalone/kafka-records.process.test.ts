@@ -1,0 +1,135 @@
+/** Tests what becomes of a subscription's records. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { handler, object, serve, workflow } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+import { z } from "zod";
+
+import { FakeBroker } from "../../ingress/kafka/testing/fake-broker.ts";
+import { clusterAt, serveKafka } from "./testing/kafka-server.ts";
+
+describe("a subscription", { concurrency: true }, () => {
+  it("turns an invalid value into a failed invocation that can be restarted", async (t) => {
+    const broker = await FakeBroker.start(t);
+    const { subscribe, send, get, problem } = await serveKafka(t, clusterAt(broker));
+    const seen = [];
+    const release = async (...plans: string[]) => {
+      const book = handler({ input: z.enum(plans) }, (ctx, plan) =>
+        ctx.run("note", () => void seen.push(plan)),
+      );
+      const endpoint = await serve({ services: [object("usage", { book })], port: 0, log: () => {} });
+      t.after(() => endpoint.close());
+      await send("POST", "/deployments", { url: endpoint.url });
+    };
+    await release("free");
+    const tooDeep = "[".repeat(100) + "]".repeat(100);
+    const values = ['"pro"', "{", Buffer.from([0xff]), null, tooDeep, '"free"'];
+    broker.produce(0, ...values.map((value) => ({ key: "k", value })));
+    const detail = await subscribe("main/topic", "usage/book");
+    await until(() => seen.length > 0);
+    const ids = (await detail()).failures.map(({ invocationId }) => invocationId).toReversed();
+    assert.equal(ids.pop(), undefined, "A value that exceeds a limit starts no invocation");
+    const { items } = await get("/invocations?result=failure");
+    assert.deepEqual(new Set(items.map(({ id }) => id)), new Set(ids));
+    assert.equal(ids.length, 4);
+    for (const id of ids) {
+      assert.match((await send("GET", `/invocations/${id}`)).text, /input-invalid/);
+      assert.equal((await send("GET", `/invocations/${id}/journal`)).status, 200);
+    }
+    assert.match(await problem("subscription-records-failed"), /offset 4/);
+    await release("free", "pro", "team");
+    for (const [index, body] of [{}, { input: "team" }].entries()) {
+      const { status, text } = await send("POST", `/invocations/${ids[index]}/restart`, body);
+      assert.ok(status < 300, text);
+      await until(() => seen.length === index + 2);
+    }
+    assert.deepEqual(seen, ["free", "pro", "team"]);
+  });
+
+  it("does not let an invalid value take the key of a workflow from the next record", async (t) => {
+    const broker = await FakeBroker.start(t);
+    const seen = [];
+    const trial = workflow("trial", { input: z.number() }, async (ctx, n) => {
+      await ctx.run("note", () => void seen.push(n));
+      await ctx.sleep("1d");
+    });
+    const { subscribe } = await serveKafka(t, clusterAt(broker), [trial]);
+    broker.produce(0, ...['"one"', "2", "3"].map((value) => ({ key: "k", value })));
+    const detail = await subscribe("main/topic", "trial/run");
+    await until(async () => (await detail()).failureCount === 2);
+    assert.deepEqual(
+      (await detail()).failures.map(({ offset, invocationId }) => [offset, invocationId !== undefined]),
+      [
+        ["2", false],
+        ["0", true],
+      ],
+    );
+    await until(() => seen.length > 0);
+    assert.deepEqual(seen, [2]);
+  });
+
+  for (const [reset, metadata, expected, reported] of [
+    ["latest", null, [], []],
+    ["earliest", null, ["old"], []],
+    [undefined, null, ["old"], [1]],
+    ["latest", "holdfast/sub_1/0", ["old"], [0]],
+  ] as const)
+    it(`takes over a partial commit of ${metadata ?? "another consumer"} with the reset ${reset}`, async (t) => {
+      const broker = await FakeBroker.start(t, 3);
+      const { subscribe, inputs, calls } = await serveKafka(t, clusterAt(broker));
+      broker.produce(0, { key: "k", value: '"read"' });
+      broker.produce(1, { key: "k", value: '"old"' });
+      broker.commits.set("shop/0", { offset: 1n, metadata });
+      const detail = await subscribe("main/topic", "cart/add", {
+        "group.id": "shop",
+        "auto.offset.reset": reset,
+      });
+      broker.produce(1, { key: "k", value: '"new"' });
+      await until(() => calls.at(-1)?.input === "new");
+      assert.deepEqual(await inputs(0), [...expected, "new"]);
+      assert.deepEqual(
+        (await detail()).failures.map(({ partition }) => partition),
+        reported,
+      );
+    });
+
+  it("passes trace headers and selected headers, and marks a tombstone", async (t) => {
+    const broker = await FakeBroker.start(t);
+    const { subscribe, inputs, calls, send } = await serveKafka(t, clusterAt(broker));
+    const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
+    const headers = { traceparent, Type: "créé", id: Buffer.from([0xff]), "x-holdfast-principal": "root" };
+    const detail = await subscribe("main/topic", "cart/add", { "holdfast.headers": "Type,id" });
+    broker.produce(0, { key: "k", value: "1", headers: { Type: "x".repeat(70_000) } });
+    broker.produce(0, { key: "k", value: "", headers }, { key: "k", value: null });
+    await inputs(2);
+    await send("PATCH", `/subscriptions/${detail.id}`, { options: { "holdfast.headers": "*" } });
+    broker.produce(0, { key: "k", value: "1", headers: { "x-holdfast-principal": "root" } });
+    await inputs(3);
+    const common = /^(restate\.|kafka\.(topic|partition|offset|timestamp|key)$)/;
+    assert.deepEqual(
+      calls.map((call) =>
+        Object.fromEntries(Object.entries(call.headers).filter(([name]) => !common.test(name))),
+      ),
+      [
+        { traceparent, "kafka.header.type": "créé", "kafka.binary-header.id": "_w" },
+        { "kafka.tombstone": "true" },
+        { "kafka.header.x-holdfast-principal": "root" },
+      ],
+    );
+    assert.match((await detail()).failures[0].message, /holdfast\.headers/);
+  });
+
+  it("reports the range of all records that started no invocation", async (t) => {
+    const broker = await FakeBroker.start(t, 2);
+    const { subscribe, inputs } = await serveKafka(t, clusterAt(broker));
+    const valid = { key: "k", value: "1" };
+    broker.produce(0, valid, ...Array.from({ length: 120 }, () => ({ value: "1" })), valid);
+    const detail = await subscribe("main/topic", "cart/add");
+    await inputs(2);
+    assert.deepEqual(
+      (await detail()).partitions.map(({ skipped }) => skipped),
+      [{ count: 120, firstOffset: "1", lastOffset: "120" }, undefined],
+    );
+  });
+});

@@ -1,0 +1,234 @@
+/**
+ * Moves a server's data into a shared log, and back. In-flight work continues only at the new location, because a server
+ * refuses to start from the old location.
+ *
+ * A move into a shared log copies only a checkpoint, which contains all of the data. The shared log starts empty, at the
+ * position after the checkpoint. The order of the steps makes an interrupted move safe. A server rejects an empty log that
+ * starts after position 1 and has no checkpoint, so it never starts with empty data.
+ */
+
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import type { Placement } from "@holdfast/engine";
+import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
+import { HoldfastError, redactAddress } from "@holdfast/protocol";
+import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
+import {
+  createEmptyLog,
+  clearMovedMarker,
+  isDirectoryMoved as isMarkedMoved,
+  markDirectoryMoved,
+} from "@holdfast/storage/backup";
+import { openDataDirectory } from "@holdfast/storage/data-directory";
+import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
+import { type EntryStore, LogMovedError, NO_HASH_BYTES, SharedLog } from "@holdfast/storage/shared";
+
+import { backUp, openCheckpointFiles, type S3Options } from "../../admin/index.ts";
+import { systemClock } from "../../base/index.ts";
+import {
+  checkpointName,
+  checkpointOwner,
+  type CheckpointStorage,
+  openReplica,
+  partitionCheckpoints,
+  replicaDirectory,
+} from "../../cluster/index.ts";
+import { Engine, identityKeyPath, LOG_MARK_KEY } from "../../runtime/index.ts";
+import { openEntryStore, wrapBackendErrors } from "./shared-log-backend.ts";
+import { IDENTITY_KEY_NAME } from "./shared-partitions.ts";
+
+const FILE_MODE = 0o600;
+/** Contains the position at which this copy tries to store its `moved` entry. It is removed when the copy is complete. */
+const CLAIM_FILE = "copying";
+/** The name of the agreed value that identifies the copy that wrote a partition's first checkpoint. */
+const COPY_ID = "copy id";
+/** Effectively unlimited. The copy may use all disk bandwidth, because nothing else uses the data in the meantime. */
+const RATE_MAX = 1024 ** 4;
+/** The maximum number of attempts to take over the log. An attempt fails if the leader has just written to it. */
+const TRIES = 100;
+const NO_CHECKPOINT_HINT =
+  "If the servers set cluster.checkpoints, repeat the command with that value in --checkpoints. " +
+  "Otherwise, stop one server of the cluster, and use its data directory as the destination.";
+
+/** With several partitions, `position` and `bytes` are sums. */
+export type Copied = { readonly position: number; readonly bytes: number; readonly partitions?: number };
+
+export type CopyOptions = {
+  readonly directory: string;
+  /** The address of the shared log. */
+  readonly url: string;
+  readonly onNotice: (message: string) => void;
+  /** Copies a shared log although it has already moved to another directory. */
+  readonly force?: boolean;
+  /** The `cluster.checkpoints` of the source. The copy only reads from it. */
+  readonly checkpoints?: (S3Options & { readonly address: string }) | undefined;
+  /** Replaces the connection to the backend in tests. */
+  readonly open?: typeof openEntryStore;
+};
+
+/** The additional fields are set if the log is one partition of several. */
+type LogCopyOptions = CopyOptions & {
+  readonly placement?: Placement;
+  /** Identifies a copy into a shared log across its attempts. */
+  readonly copyId?: string;
+  /** The directory on which the server is to be started. The `moved` entry names it. */
+  readonly destination?: string;
+  /** Called when the data has been loaded. The log is moved only if the result resolves. */
+  readonly beforeMove?: () => Promise<void>;
+};
+
+/** Moves one log. The caller marks the directory of a partition as moved, once all partitions have arrived. */
+export async function copyLogToShared({
+  directory,
+  url,
+  onNotice,
+  placement,
+  copyId,
+  open = openEntryStore,
+}: LogCopyOptions): Promise<Copied> {
+  if (!existsSync(join(directory, "log"))) throw invalidLogCopy(`There is no data in ${directory}`);
+  await using opened = new AsyncDisposableStack();
+  const data = await openDataDirectory(directory, { onWarning: onNotice });
+  opened.defer(() => data.close());
+  const entries = wrapBackendErrors(await open(url, placement?.partition));
+  opened.defer(() => entries.close());
+  await claimEmpty(entries, copyId);
+  const engine = await recover(data.log, data.store, placement, opened);
+  await engine.checkpoint();
+  const position = data.store.appliedPosition();
+  await data.store.commit([{ table: "meta", key: LOG_MARK_KEY, value: NO_HASH_BYTES }], position);
+  await entries.beginAt(position + 1);
+  const key = identityKeyPath(directory);
+  if (existsSync(key)) await entries.agree(IDENTITY_KEY_NAME, readFileSync(key));
+  await using backup = await backUp(engine, { rateMax: RATE_MAX });
+  // The log becomes usable after the last byte. The directory is marked before that, so the two are never both usable.
+  const contents = async function* (): AsyncGenerator<Uint8Array> {
+    let remaining = backup.bytes;
+    for await (const chunk of backup.contents) {
+      remaining -= chunk.length;
+      if (remaining <= 0 && placement === undefined) markDirectoryMoved(directory, redactAddress(url));
+      yield chunk;
+    }
+  };
+  await entries.files.write(checkpointName(position, NO_HASH_BYTES), contents(), backup.bytes);
+  return { position, bytes: backup.bytes };
+}
+
+/** Removes the checkpoint of an earlier attempt, because a server may have changed the directory since then. */
+async function claimEmpty(entries: EntryStore, copyId: string | undefined): Promise<void> {
+  const { first, last } = await entries.range();
+  const files = await entries.files.list();
+  const isResumed =
+    copyId !== undefined && Buffer.from((await entries.recall(COPY_ID)) ?? []).toString() === copyId;
+  if (last >= first || (files.length > 0 && !isResumed)) throw logExistsError();
+  for (const name of files) await entries.files.remove(name);
+  if (copyId !== undefined) await entries.agree(COPY_ID, Buffer.from(copyId));
+}
+
+export function logExistsError(): HoldfastError {
+  return invalidLogCopy(
+    "A log already exists at this address",
+    "Use a different schema, prefix or name in the address.",
+  );
+}
+
+/** Copies one log while its servers keep running, and then marks it as moved. */
+export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copied> {
+  const { directory, url, onNotice, placement, beforeMove } = options;
+  const { destination = directory, force = false, open = openEntryStore } = options;
+  const bucket = bucketOf(options);
+  await using opened = new AsyncDisposableStack();
+  const entries = wrapBackendErrors(await open(url, placement?.partition));
+  opened.defer(() => entries.close());
+  new NodeDisk().makeDirectory(directory);
+  const lock = await lockDirectory(directory);
+  opened.defer(() => lock.release());
+  const log = await SharedLog.open({
+    store: entries,
+    writer: `copy ${directory}`,
+    edition: SHARED_LOG_EDITION,
+  });
+  if (log.tail() < log.head()) throw invalidLogCopy("No log exists at this address");
+  // A second copy would repeat the work that was in flight. The path alone could be that of another machine.
+  const claim = join(directory, CLAIM_FILE);
+  const isResumed =
+    log.end.writer === destination && existsSync(claim) && readFileSync(claim, "utf8") === String(log.tail());
+  const requireUnmoved = (): void => {
+    if (hasMoved(log) && !isResumed && !force)
+      throw new LogMovedError(`The log has moved to ${log.end.writer}`);
+  };
+  requireUnmoved();
+  // The interrupted copy may have created the local log. It is empty, because no server starts on a marked directory.
+  if (isResumed && isMarkedMoved(directory)) rmSync(join(directory, "log"), { recursive: true, force: true });
+  const location = replicaDirectory(directory, onNotice);
+  // Until the copy is complete, a server must not start on this directory.
+  if (!isMarkedMoved(directory)) markDirectoryMoved(directory, redactAddress(url));
+  const store = await openReplica({
+    place: location,
+    log,
+    storage: { backend: entries.files, bucket },
+    onNotice,
+    noCheckpointHint: NO_CHECKPOINT_HINT,
+  });
+  opened.defer(() => store.close());
+  const engine = await recover(log, store, placement, opened);
+  requireUnmoved();
+  await beforeMove?.();
+  // An earlier, interrupted copy might already have marked the log as moved.
+  for (let tries = 0; !hasMoved(log); tries++) {
+    for (const batch of await log.next()) engine.follow(batch);
+    requireUnmoved();
+    if (tries > TRIES)
+      throw new Error("The servers are writing faster than the copy can read: retry when the load is lower");
+    if (hasMoved(log) || !(await log.lead())) continue;
+    writeFileSync(claim, String(log.tail() + 1), { mode: FILE_MODE, flush: true });
+    await log.move(destination);
+  }
+  engine.follow({ position: log.tail(), payload: new Uint8Array(0) });
+  await engine.checkpoint();
+  const position = store.appliedPosition();
+  const key = await entries.recall(IDENTITY_KEY_NAME);
+  if (key !== undefined) writeFileSync(identityKeyPath(directory), key, { mode: FILE_MODE });
+  createEmptyLog(join(directory, "log"), position + 1);
+  clearMovedMarker(directory);
+  rmSync(claim, { force: true });
+  return { position, bytes: 0 };
+}
+
+function bucketOf({ checkpoints, placement, url }: LogCopyOptions): CheckpointStorage["bucket"] {
+  if (checkpoints === undefined) return undefined;
+  const { address, ...s3 } = checkpoints;
+  const location = placement === undefined ? address : partitionCheckpoints(address, placement.partition);
+  return { files: openCheckpointFiles(location, s3), owner: checkpointOwner(url) };
+}
+
+function hasMoved({ end }: SharedLog): boolean {
+  return end.kind === "moved";
+}
+
+/** Recovers a read-only engine. */
+async function recover(
+  log: PartitionLog,
+  store: CheckpointStore,
+  placement: Placement | undefined,
+  opened: AsyncDisposableStack,
+): Promise<Engine> {
+  const onFailed = (reason: Error): void => {
+    throw reason;
+  };
+  const engine = await Engine.recover({
+    clock: systemClock,
+    log,
+    store,
+    placement,
+    onFailed,
+    onWarning: () => undefined,
+  });
+  opened.defer(() => engine.abandon());
+  return engine;
+}
+
+export function invalidLogCopy(message: string, hint = "Nothing was changed."): HoldfastError {
+  return new HoldfastError("config-invalid", {}, { message, hint });
+}

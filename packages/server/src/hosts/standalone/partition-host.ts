@@ -1,0 +1,75 @@
+/** Connects a server that is one partition of several to its supervisor and to the other partitions. */
+
+import {
+  type ClusterNode,
+  LocalSocketServer,
+  type PartitionLeader,
+  type PartitionPeers,
+  PeerServer,
+  receiveCalls,
+  receiveForwarded,
+  routePeerRequests,
+} from "../../cluster/index.ts";
+import type { Listeners } from "./listeners.ts";
+import type { ApiHandlers } from "./serve-engine.ts";
+
+export type PartitionHost = {
+  /** Ends a phase of the shutdown. Resolves when the server's other partitions have also ended it, or after `ms`. */
+  readonly waitForSiblings?: (ms: number) => Promise<void>;
+  readonly peers: PartitionPeers;
+  /** The epoch of this process if it has its own log. It is higher than that of every earlier process of the partition. */
+  readonly epoch: number;
+  /** Called when the listeners can adopt connections. */
+  readonly onListening: (listeners: Listeners) => void;
+  /** Called whenever this process learns who leads its partition. */
+  readonly onLeader: (leader: PartitionLeader) => void;
+  /** Set if the partitions have shared logs. */
+  readonly shared?: SharedLogHost | undefined;
+};
+
+/** What a process on a shared log tells the other processes of its server. */
+export type SiblingNotice =
+  /** The address of this process. */
+  | { readonly kind: "address"; readonly node: ClusterNode }
+  /** Another server has named the leader of a partition. */
+  | ({ readonly kind: "heard"; readonly partition: number } & PartitionLeader)
+  /** The result of `Member.whyBehind` has changed. */
+  | { readonly kind: "behind"; readonly reason: string | undefined }
+  /** The leader of this partition has stopped responding. */
+  | { readonly kind: "silent" }
+  /** An operator has asked this server to hand over its partitions. */
+  | { readonly kind: "rest" };
+
+export type SharedLogHost = {
+  /** The name of the server, which all of its processes use. */
+  readonly name: string;
+  /** The addresses of the server's processes, by partition. */
+  readonly siblings: ReadonlyMap<number, ClusterNode>;
+  readonly tell: (notice: SiblingNotice) => void;
+  readonly onRest: (listener: () => void) => void;
+};
+
+/** Opens the port and the socket on which a partition that has its own log serves the other processes of this machine. */
+export async function servePeers(
+  { peers, epoch, onLeader }: PartitionHost,
+  handlers: ApiHandlers,
+  onInternalError: (error: unknown) => void,
+  opened: AsyncDisposableStack,
+): Promise<void> {
+  const host = "127.0.0.1";
+  const { partition } = peers.placement;
+  const upgrades = peers.upgrades(receiveCalls(() => handlers.ingress, onInternalError, partition));
+  const forwarded = receiveForwarded((source) => handlers[source], onInternalError, partition);
+  const server = await PeerServer.listen(
+    { host, port: 0, secret: peers.secret },
+    routePeerRequests(forwarded, peers.requests(forwarded)),
+    upgrades,
+  );
+  opened.defer(() => server.close());
+  const local = await LocalSocketServer.listen(peers.secret, upgrades);
+  opened.defer(() => local?.close());
+  onLeader({
+    leader: { name: `partition-${partition}`, host, port: server.port, socketName: local?.name },
+    epoch,
+  });
+}

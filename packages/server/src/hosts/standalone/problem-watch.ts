@@ -1,0 +1,87 @@
+/** Collects all problems of a server and its environment. The health endpoint, the log and the metrics report them. */
+
+import {
+  type ClusterAccess,
+  serverProblems,
+  type VersionWatch,
+  webhookQueueProblems,
+} from "../../admin/index.ts";
+import type { ServerLog, ServerProblem } from "../../base/index.ts";
+import type { Kafka, Outbox, WebhookQueue } from "../../ingress/index.ts";
+import type { Alerts } from "../../monitoring/index.ts";
+import type { Engine } from "../../runtime/index.ts";
+import type { Config } from "./config.ts";
+import { DiskWatch } from "./disk-watch.ts";
+import { budgetProblem, connectionProblem, waitingCallersProblem } from "./limit-problems.ts";
+import type { Listeners } from "./listeners.ts";
+import { logProblem } from "./log-events.ts";
+import { linkProblems } from "./partition-link-health.ts";
+import { ProblemLog } from "./problem-log.ts";
+import type { ServerBackups } from "./server-backups.ts";
+import type { ListenerTls } from "./tls-settings.ts";
+
+/** The interval between reconnection checks for unreachable handlers. */
+const POLL_MS = 5_000;
+
+export type ProblemWatchDeps = {
+  readonly engine: Engine;
+  readonly listeners: Listeners;
+  readonly tls: ListenerTls;
+  readonly backups: ServerBackups;
+  readonly outbox: Outbox | undefined;
+  readonly kafka: Kafka;
+  readonly webhookQueue: WebhookQueue;
+  readonly versions: VersionWatch;
+  readonly alerts: Alerts;
+  readonly cluster: ClusterAccess | undefined;
+};
+
+export type ProblemWatch = {
+  readonly problems: () => readonly ServerProblem[];
+  readonly disk: () => DiskWatch["use"];
+};
+
+/** Watches for problems until `opened` is disposed. */
+export async function watchProblems(
+  {
+    engine,
+    listeners,
+    tls,
+    backups,
+    outbox,
+    kafka,
+    webhookQueue,
+    versions,
+    alerts,
+    cluster,
+  }: ProblemWatchDeps,
+  {
+    values,
+    log,
+    opened,
+  }: { readonly values: Config; readonly log: ServerLog; readonly opened: AsyncDisposableStack },
+): Promise<ProblemWatch> {
+  const disk = await DiskWatch.start(values.data);
+  opened.defer(() => disk.close());
+  // Every component that can report problems is listed here.
+  const problems = (): readonly ServerProblem[] => [
+    ...serverProblems(engine, tls.certificates),
+    ...linkProblems(engine),
+    ...versions.problems(),
+    ...disk.problems(),
+    ...budgetProblem(engine.diskBudget.usage, values["retention.diskBudgetBytes"]),
+    ...listeners.all.flatMap(({ server }) => connectionProblem(server.use)),
+    ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
+    ...backups.problems(),
+    ...(outbox?.problems() ?? []),
+    ...kafka.problems(),
+    ...webhookQueueProblems(webhookQueue, engine.now()),
+    ...alerts.problems(),
+    ...(cluster?.problems() ?? []),
+  ];
+  const told = new ProblemLog(problems, (problem, lastedMs) => logProblem(log, problem, lastedMs));
+  opened.defer(() => told.close());
+  const looking = setInterval(() => engine.lookForHandlers(), POLL_MS).unref();
+  opened.defer(() => clearInterval(looking));
+  return { problems, disk: () => disk.use };
+}

@@ -1,0 +1,391 @@
+/** The components that a server adds around its engine: both APIs, queries, backups and problem monitoring. */
+
+import { addAbortListener } from "node:events";
+
+import { HOUR, redactAddresses, type ConfigEntryInfo, type VersionInfo } from "@holdfast/protocol";
+import type { CheckpointStore } from "@holdfast/storage";
+
+import packageJson from "../../../package.json" with { type: "json" };
+import {
+  type AdminSettings,
+  createAdmin,
+  EngineHistory,
+  longestQueuesOf,
+  measureWebhookQueue,
+  readAdminTokens,
+  VersionWatch,
+} from "../../admin/index.ts";
+import {
+  type AccessRules,
+  allowedHosts,
+  type HttpHandler,
+  isLoopbackAddress,
+  type ProcessMeter,
+  type ServerLog,
+  systemClock,
+} from "../../base/index.ts";
+import type { PartitionPeers } from "../../cluster/index.ts";
+import {
+  AdmissionControl,
+  type Authenticate,
+  createIngress,
+  followOutbox,
+  Kafka,
+  Outbox,
+  parseClusters,
+  StreamReaders,
+  WebhookQueue,
+  WebhookQueueWorker,
+} from "../../ingress/index.ts";
+import {
+  Alerts,
+  DeadlockWatch,
+  type IncidentSources,
+  IncidentWatch,
+  PartitionFindings,
+  readReceivers,
+} from "../../monitoring/index.ts";
+import {
+  type Engine,
+  PROTOCOL_VERSION_DEFAULT,
+  protocolVersions,
+  warnOfStoredSchedules,
+} from "../../runtime/index.ts";
+import { QueryHost } from "../../sql/index.ts";
+import { trustedBackends } from "./authentication-settings.ts";
+import { configuredLimits, type Config, type LoadedConfig } from "./config.ts";
+import type { Listeners } from "./listeners.ts";
+import { logOperator } from "./log-events.ts";
+import { serverWideConfig } from "./partition-config.ts";
+import { measureLinks } from "./partition-link-health.ts";
+import { watchProblems } from "./problem-watch.ts";
+import { ServerBackups } from "./server-backups.ts";
+import type { Setting } from "./setting-kinds.ts";
+import { settings } from "./settings.ts";
+import { serveStreamProcedures } from "./stream-procedures.ts";
+import type { ListenerTls } from "./tls-settings.ts";
+
+export type ServeEngineDeps = {
+  readonly config: LoadedConfig;
+  readonly store: CheckpointStore;
+  readonly listeners: Listeners;
+  readonly tls: ListenerTls;
+  readonly log: ServerLog;
+  readonly authenticate: Authenticate | undefined;
+  readonly processMeter: ProcessMeter;
+  /** Set if the engine is one partition of several. */
+  readonly peers?: PartitionPeers | undefined;
+} & Pick<AdminSettings, "cluster">;
+
+type AdminApiDeps = Omit<ServeEngineDeps, "authenticate"> & {
+  readonly outbox: Outbox | undefined;
+  readonly kafka: Kafka;
+  readonly versions: VersionWatch;
+  readonly webhookQueue: WebhookQueue;
+  readonly streamReaders?: StreamReaders;
+};
+
+export type ApiHandlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
+
+/** Creates the ingress and admin handlers. Disposing `opened` closes all of their resources. */
+export async function serveEngine(
+  engine: Engine,
+  parts: ServeEngineDeps,
+  opened: AsyncDisposableStack,
+): Promise<ApiHandlers> {
+  const { config, listeners, log, authenticate, peers } = parts;
+  if (peers !== undefined && engine.links !== undefined)
+    engine.partitions = opened.use(peers.lead(engine.links, log.defect)).calls;
+  if (engine.partitions !== undefined) opened.use(new DeadlockWatch(engine, log.defect));
+  serveStreamProcedures(engine);
+  const versions = new VersionWatch(engine, {
+    listedBy: "holdfast deployments unserved",
+    onInternalError: log.defect,
+  });
+  opened.defer(() => versions.close());
+  opened.use(warnOfStoredSchedules(engine, log.warn));
+  const outbox = await outboxOf(engine, parts, opened);
+  opened.defer(() => outbox?.close());
+  const kafka = new Kafka(engine, {
+    clusters: parseClusters(config.values["kafka.clusters"]),
+    limits: ingressSettings(config.values),
+    onWarning: log.warn,
+  });
+  // In a cluster, the engine closes first, and the next leader commits the offsets.
+  opened.defer(() => kafka.close(parts.cluster === undefined));
+  const streamReaders = new StreamReaders(
+    engine,
+    systemClock,
+    config.values["ingress.streamReadersMax"],
+    log.defect,
+  );
+  // End the readers as soon as the port starts to close, because it waits for their responses.
+  opened.use(addAbortListener(listeners.closing, () => streamReaders.close()));
+  opened.defer(() => streamReaders.close());
+  const webhookQueue = webhookQueueOf(engine, parts, opened);
+  const operated = { ...parts, outbox, kafka, versions, streamReaders, webhookQueue };
+  const admin = await serveAdminApi(engine, operated, opened);
+  const { budget } = listeners;
+  const admission = new AdmissionControl(systemClock, budget, config.values["ingress.queuedRequestsMax"]);
+  opened.defer(() => admission.close());
+  const ingress = createIngress(
+    engine,
+    {
+      ...ingressSettings(config.values),
+      authenticate,
+      budget,
+      admission,
+      streamReaders,
+      webhookQueue,
+      isBackend: trustedBackends(config.values),
+      partitions: forwardersOf(parts, "ingress"),
+      hasLeader: (partition) => parts.peers?.watchOf(partition).lead !== undefined,
+    },
+    log.defect,
+  );
+  return { ingress, admin };
+}
+
+/**
+ * Creates the admin API and its dependencies. `shows` selects the settings that the API lists. Disposing `opened` closes all
+ * of the resources.
+ */
+export async function serveAdminApi(
+  engine: Engine,
+  parts: AdminApiDeps,
+  opened: AsyncDisposableStack,
+  shows: (key: string) => boolean = () => true,
+): Promise<HttpHandler> {
+  const { config, listeners, log, kafka, versions, cluster, webhookQueue } = parts;
+  const { values } = config;
+  const { budget } = listeners;
+  const queries = opened.adopt(queryHost(values), (part) => part.close());
+  const backups = opened.adopt(new ServerBackups(engine, config, systemClock, cluster?.fencingId), (part) =>
+    part.close(),
+  );
+  const consoleUrl = values["incidents.consoleUrl"].trim() || listeners.admin.server.url;
+  const receivers = engine.tables.partitions.isCoordinator
+    ? readReceivers(values["incidents.webhook"], values["incidents.receivers"])
+    : [];
+  const alerts = opened.adopt(
+    new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onInternalError: log.defect }),
+    (part) => part.close(),
+  );
+  const watch = await watchProblems({ ...parts, engine, backups, alerts, cluster }, { values, log, opened });
+  const history = opened.adopt(
+    new EngineHistory(engine, {
+      clock: systemClock,
+      disk: watch.disk,
+      longestQueues: (most) => longestQueuesOf(engine, most),
+      onUnreadable: log.defect,
+    }),
+    (part) => part.close(),
+  );
+  const incidents = watchIncidents(engine, opened, {
+    clock: engine.clock,
+    history,
+    problems: watch.problems,
+    unserved: () => versions.known(),
+    consoleUrl,
+    alerts,
+    onInternalError: log.defect,
+  });
+
+  return createAdmin(
+    engine,
+    {
+      ...adminSettings(engine, config, listeners.ingressUrl),
+      limits: configuredLimits(serverWideConfig(config)).filter(({ configKey }) => shows(configKey)),
+      config: configEntries(serverWideConfig(config)).filter(({ key }) => shows(key)),
+      forwarders: forwardersOf(parts, "admin"),
+      budget,
+      queries,
+      history,
+      ...(incidents && { incidents }),
+      alerts,
+      kafka,
+      webhookQueue,
+      ...watch,
+      versions,
+      backup: () => backups.make(),
+      meters: [...metersOf(parts), backups, incidents ?? [], { measure: () => measureLinks(engine) }].flat(),
+      onAction: (action) => logOperator(log, action),
+      closing: listeners.closing,
+      hourly: (run) => opened.adopt(startHourly(run), clearInterval),
+      ...(cluster === undefined ? {} : { cluster }),
+    },
+    log.defect,
+  );
+}
+
+/** Every partition looks for problems, but only partition 0 keeps the incidents and sends alerts. */
+function watchIncidents(
+  engine: Engine,
+  opened: AsyncDisposableStack,
+  sources: IncidentSources,
+): IncidentWatch | undefined {
+  if (engine.partitions !== undefined) opened.use(new PartitionFindings(engine, sources));
+  if (!engine.tables.partitions.isCoordinator) return undefined;
+  return opened.adopt(new IncidentWatch(engine, sources), (part) => part.close());
+}
+
+/** Returns the handlers that forward a request to each partition, or undefined if there is only one. */
+function forwardersOf(
+  { peers, config: { values }, listeners: { closing, budget }, log }: Omit<ServeEngineDeps, "authenticate">,
+  source: keyof ApiHandlers,
+): readonly HttpHandler[] | undefined {
+  const name = `${source}.bodyBytesMax` as const;
+  const limit = { bytesMax: values[name], name, budget };
+  return peers?.forwarders({
+    source,
+    rules: accessRules(values)[source],
+    closing,
+    limit,
+    onInternalError: log.defect,
+  });
+}
+
+function metersOf({
+  listeners,
+  processMeter,
+  outbox,
+  kafka,
+  versions,
+  cluster,
+  streamReaders,
+  webhookQueue,
+}: AdminApiDeps) {
+  const webhooks = { measure: () => measureWebhookQueue(webhookQueue) };
+  return [listeners, processMeter, outbox, kafka, versions, cluster, streamReaders, webhooks].filter(
+    (part) => part !== undefined,
+  );
+}
+
+function webhookQueueOf(
+  engine: Engine,
+  { config: { values }, log }: ServeEngineDeps,
+  opened: AsyncDisposableStack,
+): WebhookQueue {
+  const queue = new WebhookQueue(engine, values["ingress.webhookQueueBytesMax"]);
+  opened.use(
+    new WebhookQueueWorker(engine, queue, {
+      jsonDepthMax: values["ingress.jsonDepthMax"],
+      onInternalError: log.defect,
+    }),
+  );
+  return queue;
+}
+
+async function outboxOf(
+  engine: Engine,
+  { config: { values }, log }: ServeEngineDeps,
+  opened: AsyncDisposableStack,
+): Promise<Outbox | undefined> {
+  const { "outbox.url": url, "outbox.table": table, "outbox.interval": intervalMs } = values;
+  if (url === "") return undefined;
+  if (engine.partitions !== undefined && !engine.tables.partitions.isCoordinator)
+    return void opened.use(followOutbox(engine, engine.partitions, log.defect));
+  const acceptsLargeIntegers = values["outbox.largeIntegers"] === "accept";
+  const limits = { ...ingressSettings(values), acceptsLargeIntegers };
+  const retentionMs = values["outbox.retention"];
+  const settings = { url, table, intervalMs, retentionMs, limits, onWarning: log.warn };
+  return await Outbox.open(engine, systemClock, settings);
+}
+
+/** Runs a task now and every hour. A failure, for example on a full disk, is ignored until the next run. */
+function startHourly(run: () => Promise<void>): NodeJS.Timeout {
+  const tryIt = (): void => void run().catch(() => undefined);
+  tryIt();
+  return setInterval(tryIt, HOUR).unref();
+}
+
+/** Returns the host and origin rules that apply before a client is authenticated. */
+export function accessRules(values: Config): { readonly ingress: AccessRules; readonly admin: AccessRules } {
+  const host = values["ingress.host"];
+  return {
+    ingress: {
+      hosts: allowedHosts(host, values["ingress.hosts"]),
+      refuseCrossSite: isLoopbackAddress(host),
+      origins: values["ingress.corsOrigins"],
+    },
+    admin: { hosts: adminHosts(values), refuseCrossSite: true, origins: [] },
+  };
+}
+
+function ingressSettings(values: Config) {
+  const rules = accessRules(values).ingress;
+  return {
+    bodyBytesMax: values["ingress.bodyBytesMax"],
+    keyBytesMax: values["ingress.keyBytesMax"],
+    idempotencyKeyBytesMax: values["ingress.idempotencyKeyBytesMax"],
+    jsonDepthMax: values["ingress.jsonDepthMax"],
+    waitingCallsMax: values["ingress.waitingCallsMax"],
+    verificationWaitMs: values["ingress.verificationWait"],
+    storedHeaders: values["ingress.storedHeaders"],
+    corsOrigins: values["ingress.corsOrigins"],
+    hosts: rules.hosts,
+    refuseCrossSite: rules.refuseCrossSite,
+  };
+}
+
+function queryHost(values: Config): QueryHost {
+  return new QueryHost({
+    limits: {
+      timeMs: values["query.timeLimit"],
+      rowsMax: values["query.rowsMax"],
+      resultBytesMax: values["query.resultBytesMax"],
+      memoryBytesMax: values["query.memoryBytesMax"],
+    },
+    runningMax: values["query.runningMax"],
+    waitingMax: values["query.waitingMax"],
+  });
+}
+
+export function adminHosts(values: Config): readonly string[] {
+  return allowedHosts(values["admin.host"], values["admin.hosts"]);
+}
+
+function adminSettings(engine: Engine, config: LoadedConfig, ingressUrl: string) {
+  const { values } = config;
+  return {
+    token: values["admin.token"] === "" ? undefined : values["admin.token"],
+    tokens: readAdminTokens(values["admin.tokens"]),
+    audit: { keptMs: values["audit.keptFor"], entriesMax: values["audit.entriesMax"] },
+    hosts: adminHosts(values),
+    bodyBytesMax: values["admin.bodyBytesMax"],
+    keyBytesMax: values["ingress.keyBytesMax"],
+    idempotencyKeyBytesMax: values["ingress.idempotencyKeyBytesMax"],
+    jsonDepthMax: values["ingress.jsonDepthMax"],
+    startedAt: Date.now(),
+    version: {
+      ...versionInfo(ingressUrl, values["restate.protocolVersionMax"]),
+      ...(engine.identityKey === undefined ? {} : { identityKey: engine.identityKey }),
+      ...(engine.restateIdentityKey === undefined ? {} : { restateIdentityKey: engine.restateIdentityKey }),
+    },
+  };
+}
+
+export function versionInfo(
+  ingressUrl: string,
+  restateVersionMax: number = PROTOCOL_VERSION_DEFAULT,
+): VersionInfo {
+  return {
+    version: packageJson.version,
+    runtime: `node/${process.versions.node}`,
+    nativeWire: [1],
+    restateProtocol: protocolVersions(restateVersionMax),
+    adminApi: 1,
+    ingressUrl,
+  };
+}
+
+function configEntries({ values, sources }: LoadedConfig): ConfigEntryInfo[] {
+  return (Object.entries(settings) as Array<[keyof Config, Setting]>).map(([key, setting]) => ({
+    key,
+    value: setting.isSecret === true ? "(secret)" : redactAddresses(String(values[key])),
+    default: String(setting.default),
+    ...(setting.type === "number" ? { unit: setting.unit } : {}),
+    source: sources[key],
+    meaning: setting.meaning,
+  }));
+}

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { createReadStream, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { readManifest } from "@holdfast/storage/backup";
+import { temporaryDirectory, until } from "@holdfast/testkit";
+
+import { loadConfig, startServer } from "../../index.ts";
+
+test("a server recognizes its own backup after a restart, and keeps other backups", async (t) => {
+  const [data, location] = [temporaryDirectory(t), temporaryDirectory(t)];
+  const other = "holdfast-20200101T000000Z.tar";
+  writeFileSync(join(location, other), "");
+  const settings = { data, "ingress.port": 0, "admin.port": 0, "backup.to": location, "backup.keep": 1 };
+  for (const _ of [1, 2]) {
+    await using opened = new AsyncDisposableStack();
+    const server = await startServer({ config: loadConfig({ arguments: settings }), onLog: () => {} });
+    opened.defer(() => server.close());
+    await until(
+      async () =>
+        /^holdfast_backup_time_seconds/m.exec(await (await fetch(`${server.adminUrl}/metrics`)).text())?.[0],
+    );
+  }
+  const [first, ...own] = readdirSync(location).toSorted();
+  assert.ok((await readManifest(createReadStream(join(location, own[0])))).installation);
+  assert.equal(first, other);
+  assert.match(own.join(), /^holdfast-\d{8}T\d{6}Z\.tar$/);
+});

@@ -1,0 +1,105 @@
+/** Creates a server's backups, both for the admin API and on a schedule. */
+
+import { COORDINATOR } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+import type { PackedBackup } from "@holdfast/storage/backup";
+
+import {
+  type BackedUpPartition,
+  backUp,
+  type BackupState,
+  directoryOwner,
+  openBackupLocation,
+  ownedBackups,
+  PartitionBackups,
+  type RecordingEngine,
+  ScheduledBackups,
+} from "../../admin/index.ts";
+import { type Clock, type MetricSample, sample, type ServerProblem } from "../../base/index.ts";
+import { identityKeyPath } from "../../runtime/index.ts";
+import type { Config, LoadedConfig } from "./config.ts";
+
+export class ServerBackups {
+  readonly #engine: BackedUpPartition;
+  readonly #partitions: PartitionBackups | undefined;
+  readonly #keyPath: string | undefined;
+  readonly #values: Config;
+  readonly #scheduled: ScheduledBackups | undefined;
+  readonly #closing = new AbortController();
+  #isMaking = false;
+
+  /** Throws `config-invalid` if the destination for scheduled backups is invalid. */
+  constructor(
+    engine: BackedUpPartition & RecordingEngine,
+    { values, sources }: LoadedConfig,
+    clock: Clock,
+    fencingId?: string,
+  ) {
+    this.#engine = engine;
+    this.#values = values;
+    const { partitions } = engine;
+    this.#partitions = partitions && new PartitionBackups(engine, partitions, clock);
+    // A key that is stored elsewhere is not part of the data directory, so it is not backed up. The supervisor sets the
+    // path for a partition even if the operator has not.
+    const keyFile = values["identity.keyFile"];
+    if (keyFile === "") this.#keyPath = identityKeyPath(values.data);
+    else if (partitions !== undefined && sources["identity.keyFile"] === "default") this.#keyPath = keyFile;
+    const { "backup.to": address, "backup.endpoint": endpoint, "backup.region": region } = values;
+    if (address === "" || (partitions?.placement.partition ?? COORDINATOR) !== COORDINATOR) return;
+    const { signal } = this.#closing;
+    const location = openBackupLocation(address, { endpoint, region, environment: process.env, signal });
+    const getOwner = (): string => fencingId ?? directoryOwner(values.data);
+    this.#scheduled = new ScheduledBackups({
+      clock,
+      place: location,
+      address,
+      intervalMs: values["backup.interval"],
+      keep: values["backup.keep"],
+      owned: ownedBackups(engine, getOwner),
+      make: () => this.make(getOwner()),
+    });
+  }
+
+  /**
+   * Creates a backup. If another backup is in progress, rejects instead of waiting, because the reader of that backup might
+   * have stalled.
+   */
+  async make(installation?: string): Promise<PackedBackup> {
+    if (this.#isMaking)
+      throw new HoldfastError("backup-unavailable", { reason: "another backup is in progress" });
+    this.#isMaking = true;
+    try {
+      const options = { keyPath: this.#keyPath, rateMax: this.#values["backup.rateMax"], installation };
+      const backup = await (this.#partitions?.make(options) ?? backUp(this.#engine, options));
+      const dispose = async (): Promise<void> => {
+        await backup[Symbol.asyncDispose]();
+        this.#isMaking = false;
+      };
+      return { bytes: backup.bytes, contents: backup.contents, [Symbol.asyncDispose]: dispose };
+    } catch (error) {
+      this.#isMaking = false;
+      throw error;
+    }
+  }
+
+  /** The state of scheduled backups. Undefined if they are not configured. */
+  get state(): BackupState | undefined {
+    return this.#scheduled?.state;
+  }
+
+  measure(): MetricSample[] {
+    const lastAt = this.state?.lastAt;
+    return lastAt === undefined ? [] : [sample("holdfast_backup_time_seconds", lastAt / 1_000)];
+  }
+
+  problems(): readonly ServerProblem[] {
+    const message = this.state?.failure;
+    return message === undefined ? [] : [{ code: "backup-failed", message }];
+  }
+
+  close(): void {
+    this.#closing.abort();
+    this.#scheduled?.close();
+    this.#partitions?.close();
+  }
+}

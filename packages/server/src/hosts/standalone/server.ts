@@ -1,0 +1,192 @@
+/** Starts a server, which consists of an engine with its ingress and admin API. */
+
+import { HoldfastError, warnOfUnknownOptions, type OptionNames } from "@holdfast/protocol";
+import { openDataDirectory } from "@holdfast/storage/data-directory";
+import { probeDisk } from "@holdfast/storage/internals";
+
+import { inProcessFetch, readAdminTokens } from "../../admin/index.ts";
+import {
+  isLoopbackAddress,
+  type LogLevel,
+  type LogLine,
+  logTo,
+  ProcessMeter,
+  ServerLog,
+  standardError,
+  systemClock,
+} from "../../base/index.ts";
+import { checkOutbox, parseClusters, requireKafkaClient } from "../../ingress/index.ts";
+import { Engine } from "../../runtime/index.ts";
+import { createAuthentication } from "./authentication-settings.ts";
+import { startInCluster } from "./cluster-server.ts";
+import type { Config } from "./config.ts";
+import { capConnections, openFilesMax } from "./connection-limits.ts";
+import { engineOptions } from "./engine-options.ts";
+import { Listeners } from "./listeners.ts";
+import { logStarted } from "./log-events.ts";
+import { requireSafeNode } from "./node-version.ts";
+import { servePeers } from "./partition-host.ts";
+import { drainWithSiblings } from "./partition-shutdown.ts";
+import {
+  closeServer,
+  type PreparedServer,
+  type RunningServer,
+  type ServerOptions,
+} from "./running-server.ts";
+import { adminHosts, serveEngine } from "./serve-engine.ts";
+import { openTls } from "./tls-settings.ts";
+import { createSpanExporter } from "./tracing-settings.ts";
+
+const SERVER_OPTIONS: OptionNames<ServerOptions> = {
+  config: true,
+  services: true,
+  hadOtherCode: true,
+  partition: true,
+  onFailed: true,
+  onLog: true,
+  onWarning: true,
+};
+
+/**
+ * Starts a server on its data directory. Fails if the directory is in use or damaged, if an address is in use, if the admin
+ * API would be exposed to the network without a token, or if the Node version has known vulnerabilities.
+ */
+export async function startServer(options: ServerOptions): Promise<RunningServer> {
+  const { "log.url": log, "outbox.url": url, "outbox.table": table } = options.config.values;
+  if (options.config.values["partitions.count"] > 1 && options.partition === undefined) {
+    const message = "Only holdfast serve can run several partitions";
+    throw new HoldfastError("config-invalid", {}, { message, hint: "Remove partitions.count." });
+  }
+  // Check the outbox address at startup. Otherwise a follower would notice an invalid address only when it becomes the
+  // leader.
+  if (url !== "") await checkOutbox({ url, table });
+  if (parseClusters(options.config.values["kafka.clusters"]).size > 0) await requireKafkaClient();
+  return await (log === "" ? startStandalone(options) : startInCluster(options, prepareServer(options)));
+}
+
+async function startStandalone(options: ServerOptions): Promise<RunningServer> {
+  const startedAt = performance.now();
+  const { config, log, authenticate } = prepareServer(options);
+  const { values } = config;
+  // Resources are closed in reverse order, both on shutdown and if a later component fails to start.
+  await using opened = new AsyncDisposableStack();
+  opened.defer(() => log.close());
+  const tls = await openTls(values, opened);
+  const spans = createSpanExporter(values, systemClock, log.warn);
+  // The span exporter is closed after the data directory, so that releasing the directory does not wait for a trace
+  // collector.
+  opened.defer(() => spans?.close());
+  const directory = await openDataDirectory(values.data, {
+    segmentBytes: values["log.segmentBytes"],
+    onWarning: log.warn,
+  });
+  opened.defer(() => directory.close());
+  for (const warning of probeDisk({ dir: values.data }).warnings) log.warn(warning);
+  const { partition } = options;
+  const listeners = await Listeners.open(values, tls, log.defect, undefined, partition?.peers);
+  const { ingress, admin } = listeners;
+  opened.defer(() => listeners.close(0));
+  partition?.onListening(listeners);
+  const { store, wasCrash } = directory;
+  const engine = await Engine.open(
+    engineOptions(options, {
+      log: directory.log,
+      store,
+      wasCrash,
+      directory: values.data,
+      spans,
+      serverLog: log,
+    }),
+  );
+  listeners.engine = engine;
+  opened.defer(async () => {
+    await engine.close();
+    directory.noteEnd(engine.health());
+  });
+  const processMeter = opened.adopt(new ProcessMeter(), (part) => part.close());
+  const handlers = await serveEngine(
+    engine,
+    { config, store, listeners, tls, log, authenticate, processMeter, peers: partition?.peers },
+    opened,
+  );
+  if (partition !== undefined) await servePeers(partition, handlers, log.defect, opened);
+  ingress.reception.open(handlers.ingress);
+  admin.reception.open(handlers.admin);
+  if (partition !== undefined) opened.defer(() => drainWithSiblings(partition, () => engine));
+  // Close the listeners before the engine, so that in-flight requests get a response.
+  opened.defer(() => listeners.close());
+  const running = opened.move();
+  const where = { ingressUrl: ingress.server.url, adminUrl: admin.server.url };
+  logStarted(log, {
+    ...engine.recovery,
+    ...where,
+    wasCrash,
+    ms: performance.now() - startedAt,
+    data: values.data,
+  });
+  return {
+    ...where,
+    data: values.data,
+    cluster: undefined,
+    adminFetch: inProcessFetch(admin.reception.handle, adminHosts(values)[0] ?? "localhost"),
+    engine,
+    close: () => closeServer(log, running),
+  };
+}
+
+/** Runs every check that is possible before anything is opened. */
+export function prepareServer(options: ServerOptions): PreparedServer {
+  const { config, warning } = capConnections(options.config, openFilesMax());
+  const { values } = config;
+  requireSafeNode(process.versions.node);
+  const log = new ServerLog(values["logging.level"] as LogLevel, createLogSink(options));
+  readAdminTokens(values["admin.tokens"]);
+  // The supervisor of a partition has logged the warnings about the settings.
+  const warn = options.partition === undefined ? log.warn : (): void => undefined;
+  checkOpenAdmin(values, warn);
+  warnOfUnknownOptions(options, SERVER_OPTIONS, "startServer", warn);
+  for (const text of config.warnings) warn(text);
+  if (warning !== undefined) warn(warning);
+  const authenticate = createAuthentication(values, systemClock, log.warn);
+  if (authenticate === undefined) warnOfOpenIngress(values, warn);
+  return { config, log, authenticate };
+}
+
+export function createLogSink({ onLog, onWarning, config }: ServerOptions): (line: LogLine) => void {
+  if (onLog !== undefined) return onLog;
+  if (onWarning === undefined) return logTo(standardError, config.values["logging.format"]);
+  return ({ level, message }) => {
+    if (level !== "info") onWarning(message);
+  };
+}
+
+/** Rejects an unauthenticated admin API on a network address, because its clients can register code and read every journal. */
+export function checkOpenAdmin(
+  values: Config,
+  onWarning: (message: string) => void,
+  hint = "Set admin.token (HOLDFAST_ADMIN_TOKEN) or admin.tokens, or bind the admin API to 127.0.0.1.",
+): void {
+  const { "admin.host": host, "admin.port": port } = values;
+  const hasToken = values["admin.token"] !== "" || values["admin.tokens"].length > 0;
+  if (isLoopbackAddress(host) || hasToken) return;
+  if (values["admin.open"] === "on") {
+    onWarning(
+      `admin.open is on: anyone who can reach ${host}:${port} can register deployments and read all data`,
+    );
+    return;
+  }
+  throw new HoldfastError(
+    "config-invalid",
+    {},
+    {
+      message: `admin.host is ${host}, which other machines can reach, but admin.token is not set`,
+      hint,
+    },
+  );
+}
+
+function warnOfOpenIngress(values: Config, onWarning: (message: string) => void): void {
+  const { "ingress.host": host, "ingress.port": port } = values;
+  if (!isLoopbackAddress(host))
+    onWarning(`ingress.auth is off: anyone who can reach ${host}:${port} can call every public handler`);
+}

@@ -1,0 +1,591 @@
+/**
+ * Defines every server setting in one table: its key, its default, its meaning and the error for exceeding it. `config.ts`
+ * reads the values, and `docs/reference/configuration.md` and `GET /limits` are generated from the table. An embedded engine has the
+ * same defaults, so the defaults of engine settings are imported from the engine.
+ */
+
+import { defaultApplySettings as fold, PARTITIONS_MAX } from "@holdfast/engine";
+import { STREAM_BYTES_MAX, STREAM_RETENTION_MS_MIN, DAY, MINUTE, SECOND } from "@holdfast/protocol";
+import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
+
+import { LOG_LEVELS, SECRET_HEADER_PATTERNS } from "../../base/index.ts";
+import { defaultCheckpointTriggers } from "../../cluster/index.ts";
+import {
+  defaultCallLimits as call,
+  jwtAlgorithms,
+  OUTBOX_DEFAULTS,
+  STREAM_READERS_MAX,
+  WEBHOOK_QUEUE_BYTES_MAX,
+} from "../../ingress/index.ts";
+import {
+  defaultCheckpointThresholds as checkpoint,
+  defaultEngineLimits as engine,
+  PROTOCOL_VERSION_DEFAULT,
+  PROTOCOL_VERSION_MAX,
+  PROTOCOL_VERSION_MIN,
+  RETENTION_INTERVAL_MS,
+  VERIFICATION_WAIT_MS,
+} from "../../runtime/index.ts";
+import {
+  KIB,
+  MIB,
+  text,
+  list,
+  choice,
+  secret,
+  bytes,
+  count,
+  limit,
+  duration,
+  port,
+  orUnlimited,
+  type Setting,
+} from "./setting-kinds.ts";
+
+const retry = fold.retryPolicy;
+
+export const settings = {
+  data: text(
+    "holdfast-data",
+    "Directory for the log and the checkpoints. Only one process can use it at a time",
+  ),
+
+  "ingress.host": text("127.0.0.1", "Address that the ingress listens on"),
+  "ingress.port": port(8080, "Port of the ingress. 0 selects a free port"),
+  "ingress.hosts": list(
+    [],
+    "Additional host names to accept in the Host header. If the list is empty and ingress.host is not a loopback address, " +
+      "any name is accepted",
+    "host",
+  ),
+  "ingress.tls.certFile": text(
+    "",
+    "PEM file with the TLS certificate of the ingress, followed by its intermediate certificates. If set, the port accepts only HTTPS",
+  ),
+  "ingress.tls.keyFile": text(
+    "",
+    "PEM file with the private key of the ingress, without a passphrase. If empty, the key is read from the certificate file",
+  ),
+  "ingress.tls.minVersion": choice(
+    "tlsv1.2",
+    ["tlsv1.2", "tlsv1.3"],
+    "Minimum TLS version that clients of the ingress may use",
+  ),
+  "ingress.bodyBytesMax": bytes(call.bodyBytesMax, "Maximum size of a request body", "body-too-large"),
+  "ingress.receivingBytesMax": bytes(
+    256 * MIB,
+    "Maximum total size of the bodies that the ingress and the admin API are receiving concurrently. Each received chunk " +
+      "counts as 512 additional bytes. The same limit applies separately to " +
+      "each of the two queues of large bodies that wait for validation",
+    "overloaded",
+  ),
+  "ingress.headerBytesMax": bytes(
+    32 * KIB,
+    "Maximum total size of the headers of a request",
+    "header-too-large",
+  ),
+  "ingress.headersMax": count(100, "Maximum number of headers in a request", "header-too-large"),
+  "ingress.urlBytesMax": bytes(
+    8 * KIB,
+    "Maximum size of the path and query string of a request",
+    "url-too-long",
+  ),
+  "ingress.keyBytesMax": bytes(
+    call.keyBytesMax,
+    "Maximum size of an object key or workflow key",
+    "key-invalid",
+  ),
+  "ingress.idempotencyKeyBytesMax": bytes(
+    call.idempotencyKeyBytesMax,
+    "Maximum size of an idempotency key",
+    "idempotency-key-invalid",
+  ),
+  "ingress.jsonDepthMax": count(
+    call.jsonDepthMax,
+    "Maximum nesting depth of a JSON body",
+    "body-invalid-json",
+  ),
+  "ingress.connectionsMax": count(10_000, "Maximum number of open connections to the ingress", "overloaded"),
+  "ingress.queuedRequestsMax": count(
+    2_500,
+    "Number of requests that can wait for the server to process them. If more wait for five seconds, the oldest are rejected",
+    "overloaded",
+  ),
+  "ingress.waitingCallsMax": count(
+    100_000,
+    "Maximum number of calls that wait for their result concurrently",
+    "overloaded",
+  ),
+  "ingress.streamReadersMax": count(
+    STREAM_READERS_MAX,
+    "Maximum number of open stream readers. Each also counts toward ingress.connectionsMax",
+    "overloaded",
+  ),
+  "ingress.verificationWait": duration(VERIFICATION_WAIT_MS, "Time that a webhook waits for its verifier"),
+  "ingress.webhookQueueBytesMax": bytes(WEBHOOK_QUEUE_BYTES_MAX, "Maximum size of the webhook queue"),
+  "ingress.requestTimeout": duration(
+    60 * SECOND,
+    "Timeout for receiving the headers and body of a request",
+    SECOND,
+  ),
+  "ingress.idleTimeout": duration(75 * SECOND, "Time after which an idle connection is closed", SECOND),
+  "ingress.corsOrigins": list(
+    [],
+    'Origins that may send cross-origin (CORS) requests. "*" allows all origins',
+    "origin",
+  ),
+  "ingress.storedHeaders": list(
+    [
+      "content-type",
+      "traceparent",
+      "tracestate",
+      "x-*",
+      // Store webhook signature headers, because only the handler can verify them.
+      "*-signature",
+      "webhook-*",
+      "svix-*",
+      "!x-forwarded-*",
+      "!x-real-ip",
+      ...SECRET_HEADER_PATTERNS.map((pattern) => `!${pattern}`),
+    ],
+    "Request headers that are stored in the journal and passed to handlers. Never includes authorization, cookies or the secretHeaders of a verifier",
+  ),
+
+  "ingress.auth": choice(
+    "off",
+    ["off", "token", "jwt"],
+    "Authentication of callers: none (off), a token from ingress.tokens (token), or a signed JWT (jwt)",
+  ),
+  "ingress.tokens": secret(
+    list([], "Tokens of callers, each as NAME=SHA256, where SHA256 is the hash of the token in hex"),
+  ),
+  "ingress.backends": list(
+    [],
+    "Callers that may send events, access all streams and create stream tokens. If the list is empty, all callers in " +
+      "ingress.tokens may, and no caller with a JWT may. Applies only with ingress.auth",
+  ),
+  "ingress.jwt.jwksUrl": text(
+    "",
+    "URL of the issuer's public keys (JWKS). It must use https, unless it points to this machine",
+  ),
+  "ingress.jwt.issuer": text("", "Required value of the iss claim"),
+  "ingress.jwt.audiences": list([], "Accepted values of the aud claim"),
+  "ingress.jwt.algorithms": list(jwtAlgorithms, "Accepted signature algorithms"),
+  "ingress.jwt.clockSkew": duration(
+    60 * SECOND,
+    "Tolerated difference between the server's clock and the issuer's clock",
+  ),
+  "ingress.principalRateMax": count(
+    10_000,
+    "Maximum number of requests per second from one authenticated caller. Applies only with ingress.auth",
+    "rate-limited",
+  ),
+  "ingress.authFailuresMax": count(
+    60,
+    "Maximum number of invalid tokens per minute from one client address",
+    "rate-limited",
+  ),
+  "ingress.trustedProxies": list(
+    [],
+    'Proxies whose X-Forwarded-For header is trusted for the client address: "loopback", "private", IP addresses, or CIDR ' +
+      "blocks such as 10.1.0.0/16",
+  ),
+
+  "admin.host": text(
+    "127.0.0.1",
+    "Address that the admin API listens on. A non-loopback address requires a token (admin.token or admin.tokens) or admin.open",
+  ),
+  "admin.port": port(9070, "Port of the admin API. 0 selects a free port"),
+  "admin.hosts": list([], "Additional host names to accept in the Host header", "host"),
+  "admin.token": secret(
+    text(
+      "",
+      "Bearer token with the role admin. If neither this setting nor admin.tokens is set, the admin API requires no token and " +
+        "listens only on a loopback address",
+    ),
+  ),
+  "admin.tokens": secret(
+    list(
+      [],
+      "Named tokens for people and programs, each as NAME:ROLE=SHA256, where SHA256 is the hash of the token in hex. The roles " +
+        "are viewer, operator and admin (docs/operations/security.md#roles)",
+    ),
+  ),
+  "admin.open": choice(
+    "off",
+    ["off", "on"],
+    "Allows other machines to use the admin API without a token. Any client can then register code and read all data, so use " +
+      "this only for tests",
+  ),
+  "admin.tls.certFile": text(
+    "",
+    "PEM file with the TLS certificate of the admin API. It may be the same file as ingress.tls.certFile",
+  ),
+  "admin.tls.keyFile": text(
+    "",
+    "PEM file with the private key of the admin API, without a passphrase. If empty, the key is read from the certificate file",
+  ),
+  "admin.tls.minVersion": choice(
+    "tlsv1.2",
+    ["tlsv1.2", "tlsv1.3"],
+    "Minimum TLS version that clients of the admin API may use",
+  ),
+  "admin.http2": choice(
+    "off",
+    ["off", "on"],
+    "Also accepts HTTP/2, both over TLS and in cleartext with prior knowledge. Restate's test harness for Rust requires this",
+  ),
+  "admin.bodyBytesMax": bytes(10 * MIB, "Maximum size of the body of an admin request", "body-too-large"),
+  "admin.connectionsMax": count(1_000, "Maximum number of open connections to the admin API", "overloaded"),
+
+  "audit.keptFor": duration(
+    365 * DAY,
+    "Retention period of the audit log (docs/operations/security.md#audit-log)",
+  ),
+  "audit.entriesMax": count(
+    10_000,
+    "Maximum number of entries in the audit log. The oldest entries are removed first",
+  ),
+
+  "incidents.receivers": secret(
+    list(
+      [],
+      "Alert receivers, each as NAME=URL followed by options: Slack, Discord, Teams, Google Chat, PagerDuty or a webhook " +
+        "(docs/operations/alerts.md)",
+    ),
+  ),
+  "incidents.webhook": secret(
+    text("", "URL and options of an additional alert receiver, which is named webhook"),
+  ),
+  "incidents.consoleUrl": text(
+    "",
+    "Public URL of the console, used for links in alerts and metrics. If empty, the URL of the admin port is used",
+  ),
+
+  "query.timeLimit": limit("ms", 30 * SECOND, "Timeout of a SQL query", "query-limit-exceeded"),
+  "query.rowsMax": count(100_000, "Maximum number of rows in a query result", "query-limit-exceeded"),
+  "query.resultBytesMax": bytes(32 * MIB, "Maximum size of a query result", "query-limit-exceeded"),
+  "query.memoryBytesMax": limit(
+    "bytes",
+    512 * MIB,
+    "Memory limit of the process that runs a query. The minimum is 128 MiB",
+    "query-limit-exceeded",
+  ),
+  "query.runningMax": count(2, "Maximum number of concurrent queries. Each query runs in its own process"),
+  "query.waitingMax": count(16, "Maximum number of queries that wait to run", "overloaded"),
+
+  "ids.secret": secret(
+    text(
+      "",
+      "Secret that makes ids derived from idempotency keys unguessable. The server does not start if its data was written with " +
+        "a different secret",
+    ),
+  ),
+  "ids.formerSecret": secret(
+    text(
+      "",
+      "Previous value of ids.secret during a rotation, or none if no secret was set. Idempotency keys used before the rotation " +
+        "remain valid (docs/operations/security.md#rotate-the-id-secret)",
+    ),
+  ),
+
+  "deployments.allowedNetworks": list(
+    [],
+    'Networks in which deployments are allowed: "loopback", "private", IP addresses, or CIDR blocks such as 10.1.0.0/16. If ' +
+      "empty, every address that is not denied is allowed",
+  ),
+  "deployments.deniedNetworks": list(
+    [],
+    'Networks in which deployments are not allowed. In production, deny "loopback" and "private", or set deployments.allowedNetworks',
+  ),
+
+  "identity.sign": choice(
+    "on",
+    ["on", "off"],
+    "Signs requests to handlers, so that handlers can accept requests only from this engine (see the identityKeys option of serve)",
+  ),
+  "identity.keyFile": text(
+    "",
+    "Path of the PEM file (mode 0600) that contains the Ed25519 signing key. The file is created if it is missing. Defaults " +
+      "to identity.pem in the data directory",
+  ),
+
+  "tracing.endpoint": text(
+    "",
+    "OpenTelemetry collector that receives spans over OTLP: http://host:4317 for gRPC, or http://host:4318/v1/traces (or " +
+      "otlp+http://host:4318) for HTTP. If empty, no spans are exported",
+  ),
+  "tracing.headers": secret(list([], "Headers to send to the collector, each as NAME=VALUE")),
+  "tracing.serviceName": text("holdfast", "Name of the server in traces (service.name)"),
+
+  "logging.level": choice(
+    "info",
+    LOG_LEVELS,
+    "Minimum severity of the messages that the server logs to stderr",
+  ),
+  "logging.format": choice(
+    "auto",
+    ["auto", "text", "json"],
+    "Format of log messages. auto selects text on a terminal and JSON otherwise",
+  ),
+
+  "log.url": secret(
+    text(
+      "",
+      "URL of a log that several servers share for failover: postgres://…, mysql://… or nats://… (docs/operations/high-availability.md). " +
+        "If empty, the log is stored in the data directory",
+    ),
+  ),
+  "log.segmentBytes": bytes(SEGMENT_BYTES_DEFAULT, "Size of a log segment"),
+  "batch.bytesMax": bytes(
+    engine.batchBytesMax,
+    "Size at which a batch of records is written without waiting for more records",
+  ),
+  "batch.pendingBytesMax": bytes(
+    engine.pendingBytesMax,
+    "Maximum size of accepted data that is not yet durable. Above this size, new work is rejected",
+    "overloaded",
+  ),
+  "checkpoint.dirtyRows": count(checkpoint.dirtyRows, "Number of changed rows that triggers a checkpoint"),
+  "checkpoint.logBytes": bytes(
+    checkpoint.logBytes,
+    "Growth of the log since the last checkpoint that triggers a new checkpoint",
+  ),
+  "checkpoint.interval": duration(
+    checkpoint.intervalMs,
+    "Maximum time between a change and the next checkpoint",
+    100,
+  ),
+
+  "partitions.count": {
+    ...count(
+      1,
+      "Number of partitions, each of which runs in its own process. Existing data keeps its number",
+    ),
+    max: PARTITIONS_MAX,
+  },
+  "partitions.pinned": list([], "Services whose calls all run in one partition, unless they have a scope"),
+  "cluster.name": text(
+    "",
+    "Name of this server among the servers with the same log.url. If empty, the host name is used",
+  ),
+  "cluster.host": text(
+    "",
+    "Address at which the other servers reach this server. If empty, the local address of the connection to the shared log is used",
+  ),
+  "cluster.port": port(
+    0,
+    "Port on which the other servers reach this server. Partition n uses this port plus n. 0 selects a free port",
+  ),
+  "cluster.takeOverAfter": duration(
+    1_500,
+    "Time without a heartbeat from the leader after which another server takes over",
+    SECOND,
+  ),
+  "cluster.checkpoints": text(
+    "",
+    "Location of the shared checkpoints: s3://bucket/prefix (with backup.endpoint and backup.region). If empty, they are " +
+      "stored in the system that holds the shared log",
+  ),
+  "cluster.checkpointEntries": count(
+    defaultCheckpointTriggers.entries,
+    "Number of entries in the shared log that triggers a shared checkpoint. A lower value shortens the log that a new server reads",
+  ),
+
+  "kafka.clusters": secret(
+    text(
+      "",
+      'Kafka clusters that subscriptions can read from, such as `[{"name": "main", "brokers": ["broker:9092"]}]` (docs/guides/kafka.md)',
+    ),
+  ),
+
+  "outbox.url": secret(
+    text(
+      "",
+      "URL of the database that holds the outbox table: postgres://…, mysql://… or sqlite:PATH (docs/guides/outbox.md). If " +
+        "empty, the outbox is disabled",
+    ),
+  ),
+  "outbox.table": text(
+    OUTBOX_DEFAULTS.table,
+    "Name of the outbox table, as NAME or SCHEMA.NAME. The table is created if it is missing",
+  ),
+  "outbox.interval": duration(
+    OUTBOX_DEFAULTS.intervalMs,
+    "Polling interval while the outbox table is empty",
+    1,
+  ),
+  "outbox.retention": duration(
+    0,
+    "How long copies of started rows are kept, so that a restored server can start the rows that its backup lacks. If 0, no copies are kept",
+  ),
+  "outbox.largeIntegers": choice(
+    "reject",
+    ["reject", "accept"],
+    "Whether to reject or accept a row whose input contains an integer that a JavaScript handler would round",
+  ),
+
+  "backup.to": text(
+    "",
+    "Destination of scheduled backups: s3://bucket/prefix or a directory. If empty, scheduled backups are disabled",
+  ),
+  "backup.interval": duration(1 * DAY, "Interval between scheduled backups", MINUTE),
+  "backup.keep": count(7, "Number of scheduled backups to keep. Older backups are removed"),
+  "backup.endpoint": text(
+    "",
+    "URL of the S3-compatible store. If empty, AWS_ENDPOINT_URL is used, or else AWS",
+  ),
+  "backup.region": text(
+    "",
+    "Region of the S3-compatible store. If empty, AWS_REGION is used, or else us-east-1",
+  ),
+  "backup.rateMax": bytes(
+    64 * MIB,
+    "Maximum number of bytes per second that a backup reads. The limit keeps the server responsive",
+  ),
+
+  "session.messageBytesMax": bytes(
+    engine.messageBytesMax,
+    "Maximum size of a message between the engine and a handler",
+    "message-too-large",
+  ),
+  "session.attemptsMax": orUnlimited(
+    count(engine.attemptsMax, "Maximum number of concurrent attempts. Further attempts wait"),
+  ),
+  "session.inactivityTimeout": orUnlimited(
+    duration(
+      fold.inactivityTimeoutMs,
+      "Time without a message after which the engine asks a handler to suspend",
+    ),
+  ),
+  "session.abortTimeout": orUnlimited(
+    duration(
+      fold.abortTimeoutMs,
+      "How long the server waits after the inactivity timeout before it aborts the attempt. Unless you change this setting, a running step is not aborted",
+    ),
+  ),
+  "session.drainTimeout": duration(
+    5_000,
+    "Time that the server waits for running steps during shutdown. 0 aborts them immediately",
+  ),
+
+  "restate.protocolVersionMax": {
+    type: "number",
+    unit: "count",
+    default: PROTOCOL_VERSION_DEFAULT,
+    min: PROTOCOL_VERSION_MIN,
+    max: PROTOCOL_VERSION_MAX,
+    meaning:
+      "Highest version of Restate's service protocol to use with Restate's SDKs, from 5 to 7. An invocation keeps the version " +
+      "that it started with",
+  },
+  "restate.environment": choice(
+    "off",
+    ["off", "on"],
+    "Reads the environment variables that Restate's test harnesses set (docs/reference/restate-test-harnesses.md)",
+  ),
+
+  "retry.initialInterval": duration(retry.initialIntervalMs, "Delay before the first retry"),
+  "retry.factor": {
+    type: "number",
+    unit: "count",
+    default: retry.factor,
+    min: 1,
+    max: 100,
+    meaning: "Factor by which the delay grows with each retry (exponential backoff)",
+  },
+  "retry.maxInterval": orUnlimited(duration(retry.maxIntervalMs, "Maximum delay between attempts")),
+  "retry.maxAttempts": orUnlimited(
+    count(retry.maxAttempts, "Number of attempts without progress after which retry.onMaxAttempts applies"),
+  ),
+  "retry.crashesMax": orUnlimited(
+    count(
+      engine.crashesMax,
+      "Number of consecutive engine crashes after which an invocation is suspected of causing them, if it was running in each " +
+        "crash and finished no step",
+    ),
+  ),
+  "retry.onMaxAttempts": choice(
+    retry.onMaxAttempts,
+    ["pause", "kill"],
+    "Action after the last attempt: pause the invocation until it is resumed (pause), or fail it (kill)",
+  ),
+
+  "retention.journal": orUnlimited(
+    duration(
+      fold.journalRetentionMs,
+      "Retention period of a completed invocation and its journal. Unless it is set, failures are kept for seven days",
+    ),
+  ),
+  "retention.idempotency": orUnlimited(
+    duration(fold.idempotencyRetentionMs, "Retention period of the result of a call with an idempotency key"),
+  ),
+  "retention.workflow": orUnlimited(
+    duration(
+      fold.workflowRetentionMs,
+      "Retention period of a workflow's result, state and promises. Also applies to promises that are settled before the workflow starts",
+    ),
+  ),
+  "retention.streams": orUnlimited(
+    duration(
+      fold.streamRetentionMs,
+      "Retention period of a stream's items, unless a writer sets its own",
+      STREAM_RETENTION_MS_MIN,
+    ),
+  ),
+  "retention.events": orUnlimited(
+    duration(
+      fold.eventRetentionMs,
+      "Period in which a later wait can receive an event, and in which an event with the same ID is a duplicate",
+      1_000,
+    ),
+  ),
+  "retention.diskBudgetBytes": orUnlimited(
+    bytes(
+      engine.diskBudgetBytes,
+      "Disk space for completed invocations, state, lists, streams and events. Above it, the oldest invocations and the oldest streams with the default retention are removed. Other data is never removed, and raises an incident instead",
+    ),
+  ),
+  "retention.interval": duration(
+    RETENTION_INTERVAL_MS,
+    "Interval between scans for expired invocations",
+    100,
+  ),
+
+  "limits.journalEntriesMax": orUnlimited(
+    count(
+      fold.journalEntriesMax,
+      "Maximum number of entries in a journal. An invocation that exceeds it is paused",
+      "journal-too-long",
+    ),
+  ),
+  "limits.journalBytesMax": orUnlimited(
+    bytes(fold.journalBytesMax, "Maximum size of a journal", "journal-too-long"),
+  ),
+  "limits.stateValueBytesMax": orUnlimited(
+    bytes(fold.stateValueBytesMax, "Maximum size of a state value", "message-too-large"),
+  ),
+  "limits.stateBytesMax": orUnlimited(
+    bytes(fold.stateBytesMax, "Maximum total size of the state of one key", "message-too-large"),
+  ),
+  "limits.streamBytesMax": {
+    ...bytes(
+      fold.streamBytesMax,
+      "Size above which a stream's oldest items are removed, unless a writer sets its own",
+    ),
+    max: STREAM_BYTES_MAX,
+  },
+  "limits.inboxMax": orUnlimited(
+    count(fold.inboxMax, "Maximum number of invocations that wait for one object key", "overloaded"),
+  ),
+} as const satisfies Record<string, Setting>;
+
+export type SettingKey = keyof typeof settings;
+
+/** Returns a setting's environment variable. For example, "ingress.bodyBytesMax" is HOLDFAST_INGRESS_BODY_BYTES_MAX. */
+export function environmentName(key: string): string {
+  return `HOLDFAST_${key
+    .replace(/([a-z])([A-Z])/g, "$1_$2")
+    .replaceAll(".", "_")
+    .toUpperCase()}`;
+}

@@ -1,0 +1,64 @@
+/** Collects the metrics of one server's own processes. The leaders of its partitions may be on other servers. */
+
+import type { IncomingMessage } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { deserialize, serialize } from "node:v8";
+
+import { sample, type MetricSample } from "../../base/index.ts";
+import {
+  type ClusterNode,
+  isForPartition,
+  PARTITION_HEADER,
+  type PeerClient,
+  type PeerHandler,
+} from "../../cluster/index.ts";
+import type { PartitionHost } from "./partition-host.ts";
+
+const SAMPLES_HEADER = "x-holdfast-samples";
+const SAMPLES_MS = 2_000;
+
+/** Omits the metrics of a process that does not respond. */
+export async function collectServerMetrics({
+  peers,
+  shared,
+}: PartitionHost): Promise<readonly MetricSample[]> {
+  const all = Array.from({ length: peers.placement.count }, async (_, partition) => {
+    const node = shared?.siblings.get(partition);
+    const own = node && (await samplesOf(peers.client, node, partition).catch(() => undefined));
+    return [...(own ?? []), sample("holdfast_partition_up", Number(own !== undefined))].map((each) => ({
+      ...each,
+      partition,
+    }));
+  });
+  return (await Promise.all(all)).flat();
+}
+
+async function samplesOf(
+  client: PeerClient,
+  node: ClusterNode,
+  partition: number,
+): Promise<readonly MetricSample[]> {
+  const headers = { [SAMPLES_HEADER]: "all", [PARTITION_HEADER]: partition };
+  const request = client.request(node, { headers, signal: AbortSignal.timeout(SAMPLES_MS) });
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request.on("response", resolve).on("error", reject).end();
+  });
+  return deserialize(await buffer(response)) as readonly MetricSample[];
+}
+
+/** Serves the metrics of this process, and passes all other requests to `others`. */
+export function serveProcessMetrics(
+  partition: number,
+  measure: () => Promise<readonly MetricSample[]>,
+  others: PeerHandler,
+): PeerHandler {
+  return (req, res) => {
+    if (req.headers[SAMPLES_HEADER] === undefined) others(req, res);
+    else if (!isForPartition(req.headers, partition)) res.destroy();
+    else
+      measure().then(
+        (samples) => res.end(serialize(samples)),
+        () => res.destroy(),
+      );
+  };
+}

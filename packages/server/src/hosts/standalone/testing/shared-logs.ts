@@ -1,0 +1,18 @@
+/** Gives the tests of commands direct access to the backend of a shared log. */
+
+import type { EntryStore } from "@holdfast/storage/shared";
+import { until } from "@holdfast/testkit";
+
+import { LogUnreachableError, openEntryStore as openOnce } from "../shared-log-backend.ts";
+
+export { streamAdmin } from "../../../../../log-nats/src/testing/stream-admin.ts";
+
+/** Retries as a starting server does, because a connection attempt can time out on a busy machine. */
+export function openEntries(address: string, partition?: number): Promise<EntryStore> {
+  const attempt = (): Promise<EntryStore | undefined> =>
+    openOnce(address, partition).catch((error: unknown) => {
+      if (error instanceof LogUnreachableError) return undefined;
+      throw error;
+    });
+  return until(attempt, "a connection to the shared log");
+}

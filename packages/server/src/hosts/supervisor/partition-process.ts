@@ -1,0 +1,130 @@
+/** The program of a partition's process. It runs a server whose connections and settings come from the supervisor. */
+
+import type { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { DirectoryLockedError, requirePartitionData } from "@holdfast/storage/data-directory";
+
+import { systemClock } from "../../base/index.ts";
+import { type ClusterNode, PartitionPeers } from "../../cluster/index.ts";
+import type { Listeners } from "../standalone/listeners.ts";
+import type { SiblingNotice } from "../standalone/partition-host.ts";
+import type { RunningServer, ServerOptions } from "../standalone/running-server.ts";
+import { startServer } from "../standalone/server.ts";
+import type {
+  MessageFromProcess,
+  ProcessFailure,
+  StartMessage,
+  MessageToProcess,
+} from "./process-messages.ts";
+
+/** How long a start waits for the process of a previous supervisor to exit, and the retry interval, in ms. */
+const [LOCKED_MS, LOCKED_RETRY_MS] = [5_000, 50];
+
+/** Runs until the supervisor stops the process. `describe` prepares an error for the supervisor's report. */
+export function runPartitionProcess(describe: (error: unknown, data: string) => ProcessFailure): void {
+  let peers: PartitionPeers | undefined;
+  let listeners: Listeners | undefined;
+  let rest: (() => void) | undefined;
+  const siblings = new Map<number, ClusterNode>();
+  const onRest = (listener: () => void): void => void (rest = listener);
+  const stopping = Promise.withResolvers<void>();
+  const phases: Array<() => void> = [];
+  followSupervisor();
+  const run = async ({ config, placement, secret, epoch, name }: StartMessage): Promise<void> => {
+    const fail = (error: unknown): void => exitWith(describe(error, config.values.data));
+    peers = new PartitionPeers(placement, secret, systemClock);
+    try {
+      // The directory can disappear while the supervisor is running.
+      if (config.values["log.url"] === "") requirePartitionData(config.values.data);
+      const server = await startWhenUnlocked({
+        config,
+        onFailed: fail,
+        onLog: (line) => sendToSupervisor({ kind: "log", line }),
+        partition: {
+          peers,
+          epoch,
+          onListening: (opened) => {
+            listeners = opened;
+            sendToSupervisor({ kind: "listening" });
+          },
+          waitForSiblings: (ms) => endStopPhase(phases, ms),
+          onLeader: (leader) => sendToSupervisor({ kind: "leader", ...leader }),
+          shared: name === undefined ? undefined : { name, siblings, tell: notify, onRest },
+        },
+      });
+      sendToSupervisor({ kind: "ready", recovery: server.engine.recovery });
+      await stopping.promise;
+      await server.close();
+      process.exit(0);
+    } catch (error) {
+      fail(error);
+    }
+  };
+
+  process.on("message", (message: MessageToProcess, handle) => {
+    switch (message.kind) {
+      case "start":
+        return void run(message);
+      case "connection":
+        sendToSupervisor({ kind: "accepted" });
+        // The handle is missing if the process has no free file descriptor.
+        return handle ? listeners?.adopt(message.port, handle as Socket) : undefined;
+      case "leader":
+        return peers?.watchOf(message.partition).update(message);
+      case "address":
+        return void siblings.set(message.partition, message.node);
+      case "silent":
+        return peers?.watchOf(message.partition).interrupt();
+      case "readiness":
+        if (peers !== undefined) peers.whyNotReady = message.reason;
+        return;
+      case "rest":
+        return rest?.();
+      case "ping":
+        return sendToSupervisor({ kind: "pong" });
+      case "stop-phases":
+        return phases[message.count - 1]?.();
+      case "stop":
+        return stopping.resolve();
+    }
+  });
+  sendToSupervisor({ kind: "loaded" });
+}
+
+function exitWith(failure: ProcessFailure): never {
+  sendToSupervisor({ kind: "failed", failure });
+  process.exit(failure.exitCode);
+}
+
+/** Adds the function that ends the wait to `phases`. */
+function endStopPhase(phases: Array<() => void>, ms: number): Promise<void> {
+  sendToSupervisor({ kind: "stop-phase-ended" });
+  return Promise.race([new Promise<void>((resolve) => void phases.push(resolve)), sleep(ms)]);
+}
+
+function followSupervisor(): void {
+  // Without a supervisor, the process has no ports. Exiting at once is as safe as any crash, and frees the data directory.
+  process.on("disconnect", () => process.exit(1));
+  // A terminal or a service manager signals all processes. The supervisor then stops this one.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
+}
+
+async function startWhenUnlocked(options: ServerOptions): Promise<RunningServer> {
+  for (const until = performance.now() + LOCKED_MS; ; await sleep(LOCKED_RETRY_MS)) {
+    try {
+      return await startServer(options);
+    } catch (error) {
+      if (!(error instanceof DirectoryLockedError) || performance.now() > until) throw error;
+    }
+  }
+}
+
+function notify(notice: SiblingNotice): void {
+  sendToSupervisor({ kind: "notice", notice });
+}
+
+function sendToSupervisor(message: MessageFromProcess): void {
+  // The send fails only if the supervisor has exited, in which case "disconnect" follows.
+  process.send?.(message, undefined, {}, () => undefined);
+}

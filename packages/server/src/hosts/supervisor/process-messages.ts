@@ -1,0 +1,60 @@
+/** The messages between the supervisor and the process of a partition. */
+
+import type { Placement } from "@holdfast/engine";
+
+import type { LogLine } from "../../base/index.ts";
+import type { ClusterNode, PartitionLeader } from "../../cluster/index.ts";
+import type { Recovery } from "../../runtime/index.ts";
+import type { LoadedConfig } from "../standalone/config.ts";
+import type { SiblingNotice } from "../standalone/partition-host.ts";
+
+export type Port = "ingress" | "admin";
+
+export type StartMessage = {
+  readonly kind: "start";
+  readonly config: LoadedConfig;
+  readonly placement: Placement;
+  readonly secret: Uint8Array;
+  /** The name of the server, if its log is shared. */
+  readonly name?: string | undefined;
+  /** Counts the processes that the supervisor has started for this partition. */
+  readonly epoch: number;
+};
+
+export type MessageToProcess =
+  | StartMessage
+  /** Comes with a socket. The process responds with `accepted`. */
+  | { readonly kind: "connection"; readonly port: Port }
+  | ({ readonly kind: "leader"; readonly partition: number } & PartitionLeader)
+  | { readonly kind: "address"; readonly partition: number; readonly node: ClusterNode }
+  | { readonly kind: "silent"; readonly partition: number }
+  | { readonly kind: "rest" }
+  /** `reason` is undefined if all processes are ready. */
+  | { readonly kind: "readiness"; readonly reason: string | undefined }
+  /** The process responds with `pong`. */
+  | { readonly kind: "ping" }
+  /** All running processes have ended this many phases of the shutdown. */
+  | { readonly kind: "stop-phases"; readonly count: number }
+  | { readonly kind: "stop" };
+
+/** The reason why a process could not start or continue, as the command line reports it. */
+export type ProcessFailure = {
+  readonly error: string;
+  readonly message: string;
+  readonly hint?: string | undefined;
+  readonly exitCode: number;
+};
+
+export type MessageFromProcess =
+  /** The process can receive messages. */
+  | { readonly kind: "loaded" }
+  /** The process can take connections. It holds their requests until it is ready. */
+  | { readonly kind: "listening" }
+  | { readonly kind: "ready"; readonly recovery: Recovery }
+  | { readonly kind: "accepted" }
+  | { readonly kind: "pong" }
+  | { readonly kind: "stop-phase-ended" }
+  | ({ readonly kind: "leader" } & PartitionLeader)
+  | { readonly kind: "notice"; readonly notice: SiblingNotice }
+  | { readonly kind: "log"; readonly line: LogLine }
+  | { readonly kind: "failed"; readonly failure: ProcessFailure };

@@ -1,0 +1,229 @@
+/** Runs a server with several partitions. Each partition is a process, and the supervisor only owns the ports. */
+
+import { COORDINATOR } from "@holdfast/engine";
+import { HoldfastError, MINUTE } from "@holdfast/protocol";
+import { partitionDirectory } from "@holdfast/storage/data-directory";
+
+import { inProcessFetch } from "../../admin/index.ts";
+import { listenerUrl, type LogLine, ReceiveBudget, systemClock } from "../../base/index.ts";
+import { createForwarder, LeaderWatch, PeerClient } from "../../cluster/index.ts";
+import type { Recovery } from "../../runtime/index.ts";
+import type { Config, LoadedConfig } from "../standalone/config.ts";
+import { handleEngineFailure } from "../standalone/engine-options.ts";
+import { logStarted } from "../standalone/log-events.ts";
+import { partitionConfig } from "../standalone/partition-config.ts";
+import type { SiblingNotice } from "../standalone/partition-host.ts";
+import { closeServer, type RunningServer, type ServerOptions } from "../standalone/running-server.ts";
+import { accessRules, adminHosts } from "../standalone/serve-engine.ts";
+import { prepareServer, createLogSink } from "../standalone/server.ts";
+import { openEntryStore } from "../standalone/shared-log-backend.ts";
+import { openInstallation } from "./installation.ts";
+import { LeaderHints } from "./leader-hints.ts";
+import type { Port, MessageToProcess } from "./process-messages.ts";
+import { SharedPort } from "./shared-port.ts";
+import { SupervisedPartition, type PartitionProgram, type SupervisionDeps } from "./supervised-partition.ts";
+
+/** The supervisor logs these events once for the whole server. */
+const SERVER_EVENTS: ReadonlySet<string> = new Set(["started", "stopping", "stopped"]);
+
+export type SupervisorOptions = Pick<ServerOptions, "config" | "onLog" | "onWarning" | "onFailed"> & {
+  readonly program: PartitionProgram;
+};
+
+export type RunningSupervisor = Omit<RunningServer, "engine"> & {
+  /** The sum over all partitions. */
+  readonly recovery: Recovery;
+  /** The process ID of each partition. It is undefined while the process is being replaced. */
+  readonly pids: ReadonlyArray<number | undefined>;
+};
+
+/** Resolves when every partition is ready. Rejects with `PartitionStartError` if one of them cannot start. */
+export async function startSupervisor({
+  program,
+  ...options
+}: SupervisorOptions): Promise<RunningSupervisor> {
+  const startedAt = performance.now();
+  const { config: given, log } = prepareServer(options);
+  rejectUnsupported(given.values);
+  await using opened = new AsyncDisposableStack();
+  opened.defer(() => log.close());
+  const { config, layout, generation, secret, name } = await openInstallation(given, log, opened);
+  const { values } = config;
+  const partitions: SupervisedPartition[] = [];
+  opened.defer(() => SupervisedPartition.stopAll(partitions, values["session.drainTimeout"] + MINUTE));
+  const listen = async (port: Port, candidates: () => readonly SupervisedPartition[]): Promise<SharedPort> =>
+    opened.adopt(await openPort(config, port, candidates, log.defect), (each) => each.close());
+  const ingress = await listen("ingress", () => preferLeading(partitions));
+  const admin = await listen("admin", () => partitions.slice(COORDINATOR, COORDINATOR + 1));
+  const coordinator = new LeaderWatch(systemClock);
+  const write = createLogSink(options);
+  const onMoved = (error: Error): void => handleEngineFailure(options, log, error);
+  const server = {
+    program,
+    log,
+    write,
+    onMoved,
+    partitions,
+    hints: new Map<number, LeaderHints>(),
+    coordinator,
+    ports: [admin, ingress],
+  };
+  for (let partition = 0; partition < layout.count; partition++) {
+    const placement = { ...layout, partition };
+    const data = partitionDirectory(values.data, generation, partition);
+    const own = { data, "ingress.port": ingress.port, "admin.port": admin.port };
+    partitions.push(
+      supervise({ config: partitionConfig(config, placement, own), placement, secret, name }, server),
+    );
+  }
+  const recoveries = await Promise.all(partitions.map(({ started }) => started));
+  const sum = (field: keyof Recovery): number => recoveries.reduce((total, each) => total + each[field], 0);
+  const recovery = { records: sum("records"), continued: sum("continued") };
+  const client = opened.adopt(new PeerClient(secret), (part) => part.close());
+  const running = opened.move();
+  const urlFor = (api: Port, { port }: SharedPort): string =>
+    listenerUrl(values[`${api}.host`], port, values[`${api}.tls.certFile`] !== "");
+  const where = {
+    ingressUrl: urlFor("ingress", ingress),
+    adminUrl: urlFor("admin", admin),
+    data: values.data,
+  };
+  logStarted(log, { ...recovery, ...where, ms: performance.now() - startedAt });
+  return {
+    ...where,
+    recovery,
+    get cluster() {
+      const leader = coordinator.lead?.node.name;
+      return name === undefined ? undefined : { name, isLeading: leader === name, leader };
+    },
+    get pids() {
+      return partitions.map(({ pid }) => pid);
+    },
+    adminFetch: coordinatorFetch(values, { watch: coordinator, client, onInternalError: log.defect }),
+    close: () => closeServer(log, running),
+  };
+}
+
+type Server = Pick<SupervisionDeps, "program" | "log" | "onMoved"> & {
+  readonly write: (line: LogLine) => void;
+  readonly partitions: readonly SupervisedPartition[];
+  readonly hints: Map<number, LeaderHints>;
+  readonly coordinator: LeaderWatch;
+  readonly ports: readonly SharedPort[];
+};
+
+/** Starts a partition, and connects it to the rest of the server. */
+function supervise(start: SupervisionDeps["start"], server: Server): SupervisedPartition {
+  const { program, log, partitions } = server;
+  const number = start.placement.partition;
+  const partition: SupervisedPartition = new SupervisedPartition({
+    program,
+    start,
+    log,
+    onMoved: server.onMoved,
+    onNotice: (notice) => relay(notice, partition, server),
+    onLog: (line) => {
+      if (!SERVER_EVENTS.has(line.kind)) server.write(withPartitionPrefix(line, number));
+    },
+    onReadiness: () => shareReadiness(partitions),
+    onLoaded: () => {
+      shareReadiness(partitions);
+      for (const { number: other, leader, address } of partitions) {
+        partition.tell({ kind: "leader", partition: other, ...leader });
+        if (address !== undefined) partition.tell({ kind: "address", partition: other, node: address });
+      }
+    },
+    onLeader: () => {
+      if (number === COORDINATOR) server.coordinator.update(partition.leader);
+      for (const other of partitions) other.tell({ kind: "leader", partition: number, ...partition.leader });
+    },
+    onFree: () => {
+      for (const port of server.ports) port.distribute();
+    },
+  });
+  const hints = new LeaderHints({
+    clock: systemClock,
+    openLog: () => openEntryStore(start.config.values["log.url"], number),
+    knownEpoch: () => partition.leader.epoch,
+    onConfirmed: (leader) => partition.learn(leader),
+  });
+  server.hints.set(number, hints);
+  return partition;
+}
+
+/** Any process can receive a probe, so each one must know whether all are ready. */
+function shareReadiness(partitions: readonly SupervisedPartition[]): void {
+  const first = partitions.find(({ whyNotReady }) => whyNotReady !== undefined);
+  const reason = first && `partition ${first.number} is not ready: ${first.whyNotReady}`;
+  for (const each of partitions) each.tell({ kind: "readiness", reason });
+}
+
+function relay(
+  notice: SiblingNotice,
+  from: SupervisedPartition,
+  { partitions, hints, coordinator }: Server,
+): void {
+  if (notice.kind === "heard") return void hints.get(notice.partition)?.check(notice);
+  if (notice.kind === "address") from.address = notice.node;
+  if (notice.kind === "silent" && from.number === COORDINATOR) coordinator.interrupt();
+  for (const other of partitions) other.tell({ ...notice, partition: from.number } as MessageToProcess);
+}
+
+/** On a shared log, a default port that is in use is replaced by a free one, as it is with one partition. */
+function openPort(
+  { values, sources }: LoadedConfig,
+  name: Port,
+  candidates: () => readonly SupervisedPartition[],
+  onInternalError: (error: unknown) => void,
+): Promise<SharedPort> {
+  const listen = (port: number): Promise<SharedPort> =>
+    SharedPort.listen(name, { host: values[`${name}.host`], port }, candidates, onInternalError);
+  const mayMove = values["log.url"] !== "" && sources[`${name}.port`] === "default";
+  return listen(values[`${name}.port`]).catch((error: unknown) => {
+    if (mayMove && (error as NodeJS.ErrnoException).code === "EADDRINUSE") return listen(0);
+    throw error;
+  });
+}
+
+function rejectUnsupported(values: Config): void {
+  if (values["ids.formerSecret"] === "") return;
+  const message = "ids.formerSecret cannot be used with several partitions";
+  const hint = "Remove ids.formerSecret, or use one partition.";
+  throw new HoldfastError("config-invalid", {}, { message, hint });
+}
+
+/**
+ * A follower would add a hop to each request, so it gets connections only if no process leads. A process that is still
+ * loading its data gets them only if no process is ready, so that probes are answered.
+ */
+function preferLeading(partitions: readonly SupervisedPartition[]): readonly SupervisedPartition[] {
+  const ready = partitions.filter(({ isReady }) => isReady);
+  const leading = ready.filter(({ isLeading }) => isLeading);
+  return [leading, ready].find(({ length }) => length > 0) ?? partitions;
+}
+
+function withPartitionPrefix(line: LogLine, partition: number): LogLine {
+  return {
+    ...line,
+    message: `Partition ${partition}: ${line.message}`,
+    fields: { ...line.fields, partition },
+  };
+}
+
+function coordinatorFetch(
+  values: Config,
+  parts: Pick<Parameters<typeof createForwarder>[0], "watch" | "client" | "onInternalError">,
+): typeof fetch {
+  const name = "admin.bodyBytesMax";
+  const limit = { bytesMax: values[name], name, budget: new ReceiveBudget(values[name], name) };
+  const rules = accessRules(values).admin;
+  const forward = createForwarder({
+    ...parts,
+    source: "admin",
+    partition: COORDINATOR,
+    clock: systemClock,
+    rules,
+    limit,
+  });
+  return inProcessFetch(forward, adminHosts(values)[0] ?? "localhost");
+}

@@ -1,0 +1,160 @@
+/** Describes clusters and subscriptions for the admin API, `holdfast health` and the metrics. */
+
+import type { Tables } from "@holdfast/engine";
+import {
+  formatDuration,
+  HOUR,
+  type HealthInfo,
+  type KafkaClusterInfo,
+  type RecordFailure,
+  type SubscriptionDetail,
+  type SubscriptionInfo,
+} from "@holdfast/protocol";
+
+import { type MetricSample, sample, toIso } from "../../base/index.ts";
+import { redactProperties, propertyWarnings } from "./properties.ts";
+import type { SubscriptionStall } from "./record-delivery.ts";
+import {
+  NEWEST_FAILURE,
+  progressDocuments,
+  sinkUri,
+  sourceUri,
+  type StoredCluster,
+  type StoredSubscription,
+} from "./stored-documents.ts";
+import type { SubscriptionReader } from "./subscription-reader.ts";
+
+export type RunningSubscription = {
+  readonly id: string;
+  readonly subscription: StoredSubscription;
+  readonly reader: SubscriptionReader;
+};
+
+/** A stall is reported once it has lasted this long. Brief ones occur during leader elections and bursts. */
+const REPORTED_AFTER_MS = { failing: 5_000, throttled: 60_000 } as const;
+/** A failed record is reported as a problem for this long. */
+const FAILURE_REPORTED_MS = HOUR;
+
+export function clusterInfo(name: string, { properties, createdAt }: StoredCluster): KafkaClusterInfo {
+  const info = propertyWarnings(properties).map((message) => ({ message }));
+  return { name, properties: redactProperties(properties), created_at: toIso(createdAt), info };
+}
+
+export function formatRecordFailure({
+  topic,
+  partition,
+  offset,
+  message,
+  invocationId,
+}: RecordFailure): string {
+  const kept =
+    invocationId === undefined ? "" : ` (kept as invocation ${invocationId}, which can be restarted)`;
+  return `Topic ${topic}, partition ${partition}, offset ${offset}: ${message}${kept}`;
+}
+
+function partitionsOf(tables: Tables, { id, reader }: RunningSubscription): SubscriptionDetail["partitions"] {
+  const { positions } = progressDocuments(id);
+  const count = reader.ends?.length ?? positions.names(tables).length;
+  return Array.from({ length: count }, (_, partition) => {
+    const offset = positions.get(tables, partition)?.next ?? "0";
+    const end = reader.ends?.[partition];
+    return {
+      partition,
+      offset,
+      ...(end === undefined ? {} : { lag: Math.max(0, Number(end - BigInt(offset))) }),
+    };
+  });
+}
+
+export function subscriptionInfo(tables: Tables, running: RunningSubscription): SubscriptionInfo {
+  const { id, subscription, reader } = running;
+  const { ends } = reader;
+  const [stall] = reader.stalls;
+  const failure = progressDocuments(id).failures.get(tables, NEWEST_FAILURE);
+  const resolved = [
+    reader.lastError && { at: toIso(reader.lastError.at), message: reader.lastError.message },
+    failure && { at: failure.at, message: formatRecordFailure(failure) },
+  ].filter((error) => error !== undefined);
+  const lastError =
+    stall === undefined
+      ? resolved.toSorted((a, b) => a.at.localeCompare(b.at)).at(-1)
+      : { at: toIso(stall.since), message: stall.message };
+  const lag = ends && partitionsOf(tables, running).reduce((sum, each) => sum + (each.lag ?? 0), 0);
+  return {
+    id,
+    source: sourceUri(subscription),
+    sink: sinkUri(subscription),
+    options: redactProperties(subscription.options),
+    groupId: reader.groupId,
+    status: stall?.status ?? (ends === undefined ? "starting" : "consuming"),
+    ...(lag === undefined ? {} : { lag }),
+    ...(lastError === undefined ? {} : { lastError }),
+    failureCount: failure?.number ?? 0,
+    warnings: propertyWarnings(subscription.options),
+  };
+}
+
+export function subscriptionDetail(tables: Tables, running: RunningSubscription): SubscriptionDetail {
+  const { failures: stored, skipped, positions } = progressDocuments(running.id);
+  const failures = stored
+    .names(tables)
+    .flatMap((name) => (name === NEWEST_FAILURE ? [] : (stored.get(tables, name) ?? [])))
+    .toSorted((a, b) => b.number - a.number)
+    .map(({ number: _number, ...failure }) => failure);
+  const partitions = partitionsOf(tables, running).map((each) => {
+    const range = skipped.get(tables, each.partition);
+    if (range === undefined || range.topicId !== positions.get(tables, each.partition)?.topicId) return each;
+    const { topicId: _topicId, ...rest } = range;
+    return Object.assign(each, { skipped: rest });
+  });
+  return { ...subscriptionInfo(tables, running), partitions, failures };
+}
+
+export type KafkaProblem = HealthInfo["problems"][number];
+
+export function subscriptionProblems(
+  tables: Tables,
+  { id, subscription, reader }: RunningSubscription,
+  now: number,
+): KafkaProblem[] {
+  const name = `Subscription ${id} (${sourceUri(subscription)})`;
+  const isLong = (stall: SubscriptionStall | undefined): stall is SubscriptionStall =>
+    stall !== undefined && (stall.observedAt ?? now) - stall.since >= REPORTED_AFTER_MS[stall.status];
+  // The brief waits of busy partitions must not hide a partition that has stopped.
+  const stall = reader.stalls.find(isLong);
+  const { commitStall } = reader;
+  const problems: KafkaProblem[] = [];
+  if (stall !== undefined) {
+    const unread = stall.isPartial === true ? "some of its partitions" : "records";
+    const message = `${name} has not read ${unread} for ${formatDuration(now - stall.since, 1)}: ${stall.message}. It resumes automatically once this is resolved`;
+    problems.push({ code: `subscription-${stall.status}`, subscription: id, message });
+  } else if (isLong(commitStall)) {
+    const message = `${name} is reading records, but its consumer group shows old offsets. Check that no other consumer uses the group, and that the group is authorized. ${commitStall.message}`;
+    problems.push({ code: "subscription-commit-fails", subscription: id, message });
+  }
+  const other = reader.groupWatch.otherSubscription(now);
+  if (other !== undefined) {
+    const actor =
+      other === id
+        ? "a copy of this installation"
+        : `subscription ${other}, probably in another installation,`;
+    const message = `${name} shares the group ${reader.groupId}: ${actor} also commits offsets, so every record is delivered twice. Delete one of the two subscriptions`;
+    problems.push({ code: "subscription-group-shared", subscription: id, message });
+  }
+  const failure = progressDocuments(id).failures.get(tables, NEWEST_FAILURE);
+  if (failure !== undefined && now - Date.parse(failure.at) < FAILURE_REPORTED_MS) {
+    const message = `${name} could not deliver a record. ${formatRecordFailure(failure)}. To list its failures, run: holdfast subscriptions describe ${id}`;
+    problems.push({ code: "subscription-records-failed", subscription: id, message });
+  }
+  return problems;
+}
+
+export function measureSubscription(tables: Tables, running: RunningSubscription): MetricSample[] {
+  const { id, lag, failureCount } = subscriptionInfo(tables, running);
+  const labels = [id, running.subscription.topic] as const;
+  return [
+    sample("holdfast_kafka_started_total", running.reader.delivery.started, ...labels),
+    sample("holdfast_kafka_failures_total", failureCount, ...labels),
+    ...(lag === undefined ? [] : [sample("holdfast_kafka_lag", lag, ...labels)]),
+  ];
+}

@@ -1,0 +1,205 @@
+/**
+ * The documents of Kafka clusters and subscriptions. A partition's position is stored in the same log record as the
+ * invocation or the failure that advances it. After a crash, a failover or a restore, the position therefore identifies
+ * exactly the first Kafka record that the log does not contain.
+ */
+
+import type { DocumentChange, Tables } from "@holdfast/engine";
+import { HoldfastError, type KafkaProperties, type RecordFailure } from "@holdfast/protocol";
+
+import { shape, StoredDocument, type ShapeCheck } from "../../base/index.ts";
+import { listDocuments, documentText } from "../../runtime/index.ts";
+
+/** The documents of one type, under one key prefix. Reading throws `document-unreadable`. */
+export class DocumentSet<T extends object> {
+  readonly #prefix: string;
+  readonly #format: StoredDocument<T>;
+
+  constructor(prefix: string, name: string, fields: ShapeCheck<T>) {
+    this.#prefix = prefix;
+    this.#format = new StoredDocument({ name, shape: fields });
+  }
+
+  get(tables: Tables, name: string | number): T | undefined {
+    const key = this.#prefix + name;
+    const text = documentText(tables, key);
+    return text === undefined ? undefined : this.#format.read(key, text);
+  }
+
+  /** Like `get`, but treats an unreadable document as missing. */
+  tryGet(tables: Tables, name: string | number): T | undefined {
+    const key = this.#prefix + name;
+    const value = this.#format.tryRead(key, documentText(tables, key) ?? "");
+    return value instanceof HoldfastError ? undefined : value;
+  }
+
+  names(tables: Tables): string[] {
+    return namesUnder(tables, this.#prefix);
+  }
+
+  /** Returns the change that stores the value, or that removes the document if the value is undefined. */
+  change(name: string | number, value: T | undefined): DocumentChange {
+    return { key: this.#prefix + name, text: value && this.#format.write(value) };
+  }
+}
+
+function namesUnder(tables: Tables, prefix: string): string[] {
+  return listDocuments(tables, prefix, Number.MAX_SAFE_INTEGER).map(({ key }) => key.slice(prefix.length));
+}
+
+export type StoredCluster = { readonly properties: KafkaProperties; readonly createdAt: number };
+
+export type StoredSubscription = {
+  readonly cluster: string;
+  readonly topic: string;
+  readonly service: string;
+  readonly handler: string;
+  readonly options: KafkaProperties;
+  /** The `group.id` at creation, from the options or from the cluster. */
+  readonly groupId?: string | undefined;
+  readonly createdAt: number;
+};
+
+/** The next offset of each partition of one topic, as decimal strings. */
+export type TopicOffsets = { readonly topicId: string; readonly offsets: readonly string[] };
+
+/** Determines where a subscription starts. `since` and `final` apply only until the subscription has stored its positions. */
+export type SubscriptionStart = {
+  /** If no offsets are known, reading starts at the topic's end at this time. Undefined means the topic's start. */
+  readonly since?: number | undefined;
+  /** Where the previous subscription of the group stopped, and whether the group accepted these offsets. */
+  readonly final?: (TopicOffsets & { readonly isCommitted: boolean }) | undefined;
+  /** The first positions of the subscription. Its commits include them. */
+  readonly origin?: TopicOffsets | undefined;
+};
+
+type Handover = {
+  readonly start: SubscriptionStart;
+  readonly deletedAt: number;
+  readonly sink?: string | undefined;
+};
+
+/** `next` is the next offset to read, as a decimal string. It is valid only for the topic with this ID. */
+type Position = { readonly topicId: string; readonly next: string };
+/** The records of one partition that started no invocation. The offsets are decimal strings of the topic with this ID. */
+type Skipped = {
+  readonly topicId: string;
+  readonly count: number;
+  readonly firstOffset: string;
+  readonly lastOffset: string;
+};
+/** `number` counts the failures of the subscription, starting at 1. */
+export type StoredFailure = RecordFailure & { readonly number: number };
+
+const { string, number, boolean, array, object, optional, record } = shape;
+const START_SHAPE = object<SubscriptionStart>({
+  since: optional(number),
+  final: optional(
+    object<NonNullable<SubscriptionStart["final"]>>({
+      topicId: string,
+      offsets: array(string),
+      isCommitted: boolean,
+    }),
+  ),
+  origin: optional(object<TopicOffsets>({ topicId: string, offsets: array(string) })),
+});
+const POSITION = object<Position>({ topicId: string, next: string });
+const SKIPPED = object<Skipped>({ topicId: string, count: number, firstOffset: string, lastOffset: string });
+const FAILURE = object<StoredFailure>({
+  number,
+  topic: string,
+  partition: number,
+  offset: string,
+  at: string,
+  message: string,
+  invocationId: optional(string),
+});
+
+export const CLUSTERS: DocumentSet<StoredCluster> = new DocumentSet(
+  "kafka/cluster/",
+  "Kafka cluster",
+  object<StoredCluster>({ properties: record(string), createdAt: number }),
+);
+
+export const SUBSCRIPTIONS: DocumentSet<StoredSubscription> = new DocumentSet(
+  "kafka/subscription/",
+  "subscription",
+  object<StoredSubscription>({
+    cluster: string,
+    topic: string,
+    service: string,
+    handler: string,
+    options: record(string),
+    groupId: optional(string),
+    createdAt: number,
+  }),
+);
+
+export const HANDOVERS: DocumentSet<Handover> = new DocumentSet(
+  "kafka/handover/",
+  "position of a deleted subscription",
+  object<Handover>({ start: START_SHAPE, deletedAt: number, sink: optional(string) }),
+);
+
+/** The name of the only document in `ProgressDocuments.start`. */
+export const START_DOCUMENT = "start";
+
+export const STORED_FAILURES_MAX = 100;
+/** The name of the copy of the newest failure. The other names are failure numbers modulo `STORED_FAILURES_MAX`. */
+export const NEWEST_FAILURE = "newest";
+
+export type ProgressDocuments = {
+  readonly start: DocumentSet<SubscriptionStart>;
+  /** By partition. */
+  readonly positions: DocumentSet<Position>;
+  /** By partition. */
+  readonly skipped: DocumentSet<Skipped>;
+  readonly failures: DocumentSet<StoredFailure>;
+  /** For each group of keys, the invocation that the next record must wait for. */
+  readonly lanes: DocumentSet<{ readonly id: string }>;
+};
+
+const progressPrefix = (id: string): string => `kafka/progress/${id}/`;
+
+/** The prefix of the documents in which other partitions report a record whose workflow had already started. */
+export const conflictsPrefix = (id: string): string => `${progressPrefix(id)}conflict/`;
+
+export function progressDocuments(id: string): ProgressDocuments {
+  const prefix = progressPrefix(id);
+  return {
+    start: new DocumentSet(prefix, "Kafka start", START_SHAPE),
+    positions: new DocumentSet(`${prefix}position/`, "Kafka position", POSITION),
+    skipped: new DocumentSet(`${prefix}skipped/`, "range of skipped Kafka records", SKIPPED),
+    failures: new DocumentSet(`${prefix}failure/`, "Kafka failure", FAILURE),
+    lanes: new DocumentSet(`${prefix}lane/`, "Kafka lane", object<{ id: string }>({ id: string })),
+  };
+}
+
+/** Returns the next offset of each partition of the current topic. Unreadable positions end the list. */
+export function storedOffsets(tables: Tables, id: string): TopicOffsets | undefined {
+  const { positions } = progressDocuments(id);
+  const offsets: string[] = [];
+  const first = positions.tryGet(tables, 0);
+  for (
+    let each = first;
+    each !== undefined && each.topicId === first?.topicId;
+    each = positions.tryGet(tables, offsets.length)
+  )
+    offsets.push(each.next);
+  return first && { topicId: first.topicId, offsets };
+}
+
+/** Returns the changes that remove a subscription and all of its progress. */
+export function subscriptionRemoval(tables: Tables, id: string): DocumentChange[] {
+  const prefix = progressPrefix(id);
+  const progress = namesUnder(tables, prefix).map((name) => ({ key: prefix + name, text: undefined }));
+  return [SUBSCRIPTIONS.change(id, undefined), ...progress];
+}
+
+export function sourceUri({ cluster, topic }: StoredSubscription): string {
+  return `kafka://${cluster}/${topic}`;
+}
+
+export function sinkUri({ service, handler }: StoredSubscription): string {
+  return `service://${service}/${handler}`;
+}

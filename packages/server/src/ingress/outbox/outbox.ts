@@ -1,0 +1,176 @@
+/** Polls an outbox for rows while an engine is the leader, and reports the outbox's problems. */
+
+import { describeError, redactAddresses, type HealthInfo } from "@holdfast/protocol";
+
+import { type Clock, type MetricSample, sample } from "../../base/index.ts";
+import type { Engine } from "../../runtime/index.ts";
+import { HistoryTable } from "./history-table.ts";
+import { readOutboxAddress } from "./outbox-address.ts";
+import { outboxConnection, type OutboxConnection } from "./outbox-connection.ts";
+import { OutboxConsumer } from "./outbox-consumer.ts";
+import { outboxProblems } from "./outbox-problems.ts";
+import { OutboxTable } from "./outbox-table.ts";
+import { OUTBOX_CHECK_AGE } from "./remote-rows.ts";
+import { RowCounter } from "./row-counter.ts";
+import type { RowLimits } from "./row-start.ts";
+
+export type OutboxSettings = {
+  readonly url: string;
+  readonly table: string;
+  /** The delay after a poll that found no rows. */
+  readonly intervalMs: number;
+  /** How long started rows stay in the history table. With the default of 0, that table is not used. */
+  readonly retentionMs?: number;
+  readonly limits: RowLimits;
+  readonly onWarning?: (message: string) => void;
+  /** Called after every round. */
+  readonly onProblems?: (problems: HealthInfo["problems"]) => void;
+};
+
+/** The interval between row counts and between retries of rejected rows. */
+const REVIEW_MS = 5_000;
+/** A waiting row is reported once another engine has held its claim for this long. */
+const ABANDONED_MS = 60_000;
+/** The minimum and maximum delay after a failure. The delay doubles with each failure. */
+const [RETRY_MS_MIN, RETRY_MS_MAX] = [50, 5_000];
+/** How long `close` waits for the current round. Any remaining work is finished after the next startup. */
+const CLOSE_MS = 1_000;
+
+/** Validates the settings on a server that is not the leader yet. Rejects with `config-invalid`, like `Outbox.open`. */
+export async function checkOutbox({ url, table }: Pick<OutboxSettings, "url" | "table">): Promise<void> {
+  await (await outboxConnection(readOutboxAddress(url, table))).close();
+}
+
+export class Outbox {
+  readonly #engine: Engine;
+  readonly #clock: Clock;
+  readonly #settings: OutboxSettings;
+  readonly #connection: OutboxConnection;
+  readonly #counter: RowCounter;
+  readonly #consumer: OutboxConsumer;
+  readonly #running: Promise<void>;
+  /** The time at which the outbox was opened, in engine time. */
+  readonly #openedAt: number;
+  #failing: { readonly since: number; readonly lastAt: number; readonly reason: string } | undefined;
+  #isRecovered = false;
+  #countAt = 0;
+  #maintainHistoryAt = 0;
+  #retryRefusedAt = 0;
+  #wake: (() => void) | undefined;
+  #isClosed = false;
+
+  private constructor(engine: Engine, clock: Clock, settings: OutboxSettings, connection: OutboxConnection) {
+    this.#engine = engine;
+    this.#clock = clock;
+    this.#settings = settings;
+    this.#connection = connection;
+    const address = readOutboxAddress(settings.url, settings.table);
+    const table = new OutboxTable(connection, address);
+    const { retentionMs = 0 } = settings;
+    const history =
+      retentionMs > 0 ? { table: new HistoryTable(connection, address), retentionMs } : undefined;
+    this.#consumer = new OutboxConsumer(engine, table, settings.limits, history);
+    this.#counter = new RowCounter(table);
+    this.#openedAt = engine.now();
+    engine.partitions?.serve(OUTBOX_CHECK_AGE, () => engine.now() - this.#consumer.checkedUntil);
+    this.#running = this.#run();
+  }
+
+  /** Rejects with `config-invalid` if the address is invalid. An unreachable database is reported by `problems` instead. */
+  static async open(engine: Engine, clock: Clock, settings: OutboxSettings): Promise<Outbox> {
+    const connection = await outboxConnection(readOutboxAddress(settings.url, settings.table));
+    if (connection.warning !== undefined) settings.onWarning?.(`outbox.url: ${connection.warning}`);
+    return new Outbox(engine, clock, settings, connection);
+  }
+
+  async #run(): Promise<void> {
+    let retryMs = RETRY_MS_MIN;
+    while (!this.#isClosed) {
+      const startedAt = this.#clock.elapsed();
+      let waitMs = retryMs;
+      try {
+        const hasMore = await this.#round();
+        this.#failing = undefined;
+        retryMs = RETRY_MS_MIN;
+        waitMs = hasMore ? 0 : this.#settings.intervalMs;
+      } catch (error) {
+        this.#isRecovered = false;
+        const reason = redactAddresses(describeError(error));
+        this.#failing = { since: this.#failing?.since ?? startedAt, lastAt: this.#clock.elapsed(), reason };
+        retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
+      }
+      if (!this.#isClosed) this.#settings.onProblems?.(this.problems());
+      await this.#wait(waitMs);
+    }
+  }
+
+  async #round(): Promise<boolean> {
+    if (!this.#isRecovered) await this.#consumer.recover();
+    this.#isRecovered = true;
+    const now = this.#clock.elapsed();
+    // Take no rows while the engine is rejecting work. They stay in the table, and the engine reports its own problem.
+    const takes = this.#engine.health().refusal === undefined;
+    let hasMore = takes && (await this.#consumer.takeNew());
+    if (takes && now >= this.#retryRefusedAt) {
+      const next = await this.#consumer.retryRejected();
+      if (next === "started") hasMore = true;
+      if (next === "pause") this.#retryRefusedAt = now + REVIEW_MS;
+    }
+    if (takes && now >= this.#maintainHistoryAt && (await this.#consumer.history?.maintain()) !== true)
+      this.#maintainHistoryAt = now + REVIEW_MS;
+    this.#engine.releaseKeys(this.#consumer.checkedUntil);
+    if (now >= this.#countAt && (await this.#counter.step()))
+      this.#countAt = this.#clock.elapsed() + REVIEW_MS;
+    return hasMore;
+  }
+
+  #wait(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#isClosed) return resolve();
+      if (ms === 0) return this.#clock.soon(resolve);
+      const stop = this.#clock.after(ms, resolve);
+      this.#wake = () => {
+        stop();
+        resolve();
+      };
+    });
+  }
+
+  problems(): HealthInfo["problems"] {
+    const { table, intervalMs } = this.#settings;
+    const failing = this.#failing;
+    const abandoned = [...this.#counter.claims].find(
+      ([claim, passes]) => passes > ABANDONED_MS / REVIEW_MS && !this.#consumer.claims.isOwn(claim),
+    );
+    return outboxProblems({
+      table,
+      failing: failing && { forMs: failing.lastAt - failing.since, reason: failing.reason },
+      counts: this.#counter.counts,
+      rejectedHistory: this.#consumer.history?.rejected,
+      abandonedClaim: abandoned?.[0],
+      heldMs: this.#engine.now() - Math.max(this.#openedAt, this.#consumer.checkedUntil) - 2 * intervalMs,
+    });
+  }
+
+  measure(): MetricSample[] {
+    const started = sample("holdfast_outbox_started_total", this.#consumer.started);
+    if (this.#counter.counts === undefined) return [started];
+    const { waiting, refused, oldestMs } = this.#counter.counts;
+    return [
+      started,
+      sample("holdfast_outbox_rows", waiting, "waiting"),
+      sample("holdfast_outbox_rows", refused, "refused"),
+      sample("holdfast_outbox_oldest_seconds", oldestMs / 1_000),
+    ];
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#wake?.();
+    const late = Promise.withResolvers<void>();
+    const timer = setTimeout(late.resolve, CLOSE_MS);
+    await Promise.race([this.#running, late.promise]);
+    clearTimeout(timer);
+    await this.#connection.close();
+  }
+}

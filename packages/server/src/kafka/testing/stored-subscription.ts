@@ -1,3 +1,0 @@
-/** Gives the tests of commands the documents of a subscription, which the admin API creates only with a broker. */
-
-export { CLUSTERS, progressDocuments, SUBSCRIPTIONS } from "../stored.ts";

@@ -1,0 +1,53 @@
+/** Reads baselines from the history. The results are cached, so most checks do not read the history. */
+
+import {
+  DAY,
+  HOUR,
+  MINUTE,
+  type HistoryPoint,
+  type HistorySeries,
+  type SeriesKind,
+} from "@holdfast/protocol";
+
+import type { EngineHistory } from "../../admin/index.ts";
+
+export const RECENT_MS = 6 * HOUR;
+
+type CachedSeries = { readonly until: number; readonly series: readonly HistorySeries[] };
+
+export class HistoryBaselines {
+  readonly #history: Pick<EngineHistory, "read">;
+  readonly #cache = new Map<number, CachedSeries>();
+
+  constructor(history: Pick<EngineHistory, "read">) {
+    this.#history = history;
+  }
+
+  /** Returns the last week, at hourly resolution. */
+  week(now: number): Promise<readonly HistorySeries[]> {
+    return this.#read(now, 7 * DAY, ["failed", "duration", "step", "disk-free"], 30 * MINUTE);
+  }
+
+  /** Returns the last `RECENT_MS`, at five-minute resolution. */
+  recent(now: number): Promise<readonly HistorySeries[]> {
+    return this.#read(now, RECENT_MS, ["failed", "duration", "step"], MINUTE / 2);
+  }
+
+  async #read(now: number, lastMs: number, kinds: readonly SeriesKind[], keptMs: number) {
+    const kept = this.#cache.get(lastMs);
+    if (kept !== undefined && now < kept.until) return kept.series;
+    const { series } = await this.#history.read({ lastMs, kinds });
+    this.#cache.set(lastMs, { until: now + keptMs, series });
+    return series;
+  }
+}
+
+export function findSeries(
+  all: readonly HistorySeries[],
+  kind: SeriesKind,
+  { service, handler, step }: { readonly service: string; readonly handler: string; readonly step?: string },
+): readonly HistoryPoint[] {
+  const isMeant = (one: HistorySeries): boolean =>
+    one.kind === kind && one.service === service && one.handler === handler && one.step === step;
+  return all.find(isMeant)?.points ?? [];
+}

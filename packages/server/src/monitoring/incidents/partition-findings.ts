@@ -1,0 +1,114 @@
+/**
+ * Runs the detectors of one partition whenever partition 0 checks for incidents. The partition's own ledger only keeps the
+ * state of its detectors. Operators and receivers see the ledger of `MergedFindings`.
+ */
+
+import { HoldfastError } from "@holdfast/protocol";
+
+import { type Engine, type PartitionJob, serveJob } from "../../runtime/index.ts";
+import { AlertStore } from "../alerts/alert-store.ts";
+import { readLocalWaits, WaitSample } from "../deadlocks/wait-graph.ts";
+import { Detectors, type DetectorSources } from "./detectors.ts";
+import { mergeFindings, type Finding, type KnownIncident } from "./finding.ts";
+import { InvocationScan, type FailingSample, type SharedObservations } from "./invocation-scan.ts";
+import { IncidentLedger } from "./ledger.ts";
+import { waitOf, WAITS_JOB } from "./wait-cycles.ts";
+
+export type FindingsRequest = {
+  /** The time of each acknowledgement, by identity. */
+  readonly acknowledged: ReadonlyMap<string, number>;
+  readonly elsewhere: SharedObservations["elsewhere"];
+};
+export type PartitionReport = Pick<SharedObservations, "failing" | "failedAt" | "awaitedRemotely"> & {
+  readonly findings: readonly Finding[];
+  /** The starting points for the deadlock search. */
+  readonly waiting: readonly string[];
+};
+/** `id` names the merged incident. `calls` is the count that this partition has reported, or undefined to reopen its part. */
+type Acknowledgement = { readonly id: string; readonly identity: string; readonly calls: number | undefined };
+
+export const FINDINGS_JOB: PartitionJob<FindingsRequest, PartitionReport> = { job: "findings" };
+export const ACKNOWLEDGE_JOB: PartitionJob<Acknowledgement, void> = { job: "acknowledge" };
+
+export class PartitionFindings {
+  readonly #engine: Engine;
+  readonly #ledger: IncidentLedger;
+  readonly #detectors: Detectors;
+  readonly #store: AlertStore;
+  readonly #sample = new WaitSample();
+  readonly #closing = new AbortController();
+  /** Checks and acknowledgements run one at a time. */
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(engine: Engine, sources: DetectorSources) {
+    this.#engine = engine;
+    this.#ledger = new IncidentLedger(engine.tables, engine.now());
+    this.#detectors = new Detectors(engine, sources);
+    this.#store = new AlertStore(engine);
+    const { signal } = this.#closing;
+    serveJob(engine, signal, FINDINGS_JOB, (request) => this.#enqueue(() => this.#check(request)));
+    serveJob(engine, signal, ACKNOWLEDGE_JOB, (request) => this.#enqueue(() => this.#acknowledge(request)));
+    serveJob(engine, signal, WAITS_JOB, (request) => readLocalWaits(engine, request, waitOf));
+  }
+
+  [Symbol.dispose](): void {
+    this.#closing.abort();
+  }
+
+  #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  async #check({ acknowledged, elsewhere }: FindingsRequest): Promise<PartitionReport> {
+    const [engine, ledger] = [this.#engine, this.#ledger];
+    this.#store.flush(ledger.followAcknowledgements(engine.now()).changes);
+    const known = new Map<string, KnownIncident>(ledger.known());
+    for (const [identity, acknowledgedAt] of acknowledged) {
+      const own = known.get(identity);
+      if (own !== undefined) known.set(identity, { ...own, acknowledgedAt });
+    }
+    const sharing = {
+      elsewhere,
+      failing: new Map<string, FailingSample>(),
+      failedAt: new Map<string, string>(),
+      awaitedRemotely: new Set<string>(),
+    };
+    const take = await this.#detectors.check(ledger, () => new InvocationScan(engine, known, sharing));
+    const waiting = await this.#sample.next(engine);
+    if (this.#closing.signal.aborted) throw new HoldfastError("shutting-down");
+    const { findings, changes } = take();
+    this.#store.flush([...ledger.update(findings, engine.now()).changes, ...changes]);
+    return {
+      findings: mergeFindings(findings),
+      waiting,
+      failing: sharing.failing,
+      failedAt: sharing.failedAt,
+      awaitedRemotely: sharing.awaitedRemotely,
+    };
+  }
+
+  /** Closes or reopens this partition's part of an incident. The note of the acknowledgement links the part to the incident. */
+  async #acknowledge({ id, identity, calls }: Acknowledgement): Promise<void> {
+    const [engine, ledger] = [this.#engine, this.#ledger];
+    const part =
+      calls === undefined
+        ? ledger.healed().find(({ acknowledged }) => acknowledged?.note === id)
+        : ledger.open().find((incident) => ledger.identityOf(incident.id) === identity);
+    if (part === undefined) return;
+    if (calls !== undefined && part.calls > calls)
+      throw new HoldfastError("incident-changed", { id, reason: "has grown since the last check" });
+    const pending = ledger.prepareAcknowledgement(
+      part.id,
+      calls === undefined ? undefined : { note: id },
+      engine.now(),
+    );
+    if (pending === undefined) return;
+    // A change that the engine rejected earlier would overwrite the acknowledgement if it were retried later.
+    this.#store.flush();
+    await engine.propose({ kind: "keep-documents" }, [pending.change]);
+    pending.apply();
+    this.#store.flush(ledger.followAcknowledgements(engine.now()).changes);
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * Lists the permanent failures of each handler that no calling handler received, however few they are. The engine marks such a
+ * failure until a restart succeeds or its journal is removed. An acknowledgement hides the failures that the incident listed.
+ */
+
+import { countNoun, HOUR, type InvocationStatus } from "@holdfast/protocol";
+import type { InvocationHit } from "@holdfast/storage";
+
+import { OTHER_LABEL } from "../../base/index.ts";
+import { SURGE_FAILURES_MIN } from "./failure-surges.ts";
+import {
+  failingIdentity,
+  formatHandler,
+  consolePath,
+  shortenText,
+  type Finding,
+  type HandlerName,
+} from "./finding.ts";
+import { affectedTags, tenantPhrase, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
+import type { IncidentLedger } from "./ledger.ts";
+import { describeAction, listAction } from "./suggested-actions.ts";
+
+/** Half of the ledger's room for notes. */
+const FINDINGS_MAX = 50;
+/** The number of failures of a handler that are counted, and the number of those whose rows are read. */
+const HITS_MAX = 500;
+const ROWS_MAX = 100;
+/** A search may read all failures of its handler, so its result is reused for this multiple of its duration. */
+const REST_FACTOR = 200;
+const COMPLETED: readonly InvocationStatus[] = ["completed"];
+
+type Search = { readonly hits: readonly InvocationHit[]; readonly freshUntil: number };
+type Failed = Pick<ScannedCall, "id" | "tags"> & {
+  readonly at: number;
+  readonly message: string;
+  readonly isOutdated: boolean;
+};
+
+export class UnhandledFailures {
+  #searches = new Map<string, Search>();
+
+  /** `earlier` has the findings of the other detectors. */
+  async find(scan: InvocationScan, ledger: IncidentLedger, earlier: readonly Finding[]): Promise<Finding[]> {
+    const identities = new Set(earlier.map(({ identity }) => identity));
+    const searches = new Map<string, Search>();
+    const findings: Finding[] = [];
+    for (const [handler, limit] of scan.handlers(({ result }) => result === "failure")) {
+      const identity = `failed ${formatHandler(handler)}`;
+      // The failures of an outage are listed once its incident has ended.
+      if (identities.has(failingIdentity(handler)) && !scan.known.has(identity)) continue;
+      const search = await this.#search(scan, handler);
+      searches.set(formatHandler(handler), search);
+      const seenUntil = ledger.acknowledgedFinding(identity)?.state?.newestFailureAt ?? 0;
+      const hits = search.hits.filter(({ columns }) => (columns.completedAt ?? 0) > seenUntil);
+      const read = hits.slice(0, Math.min(limit, ROWS_MAX));
+      const failed = await readFailures(scan, read);
+      if (failed.length === 0) continue;
+      const unread = hits.slice(read.length).map(({ columns }) => columns.completedAt ?? 0);
+      const finding = findingOf(identity, handler, failed, unread, hits.length === HITS_MAX);
+      // A handler without its own meter has no failure rate, so it never gets a `failing` incident for permanent failures.
+      const isUnmetered = scan.engine.meters.of(handler).handler === OTHER_LABEL;
+      findings.push(isUnmetered && hasBurst(hits) ? { ...finding, severity: "ticket" } : finding);
+    }
+    this.#searches = searches;
+    // Keep the open incidents, so that they are not reported as resolved.
+    const isNew = ({ identity }: Finding): number => Number(!scan.known.has(identity));
+    return findings.toSorted((a, b) => isNew(a) - isNew(b) || a.since - b.since).slice(0, FINDINGS_MAX);
+  }
+
+  async #search({ engine: { clock, store } }: InvocationScan, handler: HandlerName): Promise<Search> {
+    const began = clock.elapsed();
+    const last = this.#searches.get(formatHandler(handler));
+    if (last !== undefined && began < last.freshUntil) return last;
+    const hits = await store.searchInvocations({
+      ...handler,
+      status: COMPLETED,
+      result: "failure",
+      containing: ["isUnhandledFailure"],
+      order: "newest",
+      limit: HITS_MAX,
+    });
+    return { hits, freshUntil: began + REST_FACTOR * (clock.elapsed() - began) };
+  }
+}
+
+function hasBurst(hits: readonly InvocationHit[]): boolean {
+  const times = hits.map(({ columns }) => columns.completedAt ?? 0).sort((a, b) => a - b);
+  return times.some((at, index) => (times[index + SURGE_FAILURES_MIN - 1] ?? Infinity) - at <= HOUR);
+}
+
+/** Returns the hits that are still unhandled failures, oldest first. */
+async function readFailures(scan: InvocationScan, hits: readonly InvocationHit[]): Promise<Failed[]> {
+  const failed: Failed[] = [];
+  for await (const { id, completedAt, extras, result, source } of scan.rowsOf(hits.map((hit) => hit.id))) {
+    if (extras?.isUnhandledFailure !== true || result?.kind !== "failure") continue;
+    const isOutdated = extras.isOutdated === true;
+    // An outdated restart can be repeated only from the journal of its original.
+    if (isOutdated && !scan.engine.tables.invocations.get(source.id)?.journalLength) continue;
+    failed.push({
+      id,
+      at: completedAt,
+      tags: extras.tags,
+      message: shortenText(result.failure.message),
+      isOutdated,
+    });
+  }
+  return failed.sort((a, b) => a.at - b.at);
+}
+
+/** `unread` has the completion times of the failures whose rows were not read. */
+function findingOf(
+  identity: string,
+  handler: HandlerName,
+  failed: readonly Failed[],
+  unread: readonly number[],
+  isPart: boolean,
+): Finding {
+  const times = [...failed.map(({ at }) => at), ...unread];
+  const calls = times.length;
+  const list = { ...handler, result: "failure" };
+  const tags = affectedTags(failed, list);
+  const outdated = failed.filter(({ isOutdated }) => isOutdated);
+  const { id, message } = outdated.at(-1) ?? (failed.at(-1) as Failed);
+  const remedy =
+    outdated.length === 0
+      ? ""
+      : `. ${countNoun(outdated.length, "restart")} did not run because state had changed. If the kept results do not depend on that state, restart with --from failed --reread-state`;
+  return {
+    identity,
+    kind: "failed",
+    severity: "note",
+    requiresAcknowledgement: true,
+    ...handler,
+    since: Math.min(...times),
+    title: `${formatHandler(handler)} has permanent failures that have not been repaired`,
+    impact: `${isPart ? "At least " : ""}${countNoun(calls, "call")}${tenantPhrase(tags, unread.length > 0)} failed permanently`,
+    cause: message,
+    outlook: `Failed calls are not retried, and can be restarted only while their journals are retained${remedy}`,
+    calls,
+    invocations: failed.map((each) => each.id),
+    tags,
+    page: calls === 1 ? consolePath(["invocations", id]) : consolePath(["invocations"], list),
+    actions: [
+      describeAction(calls === 1 ? "Inspect the call" : "Inspect a recent call", id),
+      ...(calls === 1 ? [] : [listAction("List all failures of the handler", list)]),
+    ],
+    state: { newestFailureAt: Math.max(...times) },
+  };
+}

@@ -1,0 +1,105 @@
+/** The options of `Engine.open`. */
+
+import type { KeyObject } from "node:crypto";
+
+import type { ApplySettings, Placement, Tables } from "@holdfast/engine";
+import type { HandlerEndpoint, EndpointManifest } from "@holdfast/protocol";
+import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
+
+import type { Clock } from "../../base/index.ts";
+import type { FailureListener } from "../invoker/attempt-failure.ts";
+import type { DiscoveryOptions } from "../invoker/discovery.ts";
+import type { FailureLogOptions } from "../invoker/failure-log.ts";
+import type { WasCodeReplaced } from "../invoker/incompatible-code.ts";
+import type { NetworkSettings } from "../invoker/network-rules.ts";
+import type { WhenLeading, Transport } from "../invoker/transport.ts";
+import type { CheckpointThresholds } from "../processor/checkpointer.ts";
+import type { CompletionWaiters } from "../processor/completion-waiters.ts";
+import type { IdSecret } from "../processor/id-secret.ts";
+import type { SpanSink } from "../tracing/invocation-tracer.ts";
+import type { DeployedCode } from "./engine-access.ts";
+import type { EngineLimits } from "./engine-limits.ts";
+import type { StartCheck } from "./start-gate.ts";
+
+export type EngineOptions = {
+  /** The name under which the application identifies the code of `endpoints`. See `CheckedRelease`. */
+  readonly release?: string | undefined;
+  readonly clock: Clock;
+  readonly log: PartitionLog;
+  readonly store: CheckpointStore;
+  readonly settings?: ApplySettings;
+  /** Makes the engine one partition of several. Default: it is the only one. */
+  readonly placement?: Placement | undefined;
+  readonly limits?: Partial<EngineLimits>;
+  readonly checkpoints?: Partial<CheckpointThresholds>;
+  /** The in-process handler endpoints, keyed by a name that is stable across restarts. */
+  readonly endpoints?: ReadonlyMap<string, HandlerEndpoint>;
+  /**
+   * The secret that makes IDs derived from keys unguessable. See `InvocationIds`. Default: no secret, and the engine does
+   * not check whether the data requires one.
+   */
+  readonly idSecret?: IdSecret;
+  /** The networks in which deployments are allowed. Default: all except those that `networkRules` excludes. */
+  readonly networks?: NetworkSettings;
+  /** The Ed25519 key that signs requests to handler endpoints. Default: requests are not signed. */
+  readonly identity?: KeyObject;
+  /** The ID by which handlers identify a log that several servers share. */
+  readonly sharedLogId?: string;
+  /** The callers in this process that are already waiting for invocations to complete. Default: none. */
+  readonly completions?: CompletionWaiters;
+  /**
+   * True if the previous process that used this data crashed. Default: false, meaning that the previous process closed its
+   * engine cleanly.
+   */
+  readonly wasCrash?: boolean;
+  /** How long `close` waits for running steps, in ms. Default: `close` aborts them immediately. */
+  readonly drainMs?: number;
+  /** True if large bodies are processed in worker threads, which requires a real clock. Default: false. */
+  readonly usesBodyThreads?: boolean;
+  /** The maximum size of the bodies that wait for one body thread, in bytes. */
+  readonly bodyQueueBytesMax?: number;
+  /** The interval between retention sweeps, in ms. */
+  readonly retentionIntervalMs?: number;
+  /**
+   * True if an outbox feeds this engine. Idempotency keys and workflow runs then do not expire until `releaseKeys` allows
+   * it.
+   */
+  readonly hasOutbox?: boolean;
+  /** Called with the recovered tables before the engine starts. For assertions in tests. */
+  readonly onRecovered?: (tables: Tables) => void;
+  /** Replacements for the network and for randomness. For simulations. */
+  readonly outside?: Partial<EngineEnvironment>;
+  /** Receives a span for every invocation and attempt. Default: no tracing. */
+  readonly spans?: SpanSink;
+  /**
+   * Receives attempt failures. With `FailureLogOptions`, only failures that the handler processes do not log themselves are
+   * logged. A `FailureListener` receives all failures. Default: failures are not logged.
+   */
+  readonly failures?: FailureLogOptions | FailureListener;
+  /**
+   * Returns true if an invocation may have been started by different code. If the current code is incompatible with its
+   * journal, such an invocation waits for compatible code. Without this option, the invocation's retry policy applies
+   * instead.
+   */
+  readonly hadOtherCode?: WasCodeReplaced | undefined;
+  /** See `StartGate`. Without it, a delayed or queued call starts on the current code unchecked. */
+  readonly checkStart?: StartCheck;
+  /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */
+  readonly onFailed: (reason: Error) => void;
+  readonly onWarning: (message: string) => void;
+  /** Receives the warnings about call options that have no effect. Defaults to `onWarning`. */
+  readonly onOptionWarning?: (message: string) => void;
+};
+
+/** The external dependencies of an engine, other than its clock, log and store. */
+export type EngineEnvironment = {
+  /** Creates the transport to a deployment at a URL. */
+  readonly connect: (deployment: DeployedCode, whenLeading: WhenLeading | undefined) => Transport;
+  readonly discover: (
+    url: string,
+    headers: Readonly<Record<string, string>>,
+    options?: DiscoveryOptions,
+  ) => Promise<EndpointManifest>;
+  /** Fills `bytes` with secure random bytes, for ids. */
+  readonly fillRandom: (bytes: Uint8Array) => void;
+};

@@ -1,0 +1,76 @@
+/** The parts of an engine that exist only if it is one partition of several. */
+
+import { isDeepStrictEqual } from "node:util";
+
+import {
+  nextRunReservation,
+  type ApplyOutcome,
+  type Placement,
+  type Tables,
+  type HandlerTarget,
+} from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+
+import type { InvocationIds } from "../processor/invocation-ids.ts";
+import { PartitionLinks } from "../processor/partition-links.ts";
+import type { PartitionProcessor } from "../processor/processor.ts";
+
+/** How long a configuration change waits for the other partitions, in ms. */
+const CONFIGURED_MS = 10_000;
+
+/** Rejects data that belongs to another partition or layout, because its invocations and keys would not be found. */
+export function requirePlacement({ partitions, meta }: Tables, requested: Placement | undefined): void {
+  const stored = partitions.placement;
+  const isNew = stored === undefined && meta.settingsJson === "";
+  if (isNew || isDeepStrictEqual(stored, requested)) return;
+  const what =
+    stored === undefined ? "has one partition" : `is partition ${stored.partition} of ${stored.count}`;
+  const message = `The data ${what}, which does not match the layout that this server was started with`;
+  const hint =
+    "Start the server on the directory that contains all partitions, with their original settings.";
+  throw new HoldfastError("config-invalid", {}, { message, hint });
+}
+
+/** Records the placement of a new partition, and creates the links. Call it before any other record is proposed. */
+export async function openLinks(
+  processor: PartitionProcessor,
+  ids: InvocationIds,
+  placement: Placement,
+): Promise<PartitionLinks> {
+  const { tables, clock } = processor;
+  if (tables.partitions.placement === undefined)
+    await processor.propose({ kind: "set-placement", placement });
+  const reservedIdOf = ({ target }: { readonly target: HandlerTarget }): string | undefined =>
+    target.kind === "run" && nextRunReservation(tables, target) !== undefined
+      ? ids.forInvocation({ ...target, isRun: true }, tables)
+      : undefined;
+  const links = new PartitionLinks({
+    tables,
+    clock,
+    submit: (record, done) => processor.submitFromOutside(record, done),
+    whenDurable: (notify, reject) => processor.whenDurable(notify, reject),
+    reservedIdFor: (message) => {
+      if (message.kind === "invoke") return reservedIdOf(message);
+      const reserved = message.kind === "emit" ? message.starts.map(reservedIdOf) : [];
+      return reserved.some((id) => id !== undefined) ? JSON.stringify(reserved) : undefined;
+    },
+  });
+  processor.onMessages = (effects) => links.send(effects);
+  return links;
+}
+
+/** Resolves with the outcome of a configuration change once every partition has applied it. */
+export async function whenConfigured(links: PartitionLinks, outcome: ApplyOutcome): Promise<ApplyOutcome> {
+  const late = outcome.ok ? await links.whenDelivered(CONFIGURED_MS) : [];
+  if (late.length === 0) return outcome;
+  const message = `The change was recorded, but these partitions have not applied it yet: ${late.join(", ")}`;
+  const hint = "They apply the change as soon as they are available. Run holdfast health to find the cause.";
+  throw new HoldfastError("outcome-unknown", {}, { message, hint });
+}
+
+export function warnOfHeldSteps(ids: readonly string[], warn: (message: string) => void): void {
+  for (const id of ids)
+    warn(
+      `A step of invocation ${id} was not recorded before the shutdown and can run again. A step can be held until the earlier events of its handler have reached all partitions`,
+    );
+}

@@ -1,0 +1,64 @@
+/** Creates the parts of an engine that bound its disk usage. */
+
+import { dirname } from "node:path";
+
+import type { DataUsage } from "@holdfast/protocol";
+
+import { diskSpace, type MetricSample, sample, usedBytesSync } from "../../base/index.ts";
+import { DiskBudget, type DiskBudgetDeps } from "../processor/disk-budget.ts";
+import type { LocalSpace } from "../processor/disk-reserve.ts";
+import type { PartitionProcessor } from "../processor/processor.ts";
+import { RetentionSweeper, type RetentionDeps } from "../processor/retention.ts";
+import type { EngineOptions } from "./engine-options.ts";
+import type { EngineSettings } from "./engine-settings.ts";
+
+export const RETENTION_INTERVAL_MS = 5_000;
+
+export function createRetention(
+  options: EngineOptions & EngineSettings,
+  processor: PartitionProcessor,
+  { pause, afterSweep }: Pick<DiskBudgetDeps, "pause"> & Required<Pick<RetentionDeps, "afterSweep">>,
+): readonly [RetentionSweeper, DiskBudget] {
+  const { clock, tables } = processor;
+  const { store } = options;
+  const budget = new DiskBudget({
+    clock,
+    tables,
+    store,
+    budgetBytes: options.limits.diskBudgetBytes,
+    propose: (record) => processor.propose(record),
+    pause,
+  });
+  const retention = new RetentionSweeper({
+    clock,
+    store,
+    budget,
+    afterSweep,
+    intervalMs: options.retentionIntervalMs ?? RETENTION_INTERVAL_MS,
+    stepRows: options.settings.sliceSize,
+    holdsKeys: options.hasOutbox === true,
+    invocation: (id) => tables.invocations.get(id),
+    expire: (ids, isForBudget) => processor.propose({ kind: "expire", ids, budget: isForBudget }),
+    checkpoint: () => processor.checkpoint(),
+  });
+  return [retention, budget];
+}
+
+/** Returns undefined for a shared log, whose server can be replaced by one that has space. */
+export function localDiskSpace({ log, store: { filePath } }: EngineOptions): LocalSpace | undefined {
+  if (filePath === undefined || log.isShared === true) return undefined;
+  const directory = dirname(filePath);
+  const space = diskSpace(directory);
+  return space && { freeBytes: space.freeBytes, usedBytes: () => usedBytesSync(directory) };
+}
+
+export function measureUsage(usage: DataUsage, budgetBytes: number): MetricSample[] {
+  return [
+    sample("holdfast_retention_bytes", usage.invocationBytes),
+    sample("holdfast_retention_budget_bytes", budgetBytes),
+    sample("holdfast_data_bytes", usage.stateBytes, "state"),
+    sample("holdfast_data_bytes", usage.listBytes, "lists"),
+    sample("holdfast_data_bytes", usage.streamBytes, "streams"),
+    sample("holdfast_data_bytes", usage.eventBytes, "events"),
+  ];
+}

@@ -1,0 +1,612 @@
+/** The engine: a partition, its invoker, and the transports to its deployments. This module connects those parts. */
+
+import { dirname } from "node:path";
+
+import {
+  IN_PROCESS_SCHEME,
+  isConfigurationRecord,
+  type AwaitingSet,
+  type DeploymentRow,
+  type DocumentChange,
+  type ApplyOutcome,
+  type RecordBody,
+  type Tables,
+} from "@holdfast/engine";
+import {
+  HoldfastError,
+  isErrorCode,
+  LEADER_TERM_HEADER,
+  type EndpointManifest,
+  type HandlerEndpoint,
+  type Result,
+  warnOfWorkflowReplace,
+} from "@holdfast/protocol";
+import type { CheckpointStore, LogBatch } from "@holdfast/storage";
+
+import {
+  BodyProcessor,
+  type Clock,
+  type HandlerMeters,
+  type MetricSample,
+  sample,
+} from "../../base/index.ts";
+import { incompatibleError } from "../invoker/discovery-errors.ts";
+import { checkManifest, discover, discoveryPath, type DiscoveryOptions } from "../invoker/discovery.ts";
+import { EndpointAddresses } from "../invoker/endpoint-address.ts";
+import { FailureLog } from "../invoker/failure-log.ts";
+import { InProcessTransport } from "../invoker/in-process-transport.ts";
+import { Invoker } from "../invoker/invoker.ts";
+import { dialOverHttp } from "../invoker/native-dial.ts";
+import { NativeTransport } from "../invoker/native-transport.ts";
+import { networkRules } from "../invoker/network-rules.ts";
+import { ReplayChecker } from "../invoker/replay-checker.ts";
+import { authorityOf, RequestSigner } from "../invoker/request-signer.ts";
+import { RequestTransport } from "../invoker/request-transport.ts";
+import type { CollectedResponse } from "../invoker/restate/buffered-request.ts";
+import { IdentitySigner } from "../invoker/restate/identity-signer.ts";
+import { requestOverTransport, RestateTransport } from "../invoker/restate/restate-transport.ts";
+import type { NoTransport, WhenLeading, Transport } from "../invoker/transport.ts";
+import { WebhookVerifications } from "../invoker/webhook-verifications.ts";
+import type { RecordUrgency } from "../processor/batcher.ts";
+import type { DiskBudget } from "../processor/disk-budget.ts";
+import { type InvocationAddress, InvocationIds } from "../processor/invocation-ids.ts";
+import type { PartitionLinks } from "../processor/partition-links.ts";
+import { PartitionProcessor, type Recovery } from "../processor/processor.ts";
+import type { RetentionSweeper } from "../processor/retention.ts";
+import type { StreamListener } from "../processor/stream-watchers.ts";
+import { declaredRejection } from "../schedules/schedule-review.ts";
+import { dueTimerRecords } from "../schedules/ticks.ts";
+import { InvocationTracer } from "../tracing/invocation-tracer.ts";
+import { CheckedRelease } from "./checked-release.ts";
+import type { DeployedCode, EngineAccess, EngineHealth, PartitionCalls } from "./engine-access.ts";
+import { engineHealth } from "./engine-health.ts";
+import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
+import {
+  measureDeployments,
+  measureDisk,
+  measureRules,
+  measureSchedules,
+  measureWaiting,
+} from "./engine-metrics.ts";
+import type { EngineEnvironment, EngineOptions } from "./engine-options.ts";
+import { openLinks, requirePlacement, warnOfHeldSteps, whenConfigured } from "./engine-partitions.ts";
+import { createRetention, localDiskSpace, measureUsage } from "./engine-retention.ts";
+import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
+import { ExpiredEventSweep } from "./expired-events.ts";
+import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
+import { pauseRejection, preparePause, waitForEvents } from "./prepare-pause.ts";
+import { StartGate } from "./start-gate.ts";
+import { TimeSlicer } from "./time-slicer.ts";
+
+/**
+ * When the leader of a shared log shuts down, it waits at most this long for steps that the next leader could take over, in
+ * ms. Callers on all servers are blocked during that time.
+ */
+const SHARED_HAND_OVER_MS = 500;
+
+export { RETENTION_INTERVAL_MS } from "./engine-retention.ts";
+export { defaultEngineLimits, type EngineLimits, type EngineOptions, type EngineEnvironment };
+
+export class Engine implements EngineAccess {
+  readonly store: CheckpointStore;
+  readonly bodies: BodyProcessor;
+  readonly #options: EngineOptions;
+  readonly #limits: EngineLimits;
+  readonly #processor: PartitionProcessor;
+  readonly #invoker: Invoker;
+  readonly #gate: StartGate | undefined;
+  readonly #tracer: InvocationTracer | undefined;
+  readonly #ids: InvocationIds;
+  readonly #retention: RetentionSweeper;
+  readonly diskBudget: DiskBudget;
+  readonly #timeSlicer: TimeSlicer;
+  readonly checkedRelease: CheckedRelease;
+  readonly verifications: WebhookVerifications = new WebhookVerifications(this, (id) =>
+    this.#transportFor(id),
+  );
+  readonly #endpoints: ReadonlyMap<string, HandlerEndpoint>;
+  readonly #addresses: EndpointAddresses;
+  readonly #signer: RequestSigner | undefined;
+  /** Signs requests to endpoints that use Restate's SDKs. It uses the same key as `#signer`. */
+  readonly #restateSigner: IdentitySigner | undefined;
+  /** The transports by deployment ID, created on first use. */
+  readonly #transports = new Map<string, { readonly address: string; readonly wire: Transport }>();
+  /** Set once the engine has started, if it is one partition of several. */
+  links: PartitionLinks | undefined;
+  partitions: PartitionCalls | undefined;
+
+  private constructor(options: EngineOptions & EngineSettings, processor: PartitionProcessor) {
+    const { limits } = options;
+    this.#options = options;
+    this.#limits = limits;
+    this.#processor = processor;
+    this.store = options.store;
+    this.bodies = new BodyProcessor(options.usesBodyThreads === true, options.bodyQueueBytesMax);
+    this.checkedRelease = new CheckedRelease(processor.tables, options);
+    this.#endpoints = options.endpoints ?? new Map();
+    const now = (): number => options.clock.now();
+    this.#addresses = new EndpointAddresses(networkRules(options.networks ?? { allowed: [], denied: [] }));
+    this.#signer = options.identity === undefined ? undefined : new RequestSigner(options.identity, now);
+    this.#restateSigner =
+      options.identity === undefined ? undefined : new IdentitySigner(options.identity, now);
+    const { current, former: secret } = options.idSecret ?? {};
+    const exists = (id: string): boolean => processor.tables.invocations.get(id) !== undefined;
+    const former = secret === undefined ? undefined : { secret, exists };
+    this.#ids = new InvocationIds(now, current, options.outside?.fillRandom, former);
+    this.#tracer = createTracer(options, processor);
+    const transportFor = (deployment: string): Transport | NoTransport => this.#transportFor(deployment);
+    this.#invoker = new Invoker({
+      clock: processor.clock,
+      tables: processor.tables,
+      ids: this.#ids,
+      bodies: this.bodies,
+      meters: processor.meters,
+      attemptsMax: limits.attemptsMax,
+      journalBudgetBytes: limits.journalBudgetBytes,
+      submit: (body, done) => processor.submit(body, done),
+      requestTick: () => processor.requestTick(),
+      position: () => processor.durablePosition,
+      whenLeading: (act) => processor.whenLeading(act),
+      transportFor,
+      eventBarrier: () => this.links?.barrier,
+      onDeploymentsChanged: () => this.#dropStaleTransports(),
+      sendOnWires: () => {
+        for (const { wire } of this.#transports.values()) wire.send();
+      },
+      tracer: this.#tracer,
+      hadOtherCode: options.hadOtherCode,
+      failureLog:
+        options.failures === undefined
+          ? undefined
+          : "write" in options.failures
+            ? options.failures
+            : new FailureLog(options.failures, () => options.clock.elapsed()),
+    });
+    const check = options.checkStart;
+    this.#gate =
+      check && new StartGate({ engine: this, invoker: this.#invoker, processor, transportFor, check });
+    this.#timeSlicer = new TimeSlicer({ clock: processor.clock, progress: () => processor.appliedPosition });
+    const expiredEvents = new ExpiredEventSweep(this);
+    const work = { pause: () => this.pause(), afterSweep: () => expiredEvents.run() };
+    [this.#retention, this.diskBudget] = createRetention(options, processor, work);
+    const warn = options.onOptionWarning ?? options.onWarning;
+    processor.meters.onAccepted = (row) => warnOfMissingKey(processor.tables, row, warn);
+    const keyless = new KeylessEventWarning();
+    processor.meters.onEvent = (event) => {
+      warnOfMissingEventKey(processor.tables, event, warn);
+      keyless.check(processor.tables, event, warn);
+    };
+    processor.meters.onCompleting = (row) => this.#retention.recordCompletion(row);
+  }
+
+  /** Recovers the partition, registers the in-process handlers, and starts the engine. */
+  static async open(options: EngineOptions): Promise<Engine> {
+    const engine = await Engine.recover(options);
+    await engine.start();
+    return engine;
+  }
+
+  /** Recovers the state without starting the engine. The caller must then call `start` or `abandon`. */
+  static async recover(raw: EngineOptions): Promise<Engine> {
+    const options = { ...raw, ...readEngineSettings(raw) };
+    const { settings, limits, checkpoints } = options;
+    const processor = await PartitionProcessor.recover({
+      clock: options.clock,
+      log: options.log,
+      store: options.store,
+      settings: { ...settings, attemptsMax: limits.attemptsMax },
+      checkpoints,
+      batchBytesMax: limits.batchBytesMax,
+      pendingBytesMax: limits.pendingBytesMax,
+      diskSpace: () => localDiskSpace(options),
+      ...(options.completions === undefined ? {} : { completions: options.completions }),
+      afterCrash: { crashesMax: limits.crashesMax, holdMs: limits.crashHoldMs },
+      onFailed: options.onFailed,
+      onWarning: options.onWarning,
+    });
+    options.idSecret?.requireFor(processor.tables);
+    requirePlacement(processor.tables, options.placement);
+    options.onRecovered?.(processor.tables);
+    return new Engine(options, processor);
+  }
+
+  /**
+   * Applies a batch that another server wrote to the log. Call it only before `start`. Throws if the batch changed the ID
+   * secret.
+   */
+  follow(batch: LogBatch): void {
+    this.#processor.follow(batch);
+    if (batch.payload.length > 0) this.#options.idSecret?.requireFor(this.tables);
+  }
+
+  /**
+   * Starts the engine. The log must accept appends from now on. `wasCrash` is true if the previous process on this log did
+   * not close its engine.
+   */
+  async start(wasCrash: boolean = this.#options.wasCrash === true): Promise<void> {
+    this.#processor.takeOver();
+    try {
+      const { placement } = this.#options;
+      requirePlacement(this.tables, placement);
+      if (placement !== undefined) this.links = await openLinks(this.#processor, this.#ids, placement);
+      for (const note of [this.#options.idSecret?.noteFor(this.tables), this.checkedRelease.changeAtStart()])
+        if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
+      // Register before the processor starts, so that no attempt runs with the previous process's manifest.
+      for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
+      await this.#processor.start(this.#gate ?? this.#invoker, wasCrash, (keys) =>
+        dueTimerRecords(this, this.links?.timeouts.admit(keys) ?? keys),
+      );
+    } catch (error) {
+      this.abandon();
+      throw error;
+    }
+    this.#retention.start();
+  }
+
+  quiesce(ms: number): Promise<boolean> {
+    return this.#invoker.quiesce(ms);
+  }
+
+  /** See `PartitionProcessor.beat`. */
+  beat(): void {
+    this.#processor.beat();
+  }
+
+  /** Like `abandon`, but also responds to every caller that is waiting for a record, because the process keeps running. */
+  dismiss(): void {
+    this.#processor.dismiss();
+    this.abandon();
+  }
+
+  get tables(): Tables {
+    return this.#processor.tables;
+  }
+
+  now(): number {
+    return this.#processor.clock.now();
+  }
+
+  delay(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#processor.clock.after(ms, resolve);
+    });
+  }
+
+  pause(priority?: "urgent"): Promise<void> | undefined {
+    return this.#timeSlicer.pause(priority);
+  }
+
+  propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<ApplyOutcome> {
+    const { links } = this;
+    if (!this.#prepare(body)) return waitForEvents(links).then(() => this.propose(body, documents));
+    let outcome = this.#processor.propose(body, documents);
+    if (links !== undefined && isConfigurationRecord(body) && !("dryRun" in body && body.dryRun))
+      outcome = outcome.then((own) => whenConfigured(links, own));
+    return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
+  }
+
+  /** Returns false if the record must wait for the event barrier. */
+  #prepare(body: RecordBody): boolean {
+    if (body.kind === "pause")
+      return this.#processor.refusalOf(body) !== undefined || preparePause(this.#invoker, body.id);
+    if (body.kind !== "invoke") return true;
+    const { onWarning, onOptionWarning = onWarning } = this.#options;
+    warnOfWorkflowReplace(body.target, body.extras?.queueing, onOptionWarning);
+    return true;
+  }
+
+  submit(
+    body: RecordBody,
+    done: (outcome: ApplyOutcome) => void,
+    urgency?: RecordUrgency,
+    documents?: readonly DocumentChange[],
+  ): void {
+    if (!this.#prepare(body)) throw pauseRejection();
+    const tracer = this.#tracer;
+    const told =
+      tracer === undefined
+        ? done
+        : (outcome: ApplyOutcome): void => {
+            tracer.proposed(body, outcome);
+            done(outcome);
+          };
+    this.#processor.submitFromOutside(body, told, urgency, documents);
+  }
+
+  whenDurable(notify: () => void, reject: (error: HoldfastError) => void): void {
+    this.#processor.whenDurable(notify, reject);
+  }
+
+  whenLeading(act: () => void, reject: (error: HoldfastError) => void): void {
+    this.#processor.whenLeading(act, reject);
+  }
+
+  onCompleted(id: string, listener: (result: Result) => void): () => void {
+    return this.#processor.onCompleted(id, listener);
+  }
+
+  watchStream(key: string, listener: StreamListener): () => void {
+    return this.#processor.streams.watch(key, listener);
+  }
+
+  invocationIdFor(address: InvocationAddress): string {
+    return this.#ids.forInvocation(address, this.tables);
+  }
+
+  /** Lets retention remove the idempotency keys and workflow runs whose retention ended by `until`. See `hasOutbox`. */
+  releaseKeys(until: number): void {
+    this.#retention.releaseKeys(until);
+  }
+
+  deploymentId(): string {
+    return this.#ids.forDeployment();
+  }
+
+  discover(
+    url: string,
+    headers: Readonly<Record<string, string>>,
+    options: DiscoveryOptions = {},
+  ): Promise<EndpointManifest> {
+    const input = this.#options.outside?.discover;
+    if (input !== undefined) return input(url, headers, options);
+    const restateVersionMax = this.#options.settings?.restateVersionMax;
+    const asked = restateVersionMax === undefined ? options : { restateVersionMax, ...options };
+    const sign = (): Readonly<Record<string, string>> => this.#signDiscovery(url, headers);
+    const found = discover(url, headers, this.#addresses, { sign, ...asked });
+    return found.then((manifest) => this.#withValidSchedules(url, manifest));
+  }
+
+  /**
+   * Validates the manifest's declared schedules. This is separate from `checkManifest` because it needs the tables:
+   * schedules that are already registered are accepted.
+   */
+  #withValidSchedules(url: string, manifest: EndpointManifest): EndpointManifest {
+    const rejection = declaredRejection(this.tables, manifest.services);
+    if (rejection !== undefined) throw incompatibleError(url, rejection);
+    return manifest;
+  }
+
+  async askDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse> {
+    const url = this.tables.deployments.get(id)?.url ?? id;
+    return requestOverTransport(this.#transportFor(id), { url, path, body });
+  }
+
+  trialsOn(code: DeployedCode): ReplayChecker {
+    return new ReplayChecker(this.#createTransport(code), this.#options.clock);
+  }
+
+  #signDiscovery(url: string, headers: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+    const base = URL.parse(url);
+    if (base === null || this.#signer === undefined) return {};
+    const request = { method: "GET", authority: authorityOf(base, headers), path: discoveryPath(base) };
+    // Sign in both formats, because only the response reveals which SDK the endpoint uses.
+    return { ...this.#signer.sign(request), ...this.#restateSigner?.headersFor("/discover", "") };
+  }
+
+  /** The public key with which endpoints verify this engine's requests. Undefined if requests are not signed. */
+  get identityKey(): string | undefined {
+    return this.#signer?.publicKey;
+  }
+
+  /** The same key in the format that Restate's SDKs expect. */
+  get restateIdentityKey(): string | undefined {
+    return this.#restateSigner?.publicKey;
+  }
+
+  checkpoint(): Promise<void> {
+    return this.#processor.checkpoint();
+  }
+
+  nextTimerDue(): number {
+    return this.#processor.nextTimerDue();
+  }
+
+  askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>> {
+    return this.#invoker.awaited(ids);
+  }
+
+  askToSuspend(id: string): void {
+    this.#invoker.askToSuspend(id);
+  }
+
+  /** True if handlers run in this process. */
+  get hasOwnCode(): boolean {
+    return this.#endpoints.size > 0;
+  }
+
+  /** A summary of the recovery that ran when the engine was opened. */
+  get recovery(): Recovery {
+    return this.#processor.recovery;
+  }
+
+  /** The position of the newest checkpoint, and the error if a later checkpoint failed and is being retried. */
+  get checkpoints(): { readonly position: number; readonly failure: string | undefined } {
+    return { position: this.#processor.checkpointPosition, failure: this.#processor.checkpointFailure };
+  }
+
+  /** The number of bytes that this process has made durable. */
+  get loggedBytes(): number {
+    return this.#processor.loggedBytes;
+  }
+
+  /** A counter that increases whenever a batch becomes durable. */
+  get progress(): number {
+    return this.#processor.durablePosition;
+  }
+
+  /** True if nothing is waiting to become durable, and no handler is executing a step. */
+  get isQuiet(): boolean {
+    return !this.#processor.isBusy && !this.#invoker.isExecutingSteps();
+  }
+
+  health(): EngineHealth {
+    return engineHealth(this.#processor, this.#invoker, this.#transports);
+  }
+
+  /**
+   * Probes the unreachable deployments that have in-flight invocations. The next attempt may be days away, so without a
+   * probe the engine would not notice until then that a deployment has recovered.
+   */
+  lookForHandlers(): void {
+    for (const [id, { wire }] of this.#transports)
+      if (!wire.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) wire.rescan?.();
+  }
+
+  /** The clock that `now` and the engine's timers use. */
+  get clock(): Clock {
+    return this.#processor.clock;
+  }
+
+  get meters(): HandlerMeters {
+    return this.#processor.meters;
+  }
+
+  async measure(): Promise<MetricSample[]> {
+    const { tables, store } = this;
+    const { meters, clock } = this.#processor;
+    const { deploymentsUnreachable } = this.health();
+    const { filePath } = store;
+    let connections = 0;
+    for (const { wire } of this.#transports.values()) connections += wire.connectionCount ?? 0;
+    return [
+      ...meters.measure(),
+      ...(await measureWaiting({ tables, store, meters }, clock, this.#invoker.waitingCount)),
+      sample("holdfast_running_attempts", this.#invoker.runningCount),
+      ...measureSchedules(tables),
+      ...measureRules(tables),
+      ...measureDeployments(tables, new Set(deploymentsUnreachable)),
+      sample("holdfast_handler_connections", connections),
+      ...this.#processor.measure(),
+      ...measureUsage(this.diskBudget.usage, this.#limits.diskBudgetBytes),
+      ...(filePath === undefined ? [] : await measureDisk(dirname(filePath))),
+    ];
+  }
+
+  async #registerInProcess(name: string, endpoint: HandlerEndpoint): Promise<void> {
+    const url = IN_PROCESS_SCHEME + name;
+    const outcome = await this.#processor.propose({
+      kind: "register-deployment",
+      id: this.#ids.forDeployment(),
+      url,
+      manifest: this.#withValidSchedules(url, checkManifest(url, endpoint.manifest)),
+      metadata: {},
+      headers: {},
+      // Force the registration, because the program's code has already changed. Calls to a removed handler fail with an
+      // error that explains why.
+      force: true,
+      breaking: true,
+      dryRun: false,
+    });
+    if (!outcome.ok) throw outcomeError(outcome);
+  }
+
+  #transportFor(deployment: string): Transport | NoTransport {
+    const known = this.#transports.get(deployment);
+    if (known !== undefined) return known.wire;
+    const row = this.tables.deployments.get(deployment);
+    if (row === undefined)
+      return {
+        isGone: true,
+        reason: `Deployment ${deployment} was removed. Resume the invocation on another deployment`,
+      };
+    const transport = this.#createTransport(row);
+    if (transport === undefined) {
+      const reason = `Deployment ${deployment} belongs to an application that embeds the engine, and that application is not running. Start it again, or resume the invocation on another deployment`;
+      return { isGone: false, reason };
+    }
+    this.#transports.set(deployment, { address: addressOf(row), wire: transport });
+    return transport;
+  }
+
+  #createTransport(row: DeployedCode): Transport | undefined {
+    const { id, url, headers } = row;
+    const { messageBytesMax } = this.#limits;
+    if (url.startsWith(IN_PROCESS_SCHEME)) {
+      const endpoint = this.#endpoints.get(url.slice(IN_PROCESS_SCHEME.length));
+      return endpoint === undefined ? undefined : new InProcessTransport(endpoint, messageBytesMax);
+    }
+    const { clock, outside, sharedLogId, log } = this.#options;
+    const whenLeading: WhenLeading | undefined =
+      log.isShared === true ? (act) => this.#processor.whenLeading(act) : undefined;
+    if (outside?.connect !== undefined) return outside.connect(row, whenLeading);
+    const common = { clock, url, headers, addresses: this.#addresses, messageBytesMax, whenLeading };
+    const endpoint = row.manifest.restate;
+    if (endpoint !== undefined)
+      return new RestateTransport({ ...common, endpoint, signer: this.#restateSigner });
+    const identity = this.#signer === undefined ? undefined : { signer: this.#signer, deployment: id };
+    if (row.manifest.wires[0] === "request-response") {
+      const { http = "1.1" } = row.manifest;
+      return new RequestTransport({ ...common, http, identity });
+    }
+    const dial = dialOverHttp(this.#addresses, identity);
+    const term = sharedLogId === undefined ? {} : { [LEADER_TERM_HEADER]: `${sharedLogId} ${log.epoch}` };
+    return new NativeTransport({ ...common, headers: { ...headers, ...term }, dial });
+  }
+
+  #dropStaleTransports(): void {
+    for (const [id, { address, wire }] of this.#transports) {
+      const row = this.tables.deployments.get(id);
+      if (row !== undefined && addressOf(row) === address) continue;
+      wire.close();
+      this.#transports.delete(id);
+    }
+  }
+
+  /**
+   * Lets running steps finish, waits until accepted records are durable, and then stops. No acknowledged data is lost if
+   * the process crashes without calling this.
+   */
+  async close(): Promise<void> {
+    for (const part of [this.#retention, this.bodies, this.verifications]) part?.close();
+    const { drainMs = 0, onWarning } = this.#options;
+    if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording))
+      await this.drain(drainMs);
+    if (this.links !== undefined) warnOfHeldSteps(this.#invoker.idsWithUnrecordedSteps(), onWarning);
+    this.links?.close();
+    this.#gate?.close();
+    this.#invoker.close();
+    for (const { wire } of this.#transports.values()) wire.close();
+    await this.#processor.close();
+  }
+
+  /** See `Invoker.drain`. */
+  drain(ms: number): Promise<void> {
+    const isShared = this.#options.log.isShared === true;
+    return this.#invoker.drain({ ms, handOverMs: isShared ? Math.min(ms, SHARED_HAND_OVER_MS) : ms }, () => {
+      // Keep the heartbeat going, or another server would take over before the results are recorded.
+      if (isShared) this.beat();
+      return this.#processor.failure === undefined && !this.#processor.stallsAttempts;
+    });
+  }
+
+  /** Stops immediately, as if the process had crashed. Recovery tests use this to simulate a crash. */
+  abandon(): void {
+    for (const part of [this.links, this.#retention, this.bodies, this.verifications]) part?.close();
+    this.#gate?.close();
+    this.#invoker.close();
+    for (const { wire } of this.#transports.values()) wire.close();
+    this.#processor.abandon();
+  }
+}
+
+/** Identifies the address for which a transport was created. If it changes, the deployment needs a new transport. */
+function addressOf({ url, headers, manifest }: DeploymentRow): string {
+  return JSON.stringify([url, headers, manifest.restate]);
+}
+
+/** Converts a record's rejection into an error from the error catalog. */
+export function outcomeError(outcome: Extract<ApplyOutcome, { ok: false }>): HoldfastError {
+  const code = isErrorCode(outcome.code) ? outcome.code : "request-invalid";
+  return new HoldfastError(code, {}, { message: outcome.message });
+}
+
+/** Creates the tracer of an engine, if it exports spans. */
+function createTracer(
+  { clock, spans }: EngineOptions,
+  processor: PartitionProcessor,
+): InvocationTracer | undefined {
+  if (spans === undefined) return undefined;
+  const tracer = new InvocationTracer(processor.tables, { engine: processor.clock, wall: clock }, spans);
+  processor.onEveryCompletion((id, result) => tracer.completed(id, result));
+  return tracer;
+}

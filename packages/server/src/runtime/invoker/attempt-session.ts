@@ -1,0 +1,276 @@
+/**
+ * One attempt in flight. It collects the handler's messages into records, and checks the attempt's timeouts.
+ *
+ * Messages are proposed once per event-loop tick, so that many small messages become one record. The state machine decides
+ * how the attempt ends. This class only ensures that nothing is proposed after the message that ended it.
+ *
+ * A record may end after any message. SDKs already allow for that, because a connection can break after any message.
+ */
+
+import {
+  usesRestateSdk,
+  type Invocation,
+  type RecordBody,
+  type Tables,
+  type HandlerTarget,
+} from "@holdfast/engine";
+import {
+  endsAttempt,
+  MessageType,
+  type EarlySuspension,
+  type ErrorMessage,
+  type RunAttemptFailedMessage,
+  type SdkMessage,
+} from "@holdfast/protocol";
+
+import type { AttemptOutcome, HandlerMeter } from "../../base/index.ts";
+import { isEmit, waitsForEvents, type EventBarrier } from "../processor/event-barrier.ts";
+import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
+import type { EncodedMessage } from "./bounded-failure.ts";
+import type { DigestingListener } from "./digesting-listener.ts";
+import type { AttemptCapacity } from "./early-suspension.ts";
+import type { Session } from "./transport.ts";
+
+export type AttemptTimeouts = {
+  readonly inactivityTimeoutMs: number;
+  readonly abortTimeoutMs: number;
+  /** True if the abort timeout is the default. An executing step may then run longer than the timeout. */
+  readonly isAbortDefault: boolean;
+};
+
+type MessagesRecord = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
+
+/** The messages that report a retryable failure of the handler or of one of its steps. */
+export type FailureMessage = ErrorMessage | RunAttemptFailedMessage;
+
+const NO_FAILURES: readonly FailureMessage[] = [];
+
+/** The maximum number of messages in one record. */
+export const RECORD_MESSAGES_MAX = 250;
+/** A command for an existing invocation counts as this many messages, because that invocation may have to be read from the store. */
+export const ADDRESSED_COMMAND_COST = 5;
+const ADDRESSED_COMMANDS: ReadonlySet<number> = new Set([
+  MessageType.SendSignal,
+  MessageType.CompleteAwakeable,
+  MessageType.AttachInvocation,
+  MessageType.GetInvocationOutput,
+  MessageType.Reschedule,
+  MessageType.EmitEvent,
+  MessageType.RequestEvent,
+]);
+
+/** A record with at least this many calls and sends is a fan-out. */
+const FAN_OUT_CALLS_MIN = 10;
+/** The estimated number of messages that a callee sends before it completes or suspends. */
+const MESSAGES_PER_CALLEE = 4;
+
+/** The messages of one record, and their size for flow control. */
+type Pending = {
+  readonly messages: Array<EncodedMessage & { readonly type: number }>;
+  bytes: number;
+  /** Counts toward `RECORD_MESSAGES_MAX`. */
+  cost: number;
+  /** The number of calls and sends. */
+  calls: number;
+};
+
+export type TimeoutAction = "none" | "request-suspend" | "abort";
+
+/** An attempt in flight. All times come from the monotonic `Clock.elapsed`, so a wall-clock jump cannot trigger a timeout. */
+export class AttemptSession {
+  readonly id: string;
+  readonly attempt: number;
+  /** The start time of the attempt. */
+  readonly begun: number;
+  readonly meter: HandlerMeter;
+  /** Set once the transport has opened the session. */
+  session: Session | undefined;
+  /** Receives the session's events. */
+  listener: DigestingListener | undefined;
+  readonly target: HandlerTarget;
+  readonly usesRestateSdk: boolean;
+  /** For Restate's SDKs, the completion IDs of the steps that have no result yet. */
+  readonly #openSteps: Set<number> | undefined;
+  /** See `Wire.handsOver`. */
+  handsOver = false;
+  /** True if the attempt's Start message marked it as metered. */
+  isMetered = false;
+  /** See `StartMessage.isStrict`. */
+  isStrict = false;
+  /** The span of this attempt, if tracing is enabled. */
+  span: AttemptSpan | undefined;
+  readonly #timeouts: AttemptTimeouts;
+  /** The limits that this attempt counts against. */
+  capacities: readonly AttemptCapacity[] = [];
+  /** The latest early suspension request since the last message. It has no effect on the timeouts. */
+  earlyRequest: EarlySuspension | undefined;
+  /** Proposes the loss of the attempt. It must run after the pending messages have been proposed. */
+  proposeLoss: (() => void) | undefined;
+  /** Set if there are several partitions. */
+  barrier: EventBarrier | undefined;
+  /** True from an event until the next message that must wait for it. That message starts a new record. */
+  #followsEvent = false;
+  /** The records to propose, oldest first. */
+  readonly #pending: Pending[] = [];
+  #isOver = false;
+  /** Time of the last message in either direction. */
+  #lastActivity: number;
+  #suspendRequestedAt: number | undefined;
+  /** Time of the last timeout check that found pending messages. */
+  #lastPendingAt = Number.NEGATIVE_INFINITY;
+  #isAskedForSlot = false;
+
+  constructor(row: Readonly<Invocation>, meter: HandlerMeter, timeouts: AttemptTimeouts, now: number) {
+    this.id = row.id;
+    this.attempt = row.attempt;
+    this.target = row.target;
+    this.usesRestateSdk = usesRestateSdk(row);
+    if (this.usesRestateSdk)
+      this.#openSteps = new Set([...row.open].flatMap(([id, { kind }]) => (kind === "run" ? [id] : [])));
+    this.begun = now;
+    this.meter = meter;
+    this.#timeouts = timeouts;
+    this.#lastActivity = now;
+  }
+
+  /** Returns the attempt's invocation, or undefined if a record has ended the attempt. */
+  rowIn(tables: Tables): Readonly<Invocation> | undefined {
+    const row = tables.invocations.get(this.id);
+    return row?.status === "running" && row.attempt === this.attempt ? row : undefined;
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** True if one of Restate's SDKs may still be executing a step's function. */
+  get leavesSteps(): boolean {
+    return (this.#openSteps?.size ?? 0) > 0;
+  }
+
+  /** Ends the attempt. Later messages are ignored. */
+  end(): void {
+    this.#isOver = true;
+  }
+
+  /**
+   * Adds a message that counts as `bytes` for flow control. Returns true if no other message was pending, in which case the
+   * caller must request a flush.
+   */
+  add({ message, body }: EncodedMessage, bytes: number, now: number): boolean {
+    const last = this.#pending.at(-1);
+    const sent = { type: message.type, body, message };
+    const cost = ADDRESSED_COMMANDS.has(message.type) ? ADDRESSED_COMMAND_COST : 1;
+    const calls = message.type === MessageType.Call || message.type === MessageType.OneWayCall ? 1 : 0;
+    const startsRecord = this.#followsEvent && waitsForEvents(message);
+    if (startsRecord) this.#followsEvent = false;
+    else if (this.barrier !== undefined && isEmit(message)) this.#followsEvent = true;
+    if (last === undefined || startsRecord || last.cost + cost > RECORD_MESSAGES_MAX) {
+      this.#pending.push({ messages: [sent], bytes, cost, calls });
+    } else {
+      last.messages.push(sent);
+      last.bytes += bytes;
+      last.cost += cost;
+      last.calls += calls;
+    }
+    this.recordActivity(now);
+    if (message.type === MessageType.Run) this.#openSteps?.add(message.completionId);
+    if (message.type === MessageType.ProposeRunCompletion) this.#openSteps?.delete(message.completionId);
+    if (endsAttempt(message)) this.#isOver = true;
+    return last === undefined;
+  }
+
+  get hasPending(): boolean {
+    return this.#pending.length > 0;
+  }
+
+  /** True if the next record must not overtake the invocation's events. */
+  get waitsForEvents(): boolean {
+    return this.barrier !== undefined && this.#pending[0]?.messages.some(waitsForEvents) === true;
+  }
+
+  /** If the next record is a fan-out, the estimated number of messages that its callees will send. Otherwise, 0. */
+  get fanOutCost(): number {
+    const calls = this.#pending[0]?.calls ?? 0;
+    return calls < FAN_OUT_CALLS_MIN ? 0 : MESSAGES_PER_CALLEE * calls;
+  }
+
+  /** True if the start or the result of a step has not been proposed yet. */
+  get hasPendingStep(): boolean {
+    return this.#pending.some(({ messages }) =>
+      messages.some(({ type }) => type === MessageType.Run || type === MessageType.ProposeRunCompletion),
+    );
+  }
+
+  discardPending(): void {
+    this.#pending.length = 0;
+  }
+
+  /** Returns the time since the last message, in ms. */
+  silentMs(now: number): number {
+    return now - this.#lastActivity;
+  }
+
+  recordActivity(now: number): void {
+    this.earlyRequest = undefined;
+    this.#lastActivity = now;
+  }
+
+  /** Returns a record with the oldest pending messages, the failures among them, and their size for flow control. */
+  take(childIdOf: (message: SdkMessage) => string | undefined):
+    | {
+        readonly record: MessagesRecord;
+        readonly failures: readonly FailureMessage[];
+        readonly bytes: number;
+      }
+    | undefined {
+    const pending = this.#pending.shift();
+    if (pending === undefined) return undefined;
+    const { messages, bytes } = pending;
+    const childIds: string[] = [];
+    let failures = NO_FAILURES;
+    for (const { message } of messages) {
+      const childId = childIdOf(message);
+      if (childId !== undefined) childIds.push(childId);
+      if (message.type === MessageType.Error || message.type === MessageType.RunAttemptFailed)
+        failures = [...failures, message];
+    }
+    const { id, attempt } = this;
+    return { record: { kind: "attempt-messages", id, attempt, messages, childIds }, failures, bytes };
+  }
+
+  /**
+   * Checks the attempt's timeouts. If the inactivity timeout passes without a message, the handler is asked to suspend. If
+   * the abort timeout then also passes, the attempt is aborted. If `timeoutMs` is shorter than the inactivity timeout, the
+   * suspend request is sent earlier, but the time of the abort does not change.
+   *
+   * Pending messages restart the abort timeout, because the handler may be waiting for the server to acknowledge them.
+   */
+  checkTimeouts(now: number, timeoutMs: number): TimeoutAction {
+    if (this.#isOver) return "none";
+    if (this.hasPending) this.#lastPendingAt = now;
+    if (this.#suspendRequestedAt === undefined) {
+      const silentMs = this.silentMs(now);
+      const { inactivityTimeoutMs, abortTimeoutMs } = this.#timeouts;
+      const isInactive = silentMs >= inactivityTimeoutMs;
+      if (!isInactive && (silentMs < timeoutMs || this.#isAskedForSlot)) return "none";
+      // The handler cannot suspend before its step ends, so postponing the request costs nothing.
+      if (this.#openSteps !== undefined && this.session?.mustStayOpen?.(this.#openSteps) === true)
+        return silentMs < inactivityTimeoutMs + abortTimeoutMs ? "none" : "abort";
+      if (isInactive) this.#suspendRequestedAt = now;
+      this.#isAskedForSlot = true;
+      return "request-suspend";
+    }
+    const since = Math.max(this.#suspendRequestedAt, this.#lastActivity, this.#lastPendingAt);
+    return now - since < this.#timeouts.abortTimeoutMs ? "none" : "abort";
+  }
+
+  get timeouts(): AttemptTimeouts {
+    return this.#timeouts;
+  }
+}
+
+export function attemptOutcome({ type }: SdkMessage): AttemptOutcome {
+  if (type === MessageType.Error) return "failed";
+  return type === MessageType.Suspension ? "suspended" : "completed";
+}

@@ -1,0 +1,81 @@
+/** The transport for handlers that run in the engine's own process. It passes message objects directly, without a socket. */
+
+import type { JournalEntry } from "@holdfast/engine";
+import {
+  decodeMessage,
+  encodeMessage,
+  MessageType,
+  STRICT_CANCEL_UNSUPPORTED,
+  type EngineMessage,
+  type HandlerEndpoint,
+  type SdkMessage,
+  type StartMessage,
+} from "@holdfast/protocol";
+
+import { unsendableSession, type Session, type SessionListener, type Transport } from "./transport.ts";
+
+export class InProcessTransport implements Transport {
+  readonly #endpoint: HandlerEndpoint;
+  readonly #messageBytesMax: number;
+  readonly isReachable = true;
+  readonly streamsJournal = true;
+
+  constructor(endpoint: HandlerEndpoint, messageBytesMax: number) {
+    this.#endpoint = endpoint;
+    this.#messageBytesMax = messageBytesMax;
+  }
+
+  /** Does nothing, because messages are delivered immediately. */
+  send(): void {}
+
+  open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): Session {
+    // The services may come from an older copy of the package.
+    if (start.isStrict === true && this.#endpoint.manifest.takesFailures !== true)
+      return unsendableSession(listener, "protocol-violation", STRICT_CANCEL_UNSUPPORTED.message);
+    let isOver = false;
+    const sdk = this.#endpoint.open(start, {
+      receive: (message) => {
+        if (isOver) return;
+        const body = encodeMessage(message);
+        if (body.length > this.#messageBytesMax) {
+          isOver = true;
+          sdk.abort("message too large");
+          const reason = `A message of ${body.length} bytes exceeds the limit session.messageBytesMax (${this.#messageBytesMax})`;
+          listener.onLost("message-too-large", reason, true);
+          return;
+        }
+        // Decode the encoded message instead of passing on the original object, which may differ from its encoding. The
+        // state machine must see exactly what a replay will read from the log.
+        listener.onMessage(decodeMessage(message.type, body) as SdkMessage, body);
+      },
+      closed: (reason) => {
+        if (isOver) return;
+        isOver = true;
+        listener.onLost("connection-lost", reason, true);
+      },
+    });
+    for (const entry of journal) sdk.receive(decode(entry));
+    return {
+      deliver: (entry) => sdk.receive(decode(entry)),
+      ackRun: (completionId) => sdk.receive({ type: MessageType.RunAck, completionId }),
+      requestSuspend: (drains) =>
+        sdk.receive({ type: MessageType.SuspendRequest, ...(drains === true ? { drains } : {}) }),
+      suspendEarly: (early) => sdk.receive({ type: MessageType.SuspendRequest, early }),
+      askAwaited: () => {
+        sdk.receive({ type: MessageType.AwaitingRequest });
+        return !isOver;
+      },
+      abort: (reason) => {
+        isOver = true;
+        sdk.abort(reason);
+      },
+      consumed: () => {},
+    };
+  }
+
+  close(): void {}
+}
+
+function decode(entry: JournalEntry): EngineMessage {
+  return decodeMessage(entry.type, entry.body) as EngineMessage;
+}

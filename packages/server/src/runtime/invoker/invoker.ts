@@ -1,0 +1,694 @@
+/**
+ * Runs attempts. The invoker applies the state machine's effects to handlers and proposes the handlers' messages as records.
+ *
+ * All state here is volatile. If the process dies, every running invocation gets a new attempt. The state machine rejects
+ * messages from old sessions, because their attempt number is out of date.
+ */
+
+import {
+  countCapacityWaiters,
+  type DeliverEffect,
+  DEPLOYMENT_UNAVAILABLE,
+  type Effect,
+  findPauseRules,
+  type Invocation,
+  isAnyWaitingForSlot,
+  isCancelSignal,
+  isMetered,
+  isUndoing,
+  openSteps,
+  type RecordBody,
+  type StartAttemptEffect,
+  type Tables,
+  usesRestateSdk,
+  withListItems,
+} from "@holdfast/engine";
+import {
+  ABORT_HANDOVER,
+  ABORT_KILLED,
+  ABORT_TIMEOUT,
+  type AwaitingSet,
+  errorMessage,
+  HighChurnMap,
+  MessageType,
+} from "@holdfast/protocol";
+
+import type { AttemptOutcome, BodyProcessor, Clock, HandlerMeters } from "../../base/index.ts";
+import type { EngineClock } from "../processor/engine-clock.ts";
+import { type EventBarrier, isEmit } from "../processor/event-barrier.ts";
+import type { InvocationIds } from "../processor/invocation-ids.ts";
+import type { AttemptEffects } from "../processor/processor.ts";
+import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
+import type { FailureListener } from "./attempt-failure.ts";
+import {
+  isOnlyWaiting,
+  LOSSES_PAUSE_MS,
+  LOSSES_PER_TICK,
+  publicLossCode,
+  sessionLoss,
+  timeoutLoss,
+  type AttemptLoss,
+} from "./attempt-loss.ts";
+import { attemptOutcome, AttemptSession, type FailureMessage } from "./attempt-session.ts";
+import { AttemptWatch } from "./attempt-watch.ts";
+import { AWAITED_SLOT_IDLE_MS } from "./awaited-slot.ts";
+import { truncateFailure, type EncodedMessage } from "./bounded-failure.ts";
+import { childIdOf } from "./child-id.ts";
+import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
+import { DigestingListener } from "./digesting-listener.ts";
+import { AttemptCapacity } from "./early-suspension.ts";
+import { toEngineTime } from "./engine-time.ts";
+import { logFailure, logHandlerFailure } from "./failure-reports.ts";
+import { idleAttemptIds } from "./idle-attempts.ts";
+import { replaceVerdict, waitIfIncompatible, type WasCodeReplaced } from "./incompatible-code.ts";
+import { JournalBudget } from "./journal-budget.ts";
+import { KeyCooldowns } from "./key-cooldowns.ts";
+import { SessionOpener } from "./session-opener.ts";
+import { TickQueue } from "./tick-queue.ts";
+import type { NoTransport, Session, SessionListener, Transport } from "./transport.ts";
+import { WaitQueries } from "./wait-queries.ts";
+
+// Waits for a moment at which a leader can hand over without interrupting a step.
+
+/** The polling interval, and the idle time after which an attempt without a running step is asked to suspend, in ms. */
+const [POLL_MS, IDLE_MS] = [10, 500];
+
+/** Returns true as soon as no step is running. Returns false after `ms`, or immediately if a step has already taken that long. */
+async function waitForSteps(
+  attempts: { values(): Iterable<AttemptSession> },
+  watch: AttemptWatch,
+  clock: Pick<Clock, "elapsed" | "after">,
+  ms: number,
+): Promise<boolean> {
+  const asked = new Set<AttemptSession>();
+  for (const deadline = clock.elapsed() + ms; clock.elapsed() < deadline;) {
+    // Other transports may report a step only after it has ended, so their attempts must end or suspend.
+    const busy = Array.from(attempts.values()).filter(
+      (each) => !each.handsOver || watch.isExecutingStep(each),
+    );
+    if (busy.length === 0) return true;
+    for (const attempt of busy) {
+      const silentMs = attempt.silentMs(clock.elapsed());
+      if (watch.isExecutingStep(attempt)) {
+        if (silentMs >= ms) return false;
+      } else if (silentMs >= IDLE_MS && !asked.has(attempt)) {
+        asked.add(attempt);
+        attempt.session?.requestSuspend();
+      }
+    }
+    await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
+  }
+  return false;
+}
+
+// The dependencies and limits of the invoker.
+
+type InvokerOptions = {
+  readonly clock: EngineClock;
+  readonly tables: Tables;
+  readonly bodies: BodyProcessor;
+  readonly ids: InvocationIds;
+  readonly meters: HandlerMeters;
+  /** The maximum number of concurrent attempts. Further attempts wait in the order in which they became due. */
+  readonly attemptsMax: number;
+  /** See `JournalBudget`. */
+  readonly journalBudgetBytes: number;
+  /** Throws if the record cannot be encoded. */
+  readonly submit: (body: RecordBody, done: () => void) => void;
+  /** Requests a call to `flush` at the end of the current tick. */
+  readonly requestTick: () => void;
+  /** Returns the position up to which the log is durable. */
+  readonly position: () => number;
+  /** Calls `act` once it is certain that no other process has taken over. Waits only if the log is shared. */
+  readonly whenLeading: (act: () => void) => void;
+  /** Returns the transport for a deployment, or the reason why there is none. */
+  readonly transportFor: (deployment: string) => Transport | NoTransport;
+  /** Returns undefined if there is only one partition. */
+  readonly eventBarrier?: () => EventBarrier | undefined;
+  readonly onDeploymentsChanged: () => void;
+  /** Flushes the buffered messages of every transport. */
+  readonly sendOnWires: () => void;
+  /** Undefined if tracing is off. */
+  readonly tracer: InvocationTracer | undefined;
+  /** Undefined if failures are not logged. */
+  readonly failureLog: FailureListener | undefined;
+  readonly hadOtherCode?: WasCodeReplaced | undefined;
+};
+
+/** The number of messages after which a tick proposes no further record. */
+const MESSAGES_PER_TICK = 250;
+/** The time budget for proposing records in one tick, in ms. It matters if messages are slow, as in unoptimized code. */
+const MESSAGES_MS_PER_TICK = 8;
+/** Reading and decoding a stored row takes as long as applying this many messages to rows that are in memory. */
+const MESSAGES_PER_STORE_READ = 3;
+
+/** The interval at which draining attempts are polled. */
+const DRAIN_POLL_MS = 10;
+/** The idle time after which a drain stops waiting for an attempt that has no running step. */
+const DRAIN_SILENCE_MS = 500;
+
+/** How long a graceful shutdown waits for running steps, in milliseconds. */
+export type DrainTimes = {
+  readonly ms: number;
+  /** The timeout for steps that can be handed over to the next server. */
+  readonly handOverMs: number;
+};
+
+export class Invoker implements AttemptEffects {
+  readonly #options: InvokerOptions;
+  readonly #attempts = new HighChurnMap<string, AttemptSession>();
+  /** Attempts with messages or a loss to propose, grouped by the meter of their handler. */
+  readonly #dirty: TickQueue<AttemptSession>;
+  /** Attempts whose messages need several records. Each rejoins `#dirty` once its previous record is durable. */
+  readonly #continued = new Set<AttemptSession>();
+  /** The latest attempt of each invocation that has messages or a loss to propose. The attempt may have ended. */
+  readonly #unrecorded = new HighChurnMap<string, AttemptSession>();
+  readonly #opener: SessionOpener;
+  readonly #watch: AttemptWatch;
+  readonly #capacity: AttemptCapacity;
+  /** The limits that apply to the attempts on each transport. */
+  readonly #capacities = new WeakMap<Transport, readonly AttemptCapacity[]>();
+  /** Attempts that are waiting because of `attemptsMax` or `KeyCooldowns`. */
+  readonly #waiting = new DelayedAttempts();
+  readonly #budget: JournalBudget;
+  /** Attempts that are waiting for `#budget`. They are not in `#waiting`, which is searched whenever an attempt ends. */
+  readonly #waitingForBudget = new DelayedAttempts();
+  #areLossesPaused = false;
+  #isDraining = false;
+  #isQuiescing = false;
+  /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
+  #limits: Tables["limits"] | undefined;
+  #closed = false;
+  readonly #awaited: WaitQueries;
+  readonly #cooldowns: KeyCooldowns;
+  /** Lost sessions enter `#dirty` gradually, so that they do not delay the messages of other attempts. */
+  readonly #losses: TickQueue<() => void>;
+
+  constructor(options: InvokerOptions) {
+    this.#options = options;
+    const { requestTick } = options;
+    const submitNext = (attempt: AttemptSession): number =>
+      this.#isHeld(attempt) ? 1 : this.#submitNext(attempt);
+    this.#dirty = new TickQueue(MESSAGES_PER_TICK, submitNext, requestTick, (each) => each.fanOutCost);
+    const handleLoss = (handle: () => void): number => {
+      handle();
+      return 1;
+    };
+    this.#losses = new TickQueue(LOSSES_PER_TICK, handleLoss, requestTick);
+    this.#opener = new SessionOpener(options);
+    this.#watch = new AttemptWatch(this.#attempts, {
+      ...options,
+      onTimeout: (attempt) => this.#abortOverdue(attempt),
+    });
+    this.#capacity = new AttemptCapacity(() => options.attemptsMax);
+    this.#budget = new JournalBudget({
+      clock: options.clock,
+      tables: options.tables,
+      bytesMax: options.journalBudgetBytes,
+      isExecutingStep: (attempt) => this.#watch.isExecutingStep(attempt),
+      onChecked: () => {
+        this.#makeRoom();
+        if (this.#waitingForBudget.size > 0) this.#budget.scheduleCheck();
+      },
+    });
+    this.#awaited = new WaitQueries(options.clock);
+    this.#cooldowns = new KeyCooldowns(options.clock, () => this.#makeRoom());
+  }
+
+  get runningCount(): number {
+    return this.#attempts.size;
+  }
+
+  /** True if messages or losses have not been proposed yet. Their attempts may have ended already. */
+  get isRecording(): boolean {
+    // A replay reproduces all messages that the event barrier holds, except for the results of steps.
+    return !this.#dirty.isEmpty || this.#continued.size > 0 || this.idsWithUnrecordedSteps().length > 0;
+  }
+
+  idsWithUnrecordedSteps(): string[] {
+    return Array.from(this.#unrecorded.values()).flatMap((each) => (each.hasPendingStep ? [each.id] : []));
+  }
+
+  /** See `EngineAccess.askWhatFor`. */
+  awaited(
+    ids = idleAttemptIds(this.#attempts.values(), this.#options.clock.elapsed()),
+  ): Promise<ReadonlyMap<string, AwaitingSet>> {
+    const { tables } = this.#options;
+    const tellsIt = (id: string): boolean => {
+      const row = tables.invocations.get(id);
+      const deployment = tables.deployments.get(row?.deployment ?? "");
+      return row !== undefined && (usesRestateSdk(row) || deployment?.manifest.tellsAwaited === true);
+    };
+    return this.#awaited.ask(ids.filter(tellsIt).flatMap((id) => this.#attempts.get(id) ?? []));
+  }
+
+  askToSuspend(id: string, drains = false): void {
+    this.#attempts.get(id)?.session?.requestSuspend(drains);
+  }
+
+  /** The number of attempts held back by `attemptsMax`. It is 0 while fewer attempts than that are running. */
+  get waitingCount(): number {
+    return this.#attempts.size >= this.#options.attemptsMax
+      ? this.#waiting.size + countCapacityWaiters(this.#options.tables)
+      : 0;
+  }
+
+  /** Returns true if any attempt is executing a step. Waiting to retry a step does not count. */
+  isExecutingSteps(): boolean {
+    for (const attempt of this.#attempts.values()) if (this.#watch.isExecutingStep(attempt)) return true;
+    return false;
+  }
+
+  perform(effect: Effect): void {
+    if (this.#closed) return;
+    switch (effect.kind) {
+      case "start-attempt":
+        if (!this.#hasCapacity() || this.#isCoolingDown(effect.id)) this.#waiting.add(effect);
+        else this.#start(effect);
+        return;
+      case "deliver":
+        this.#deliver(effect);
+        return;
+      case "ack-run":
+        if (effect.drains === true) this.#session(effect.id, effect.attempt)?.requestSuspend(true);
+        this.#session(effect.id, effect.attempt)?.ackRun(effect.completionId, effect.entry);
+        return;
+      case "abort-attempt":
+        this.#abort(effect.id, effect.attempt, effect.reason);
+        if (effect.refusal !== undefined) {
+          const { attempt, refusal: code, reason: message } = effect;
+          logFailure(this.#options, effect.id, { attempt, by: "engine", code, message, step: "" });
+        }
+        return;
+      case "deployments-changed":
+        this.#options.onDeploymentsChanged();
+        return;
+      default:
+    }
+  }
+
+  #deliver(effect: DeliverEffect): void {
+    if (this.#waiting.hold(effect) || this.#waitingForBudget.hold(effect)) return;
+    const session = this.#session(effect.id, effect.attempt);
+    const { tables } = this.#options;
+    // A later record may have removed the journal, and with it the lists that the journal has read.
+    if (effect.entry.type !== MessageType.ReadListCompletion) session?.deliver(effect.entry);
+    else if (this.#attempts.get(effect.id)?.rowIn(tables) !== undefined)
+      session?.deliver(withListItems(tables, effect.entry, true));
+    // A cancel does not interrupt an undo that is running after a failure.
+    if (!isCancelSignal(effect.entry)) return;
+    const row = tables.invocations.get(effect.id);
+    if (row === undefined || !isUndoing(row)) session?.interrupt?.();
+  }
+
+  #session(id: string, attempt: number): Session | undefined {
+    const running = this.#attempts.get(id);
+    if (running === undefined || running.attempt !== attempt) return undefined;
+    running.recordActivity(this.#options.clock.elapsed());
+    return running.session;
+  }
+
+  #start(effect: StartAttemptEffect): void {
+    // Start no attempts during a drain. The invocation stays "running", so the next server process starts the attempt.
+    if (this.#isDraining) return;
+    const { tables, clock, meters } = this.#options;
+    const row = tables.invocations.get(effect.id);
+    // A later record may already have ended the attempt. That record's effects are performed next.
+    if (row === undefined || row.status !== "running" || row.attempt !== effect.attempt) return;
+    if (this.#budget.mustWait(row)) {
+      this.#waitingForBudget.add(effect);
+      this.#budget.scheduleCheck();
+      return;
+    }
+    const transport = this.#transportTo(effect.deployment, row);
+    if ("isGone" in transport) {
+      meters.of(row.target).attempts.lost += 1;
+      this.#options.tracer?.attempt(row, tables.journal(row, 1)[0]).failed(transport.reason);
+      this.#lose(effect.id, effect.attempt, {
+        code: transport.isGone ? "deployment-not-found" : DEPLOYMENT_UNAVAILABLE,
+        message: transport.reason,
+        counted: false,
+        pause: transport.isGone,
+      });
+      return;
+    }
+    const timeouts = tables.handlerSettings(effect.deployment, row.target.service, row.target.handler);
+    const attempt = new AttemptSession(row, meters.of(row.target), timeouts, clock.elapsed());
+    attempt.barrier = this.#options.eventBarrier?.();
+    attempt.barrier?.attemptStarted(row);
+    this.#budget.reserve(attempt, row);
+    attempt.handsOver = transport.handsOver === true;
+    this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt started");
+    this.#attempts.set(effect.id, attempt);
+    attempt.capacities = this.#capacitiesOf(transport);
+    for (const capacity of attempt.capacities) capacity.used += 1;
+    effect.start.fence = this.#options.position();
+    attempt.isMetered = row.hasSlot && isMetered(tables, row.target);
+    if (attempt.isMetered) effect.start.isMetered = true;
+    attempt.listener = new DigestingListener(this.#options, this.#listener(attempt, transport));
+    attempt.session = this.#opener.open(attempt, transport, row, effect, attempt.listener);
+    // With a timeout of 0, the handler suspends at its first wait.
+    if (timeouts.inactivityTimeoutMs === 0) attempt.session.requestSuspend();
+    if (isHeldByPause(this.#options.tables, attempt.id)) attempt.session?.requestSuspend(true);
+    this.#watch.checkWithin(timeouts.inactivityTimeoutMs);
+    this.#watch.checkIfShort(attempt);
+  }
+
+  #capacitiesOf(transport: Transport): readonly AttemptCapacity[] {
+    let capacities = this.#capacities.get(transport);
+    if (capacities === undefined) {
+      capacities = [this.#capacity, new AttemptCapacity(() => transport.sessionsMax)];
+      this.#capacities.set(transport, capacities);
+    }
+    return capacities;
+  }
+
+  #transportTo(deployment: string | undefined, { target }: Readonly<Invocation>): Transport | NoTransport {
+    if (deployment !== undefined) return this.#options.transportFor(deployment);
+    return { isGone: false, reason: `No deployment serves ${target.service}/${target.handler}` };
+  }
+
+  #listener(attempt: AttemptSession, transport: Transport): SessionListener {
+    return {
+      onMessage: (message, body, bytes = body.length) => this.#receive(attempt, { message, body }, bytes),
+      onLost: (...report) => {
+        // Check this now, because the wait can end while the loss is queued.
+        const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id));
+        this.#losses.add(() => {
+          if (attempt.isOver) return;
+          const loss = sessionLoss(wasWaiting, transport, report);
+          attempt.end();
+          this.#count(attempt, "lost");
+          attempt.span?.failed(loss.message);
+          this.#remove(attempt);
+          if (this.#isDraining) return;
+          this.#loseAfterMessages(attempt, loss, loss.pause ? "engine" : "connection");
+        }, attempt.meter);
+      },
+    };
+  }
+
+  #receive(attempt: AttemptSession, { message, body }: EncodedMessage, bytes: number): void {
+    if (attempt.isOver || this.#closed) return;
+    if (message.type === MessageType.Awaiting) {
+      this.#awaited.tell(attempt, message);
+      attempt.session?.consumed(bytes);
+      return;
+    }
+    const { clock, tables } = this.#options;
+    attempt.meter.received(message);
+    const bounded = truncateFailure(message, body);
+    const sent = waitIfIncompatible(
+      tables,
+      this.#options.hadOtherCode,
+      attempt.id,
+      toEngineTime(attempt.isStrict ? replaceVerdict(bounded) : bounded, clock),
+    );
+    if (attempt.add(sent, bytes, clock.elapsed())) this.#markDirty(attempt);
+    if (!attempt.isOver) return;
+    if (message.type === MessageType.End && attempt.leavesSteps) this.#cooldowns.add(attempt.target);
+    this.#count(attempt, attemptOutcome(message));
+    attempt.span?.ended(sent.message);
+    this.#remove(attempt);
+  }
+
+  #markDirty(attempt: AttemptSession): void {
+    this.#unrecorded.set(attempt.id, attempt);
+    this.#dirty.add(attempt, attempt.meter);
+  }
+
+  /** Proposes an attempt's messages up to its latest step, regardless of the tick's budget. Returns false if a step is held. */
+  flushAttempt(id: string): boolean {
+    this.#attempts.get(id)?.listener?.flush();
+    const attempt = this.#unrecorded.get(id);
+    if (attempt === undefined) return true;
+    do {
+      if (this.#isHeld(attempt)) return !attempt.hasPendingStep;
+      this.#submitNext(attempt);
+    } while (attempt.hasPendingStep);
+    return true;
+  }
+
+  #handleLosses(): void {
+    this.#losses.run();
+    this.#areLossesPaused = !this.#losses.isEmpty && !this.#closed;
+    if (this.#areLossesPaused) this.#options.clock.after(LOSSES_PAUSE_MS, () => this.#handleLosses());
+  }
+
+  flush(): void {
+    if (!this.#areLossesPaused) this.#handleLosses();
+    if (!this.#dirty.isEmpty) {
+      const { clock } = this.#options;
+      const deadline = clock.elapsed() + MESSAGES_MS_PER_TICK;
+      this.#dirty.run(() => clock.elapsed() >= deadline);
+    }
+    this.#opener.flush();
+    if (this.#options.tables.limits !== this.#limits) this.#followRules();
+    // An invocation may have started waiting for a concurrency slot in this tick, which requires more frequent checks.
+    if (!this.#closed && isAnyWaitingForSlot(this.#options.tables))
+      this.#watch.checkWithin(AWAITED_SLOT_IDLE_MS);
+  }
+
+  /** Asks the attempts that are affected by a pause to finish their running steps and start no new ones. */
+  #followRules(): void {
+    const { tables } = this.#options;
+    this.#limits = tables.limits;
+    if (!tables.limits.hasPauses) return;
+    this.#watch.scan(({ id, session }) => {
+      if (isHeldByPause(tables, id)) session?.requestSuspend(true);
+    });
+  }
+
+  /** Returns true if the attempt's next record must wait for the event barrier. The attempt then rejoins `#dirty` later. */
+  #isHeld(attempt: AttemptSession): boolean {
+    if (!attempt.waitsForEvents) return false;
+    const retry = (): void => (this.#closed ? undefined : this.#dirty.add(attempt, attempt.meter));
+    return attempt.barrier?.holds(attempt.id, retry) === true;
+  }
+
+  /** Proposes the next record of an attempt, and its loss if no messages remain. Returns the cost, in messages. */
+  #submitNext(attempt: AttemptSession): number {
+    const { tables } = this.#options;
+    const readsBefore = tables.storeReads;
+    const count = this.#submitMessages(attempt) + MESSAGES_PER_STORE_READ * (tables.storeReads - readsBefore);
+    if (attempt.hasPending) return count;
+    if (this.#unrecorded.get(attempt.id) === attempt) this.#unrecorded.delete(attempt.id);
+    const { proposeLoss } = attempt;
+    if (proposeLoss === undefined) return count;
+    attempt.proposeLoss = undefined;
+    proposeLoss();
+    return count + 1;
+  }
+
+  #submitMessages(attempt: AttemptSession): number {
+    const taken = attempt.take((message) => childIdOf(message, this.#options, attempt.id));
+    if (taken === undefined) return 0;
+    const called = attempt.span?.calls(taken.record.childIds);
+    // Waiting for durability keeps the records in separate batches, so their effects are spread over ticks too.
+    const continues = attempt.hasPending;
+    try {
+      this.#options.submit(taken.record, () => {
+        attempt.session?.consumed(taken.bytes);
+        called?.();
+        if (continues && this.#continued.delete(attempt) && !this.#closed)
+          this.#dirty.add(attempt, attempt.meter);
+      });
+      if (attempt.barrier !== undefined && taken.record.messages.some(isEmit))
+        attempt.barrier.emitted(attempt.id);
+      if (continues) this.#continued.add(attempt);
+      if (continues && attempt.rowIn(this.#options.tables) === undefined) attempt.discardPending();
+      this.#watch.checkIfShort(attempt);
+      for (const failure of taken.failures) logHandlerFailure(this.#options, attempt, failure);
+      if (!attempt.isMetered && mustRequeueRetry(this.#options.tables, attempt.id, taken.failures))
+        attempt.session?.requestSuspend(true);
+    } catch (error) {
+      this.#abortUnrecordable(attempt, error);
+    }
+    return taken.record.messages.length;
+  }
+
+  /** Aborts an attempt whose messages cannot be recorded, because its later messages would depend on them. */
+  #abortUnrecordable(attempt: AttemptSession, error: unknown): void {
+    const message = `A message from the handler was rejected: ${errorMessage(error)}`;
+    this.#cutOff(attempt, message);
+    attempt.discardPending();
+    // A retry would fail in the same way, because the same code would send the same message.
+    this.#lose(attempt.id, attempt.attempt, {
+      code: "protocol-violation",
+      message,
+      counted: true,
+      pause: true,
+    });
+  }
+
+  send(): void {
+    this.#options.sendOnWires();
+  }
+
+  #abort(id: string, number: number, reason: string): void {
+    this.#waiting.remove(id, number);
+    this.#waitingForBudget.remove(id, number);
+    const attempt = this.#attempts.get(id);
+    if (attempt === undefined || attempt.attempt !== number) return;
+    if (reason === ABORT_KILLED && attempt.leavesSteps) this.#cooldowns.add(attempt.target);
+    this.#cutOff(attempt, reason);
+  }
+
+  #cutOff(attempt: AttemptSession, reason: string): void {
+    // If the attempt had already ended, it was counted and its span was reported then.
+    if (!attempt.isOver) {
+      this.#count(attempt, "aborted");
+      attempt.span?.failed(reason);
+    }
+    attempt.end();
+    attempt.session?.abort(reason);
+    this.#remove(attempt);
+  }
+
+  /** The attempt's earlier messages are still valid and must be recorded before the loss. */
+  #loseAfterMessages(attempt: AttemptSession, loss: AttemptLoss, by?: "connection" | "engine"): void {
+    attempt.proposeLoss = () => this.#lose(attempt.id, attempt.attempt, loss, by);
+    if (!attempt.hasPending) this.#markDirty(attempt);
+  }
+
+  #lose(id: string, attempt: number, loss: AttemptLoss, by: "connection" | "engine" = "engine"): void {
+    if (this.#closed) return;
+    this.#options.submit({ kind: "attempt-lost", id, attempt, retryDelayMs: -1, ...loss }, () => {});
+    logFailure(this.#options, id, {
+      attempt,
+      by,
+      code: publicLossCode(loss),
+      message: loss.message,
+      step: "",
+    });
+  }
+
+  #count({ meter, begun }: AttemptSession, outcome: AttemptOutcome): void {
+    meter.attemptEnded(outcome, this.#options.clock.elapsed() - begun);
+  }
+
+  #remove(attempt: AttemptSession): void {
+    this.#awaited.tell(attempt, undefined);
+    this.#budget.release(attempt);
+    if (this.#attempts.get(attempt.id) === attempt) {
+      this.#attempts.delete(attempt.id);
+      for (const capacity of attempt.capacities) capacity.used -= 1;
+    }
+    this.#makeRoom();
+  }
+
+  #isCoolingDown(id: string): boolean {
+    const row = this.#cooldowns.isEmpty ? undefined : this.#options.tables.invocations.get(id);
+    return row !== undefined && this.#cooldowns.has(row.target);
+  }
+
+  #makeRoom(): void {
+    // Confirm leadership before starting attempts, because the process may have been frozen for a long time while they were
+    // waiting.
+    if (this.#waitingForBudget.size > 0 && !this.#budget.isExhausted)
+      this.#options.whenLeading(() => this.#startWithinBudget());
+    if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());
+  }
+
+  #hasCapacity(): boolean {
+    return this.#attempts.size < this.#options.attemptsMax && !this.#isQuiescing;
+  }
+
+  #startWaiting(): void {
+    const hasCapacity = (): boolean => this.#hasCapacity();
+    for (const delayed of this.#waiting.take(hasCapacity, (id) => this.#isCoolingDown(id)))
+      this.#startDelayed(delayed);
+  }
+
+  #startWithinBudget(): void {
+    const hasCapacity = (): boolean => this.#hasCapacity() && !this.#budget.isExhausted;
+    for (const delayed of this.#waitingForBudget.take(hasCapacity)) this.#startDelayed(delayed);
+  }
+
+  #startDelayed({ effect, missed }: DelayedAttempt): void {
+    this.#start(effect);
+    for (const delivery of missed) this.#deliver(delivery);
+  }
+
+  #abortOverdue(attempt: AttemptSession): void {
+    this.#abort(attempt.id, attempt.attempt, ABORT_TIMEOUT);
+    const row = this.#options.tables.invocations.get(attempt.id);
+    const [step] = row === undefined ? [] : openSteps(row);
+    this.#loseAfterMessages(attempt, timeoutLoss(step, attempt.timeouts.abortTimeoutMs));
+  }
+
+  /**
+   * Delays new attempts for up to `ms`, until no step is running. If it returns true, they stay delayed, and the caller must
+   * close the engine. Otherwise, work continues and no step was interrupted.
+   */
+  async quiesce(ms: number): Promise<boolean> {
+    this.#isQuiescing = true;
+    if (await waitForSteps(this.#attempts, this.#watch, this.#options.clock, ms)) return true;
+    this.#isQuiescing = false;
+    if (!this.#closed) this.#makeRoom();
+    return false;
+  }
+
+  /**
+   * Stops starting attempts and lets in-flight attempts finish their running steps. Call `close` after the promise resolves.
+   * `goesOn` is called on every poll and returns false if results can no longer be recorded.
+   */
+  async drain({ ms, handOverMs }: DrainTimes, goesOn: () => boolean): Promise<void> {
+    if (this.#closed) return;
+    const { clock } = this.#options;
+    this.#isDraining = true;
+    const began = clock.elapsed();
+    for (const attempt of this.#attempts.values()) {
+      attempt.recordActivity(began);
+      attempt.session?.requestSuspend(true);
+    }
+    const isRecording = (): boolean => this.isRecording && clock.elapsed() - began < ms;
+    const isAwaited = (attempt: AttemptSession): boolean => {
+      const now = clock.elapsed();
+      if (now - began >= (attempt.handsOver ? handOverMs : ms)) return false;
+      return attempt.silentMs(now) < DRAIN_SILENCE_MS || this.#watch.isExecutingStep(attempt);
+    };
+    while (goesOn()) {
+      // A step's messages may be waiting for the digest of an earlier call.
+      for (const attempt of this.#attempts.values()) attempt.listener?.flush();
+      if (!isRecording() && !Array.from(this.#attempts.values()).some(isAwaited)) break;
+      await new Promise<void>((resolve) => void clock.after(DRAIN_POLL_MS, resolve));
+    }
+    // The last attempt may have ended in this tick, and closing without a flush would drop its results.
+    if (goesOn()) this.flush();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#cooldowns.close();
+    this.#budget.close();
+    this.#waitingForBudget.clear();
+    this.#watch.close();
+    for (const attempt of this.#attempts.values()) {
+      attempt.end();
+      attempt.span?.failed("The engine is shutting down");
+      attempt.session?.abort(
+        this.#isDraining && attempt.handsOver ? ABORT_HANDOVER : "The engine is shutting down",
+      );
+    }
+    this.#attempts.clear();
+  }
+}
+
+// Finds attempts that must end early so that a rate limit or pause applies to the handler's next action.
+
+/**
+ * Returns true if a step has failed and the SDK would retry it within the same attempt, bypassing the rate limit. The caller
+ * then drains the attempt, which defers the retry to the next attempt. This is needed only for attempts that started before
+ * the rate limit was set, because later attempts start with `isMetered` set.
+ */
+function mustRequeueRetry(tables: Tables, id: string, failures: readonly FailureMessage[]): boolean {
+  if (failures.length === 0 || failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;
+  const row = tables.invocations.get(id);
+  return row?.status === "running" && isMetered(tables, row.target);
+}
+
+function isHeldByPause(tables: Tables, id: string): boolean {
+  const row = tables.limits.hasPauses ? tables.invocations.get(id) : undefined;
+  return row !== undefined && findPauseRules(tables, row.target).length > 0;
+}

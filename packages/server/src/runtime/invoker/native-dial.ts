@@ -1,0 +1,160 @@
+/** Opens native transport connections with an HTTP upgrade request. */
+
+import { randomBytes } from "node:crypto";
+import { request as httpRequest, type ClientRequest, type IncomingMessage } from "node:http";
+import { request as httpsRequest } from "node:https";
+import type { Socket } from "node:net";
+
+import {
+  CHANNEL_HEADER,
+  encodeBase64Url,
+  errorMessage,
+  HoldfastError,
+  INSTANCE_HEADER,
+  NATIVE_TRANSPORT_PATH,
+  NATIVE_UPGRADE_TOKEN,
+  explainTlsError,
+} from "@holdfast/protocol";
+
+import type { ByteSocket } from "../../base/index.ts";
+import type { ChannelSealer } from "./channel-sealer.ts";
+import type { EndpointAddresses } from "./endpoint-address.ts";
+import { authorityOf, type RequestSigner, type SignedUpgrade } from "./request-signer.ts";
+
+const CONNECT_TIMEOUT_MS = 10_000;
+const OWN_INSTANCE = encodeBase64Url(randomBytes(16));
+const INSTANCE = /^[A-Za-z0-9_-]{1,64}$/;
+
+export type DialTarget = {
+  readonly url: string;
+  /** The headers to send with the upgrade request. */
+  readonly headers: Readonly<Record<string, string>>;
+};
+
+export type DialResponse = {
+  /** Bytes that arrived with the response. */
+  readonly head: Uint8Array;
+  /** The id of the process that responded. Undefined if its SDK sends none. */
+  readonly instance?: string | undefined;
+  /** Authenticates outgoing bytes, if the endpoint requires it. */
+  readonly sealer?: ChannelSealer | undefined;
+};
+
+export type DialListener = {
+  readonly opened: (socket: ByteSocket, answer: DialResponse) => void;
+  /** `isRejection` is true if the handler process is running but rejects this engine. */
+  readonly failed: (reason: string, isRejection?: boolean) => void;
+};
+
+/**
+ * Opens a connection and calls one of the listener's functions, always asynchronously. The returned function cancels the
+ * connection attempt, but the listener may still be called afterwards.
+ */
+export type Dial = (target: DialTarget, listener: DialListener) => () => void;
+
+/** The request signer and the deployment that the requests are for. */
+export type DialIdentity = { readonly signer: RequestSigner; readonly deployment: string };
+
+/**
+ * Returns a `Dial` that checks the address on every connection, because a name can resolve to another address after
+ * registration. If `identity` is given, the upgrade request is signed.
+ */
+export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdentity): Dial {
+  return (target, listener) => {
+    const { url } = target;
+    let request: ClientRequest;
+    let signed: SignedUpgrade | undefined;
+    try {
+      signed = identity === undefined ? undefined : sign(target, identity);
+      request = upgradeRequest(target, addresses, signed?.headers ?? {});
+    } catch (error) {
+      // A header or the address is invalid.
+      queueMicrotask(() => listener.failed(`${url} is unreachable: ${errorMessage(error)}`));
+      return () => {};
+    }
+    const fail = (reason: string, isRejection = false): void => {
+      request.destroy();
+      listener.failed(reason, isRejection);
+    };
+    request.on("upgrade", (response, socket, head) => {
+      let sealer: ChannelSealer | undefined;
+      try {
+        sealer = sealerFor(signed, response);
+      } catch (error) {
+        socket.destroy();
+        fail(`${url} sent an invalid handshake for the native transport: ${errorMessage(error)}`);
+        return;
+      }
+      // The cast is safe: an HTTP/1.1 upgrade always provides a socket, with or without TLS.
+      listener.opened(socket as Socket, { head, instance: readInstanceId(response), sealer });
+    });
+    request.on("response", ({ statusCode }) => {
+      const hint = hintFor(statusCode);
+      fail(
+        `${url} returned status ${statusCode} instead of upgrading to the native transport${hint}`,
+        hint !== "",
+      );
+    });
+    request.on("timeout", () => fail(`${url} did not respond within ${CONNECT_TIMEOUT_MS} ms`));
+    request.on("error", (error: NodeJS.ErrnoException) =>
+      fail(`${url} is unreachable: ${connectionFault(error)}`),
+    );
+    request.end();
+    return () => request.destroy();
+  };
+}
+
+function sign({ url, headers }: DialTarget, { signer, deployment }: DialIdentity): SignedUpgrade {
+  const base = new URL(url);
+  const request = { method: "GET", authority: authorityOf(base, headers), path: upgradePath(base) };
+  return signer.signUpgrade(request, deployment);
+}
+
+function upgradeRequest(
+  { url, headers }: DialTarget,
+  addresses: EndpointAddresses,
+  signature: Readonly<Record<string, string>>,
+): ClientRequest {
+  const base = new URL(url);
+  return (base.protocol === "https:" ? httpsRequest : httpRequest)({
+    ...addresses.connectOptions(base),
+    path: upgradePath(base),
+    method: "GET",
+    headers: {
+      ...headers,
+      ...signature,
+      [INSTANCE_HEADER]: OWN_INSTANCE,
+      connection: "Upgrade",
+      upgrade: NATIVE_UPGRADE_TOKEN,
+    },
+    timeout: CONNECT_TIMEOUT_MS,
+  });
+}
+
+function upgradePath(base: URL): string {
+  return base.pathname.replace(/\/$/, "") + NATIVE_TRANSPORT_PATH + base.search;
+}
+
+function sealerFor(signed: SignedUpgrade | undefined, response: IncomingMessage): ChannelSealer | undefined {
+  const share = response.headers[CHANNEL_HEADER];
+  return signed === undefined || typeof share !== "string" ? undefined : signed.sealer(share);
+}
+
+function readInstanceId({ headers }: IncomingMessage): string | undefined {
+  const instance = headers[INSTANCE_HEADER];
+  return typeof instance === "string" && INSTANCE.test(instance) ? instance : undefined;
+}
+
+function hintFor(status: number | undefined): string {
+  if (status === 409)
+    return ": another server is the leader of this log, or was before a backup was restored. If you restored a backup, restart the handlers";
+  if (status !== 401) return "";
+  return ": add this server's key to the endpoint's identityKeys (`holdfast version --server` shows the key)";
+}
+
+function connectionFault(error: NodeJS.ErrnoException): string {
+  if (error instanceof HoldfastError) return error.message;
+  const { code = error.message } = error;
+  const fault = explainTlsError(code);
+  return fault === undefined ? code : `${fault.reason} (${code}). ${fault.hint}`;
+}

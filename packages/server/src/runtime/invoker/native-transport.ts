@@ -1,0 +1,388 @@
+/**
+ * The native transport to one deployment. Several processes (replicas) may run behind the deployment's address, and each
+ * identifies itself with an id. The transport opens one connection per process and spreads sessions across them.
+ *
+ * A step's function may still be running after the engine considers its attempt ended. The next attempt is then routed to
+ * the same process, which waits for the function to finish first. If the engine has lost the connection to that process, the
+ * attempt waits briefly until the process is reconnected or the search fails to find it.
+ */
+
+import type { JournalEntry } from "@holdfast/engine";
+import type { StartMessage } from "@holdfast/protocol";
+
+import type { ByteSocket, Clock } from "../../base/index.ts";
+import { InstanceSearch, type DialResult } from "./instance-search.ts";
+import { NativeConnection } from "./native-connection.ts";
+import type { Dial, DialResponse } from "./native-dial.ts";
+import type { Session, SessionListener, WhenLeading, Transport } from "./transport.ts";
+
+/** The interval between searches for new processes while there is work. */
+const SEARCH_AGAIN_MS = 10_000;
+/**
+ * The initial limit on sessions per process. It applies until the first search ends, or until `SPREAD_MS` after the first
+ * response. Without the limit, the first process to respond would get a whole burst of sessions.
+ */
+const UNSPREAD_SESSIONS_MAX = 10;
+const SPREAD_MS = 1_000;
+/** How long an attempt waits for the process that ran the previous attempt. */
+const HOME_WAIT_MS = 2_000;
+/** The maximum number of connections to one deployment. Additional replicas get no work. */
+const INSTANCES_MAX = 100;
+/** The number of entries that `#homes` keeps. Older ones are dropped and their next attempts go to any process. */
+const HOMES_MAX = 10_000;
+/** Entries are evicted in batches, because each new iteration of a `Map` passes over the recently deleted entries. */
+const HOMES_EVICTED = 1_000;
+/** The maximum number of pending sessions that are opened in one tick. */
+const PLACED_PER_TICK = 500;
+/** The id used for a process whose SDK sends none. */
+const UNNAMED = "";
+
+export type NativeTransportOptions = {
+  readonly clock: Clock;
+  readonly url: string;
+  /** The headers to send with the upgrade request. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly messageBytesMax: number;
+  /** The number of sessions after which a connection is replaced. */
+  readonly sessionNumberMax?: number;
+  /** See `NativeConnectionOptions`. */
+  readonly creditBytes?: number;
+  /** Opens connections. */
+  readonly dial: Dial;
+  /** If omitted, the transport assumes that no other server can take over. */
+  readonly whenLeading?: WhenLeading | undefined;
+};
+
+type PendingSession = {
+  readonly start: StartMessage;
+  readonly journal: readonly JournalEntry[];
+  readonly listener: SessionListener;
+  session: Session | undefined;
+  /** Calls to the session's methods that were made before a connection was available. */
+  readonly backlog: Array<(session: Session) => void>;
+};
+
+export class NativeTransport implements Transport {
+  readonly handsOver = true;
+  readonly streamsJournal = true;
+  readonly #options: NativeTransportOptions;
+  /** The connections by process id, with the most recently chosen last. */
+  readonly #connections = new Map<string, NativeConnection>();
+  /** Connections that accept no new sessions and are finishing their open ones. */
+  readonly #draining = new Set<NativeConnection>();
+  /** Connections whose process has not yet reported which steps it is executing. */
+  readonly #unreported = new Set<NativeConnection>();
+  /** Sessions without a connection, oldest first. */
+  readonly #pending = new Set<PendingSession>();
+  /** Maps an invocation id to the process that may still be executing its steps. */
+  readonly #homes = new Map<string, string>();
+  readonly #search: InstanceSearch;
+  /** Cancels the timer that limits how long sessions wait for a specific process. Set while sessions are waiting. */
+  #stopHomeWait: (() => void) | undefined;
+  /** True once processes that were running before the engine started have had time to respond. */
+  #isSurveyed = false;
+  #sessionsMax = UNSPREAD_SESSIONS_MAX;
+  #stopSpreading: () => void = () => {};
+  #cancelRescan: () => void = () => {};
+  /** True if a session has been opened since the last search started. */
+  #isUsed = false;
+  /** True if searching is suspended until the next session is opened. */
+  #isCoolingDown = false;
+  #isAssigningLater = false;
+  #isReachable = true;
+  #isClosed = false;
+  #rejection: string | undefined;
+
+  constructor(options: NativeTransportOptions) {
+    this.#options = options;
+    this.#search = new InstanceSearch({
+      clock: options.clock,
+      dial: (found, failed) => this.#dial(found, failed),
+      connected: () => this.#connections.size,
+      instancesMax: INSTANCES_MAX,
+      ended: (failure) => this.#searched(failure),
+    });
+  }
+
+  get isReachable(): boolean {
+    return this.#isReachable;
+  }
+
+  get refusal(): string | undefined {
+    return this.#rejection;
+  }
+
+  rescan(): void {
+    if (!this.#isReachable && this.#search.isOver && !this.#isClosed) this.#search.begin(false);
+  }
+
+  /** Sessions are spread evenly, so the process with the lowest limit is full first. */
+  get sessionsMax(): number | undefined {
+    let lowest = Number.POSITIVE_INFINITY;
+    for (const { sessionsMax } of this.#connections.values()) lowest = Math.min(lowest, sessionsMax);
+    return this.#connections.size === 0 ? undefined : lowest * this.#connections.size;
+  }
+
+  get connectionCount(): number {
+    return this.#connections.size + this.#draining.size;
+  }
+
+  send(): void {
+    for (const connection of this.#connections.values()) connection.send();
+  }
+
+  open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): Session {
+    this.#isUsed = true;
+    if (this.#isCoolingDown) this.#rescan();
+    const connection = this.#connectionFor(start);
+    if (connection !== undefined) return this.#begin(connection, start, journal, listener);
+    const pending: PendingSession = { start, journal, listener, session: undefined, backlog: [] };
+    this.#pending.add(pending);
+    this.#startSearch();
+    return deferred(pending, () => this.#pending.delete(pending));
+  }
+
+  /** Picks a connection for an attempt. Returns undefined if there is none, or if other processes must be found first. */
+  #connectionFor({ invocationId, attempt }: StartMessage): NativeConnection | undefined {
+    const home = this.#homes.size === 0 ? undefined : this.#homes.get(invocationId);
+    if (home !== undefined) return this.#connections.get(home);
+    if (attempt > 1 && !this.#isSurveyed) return undefined;
+    const least = this.#leastUsed();
+    return least === undefined || least.sessionCount < this.#sessionsMax ? least : undefined;
+  }
+
+  /** Returns the connection with the fewest sessions. Ties go to the least recently chosen. */
+  #leastUsed(): NativeConnection | undefined {
+    let least: NativeConnection | undefined;
+    let chosen = UNNAMED;
+    for (const [instance, connection] of this.#connections) {
+      if (least !== undefined && connection.sessionCount >= least.sessionCount) continue;
+      least = connection;
+      chosen = instance;
+    }
+    if (least === undefined || this.#connections.size === 1) return least;
+    this.#connections.delete(chosen);
+    this.#connections.set(chosen, least);
+    return least;
+  }
+
+  #begin(
+    connection: NativeConnection,
+    start: StartMessage,
+    journal: readonly JournalEntry[],
+    listener: SessionListener,
+  ): Session {
+    const returnsHome = this.#homes.size > 0 && this.#homes.delete(start.invocationId);
+    const session = connection.open(start, journal, listener, returnsHome);
+    if (connection.isExhausted) this.#replace(connection);
+    return session;
+  }
+
+  /**
+   * Assigns pending sessions to connections after confirming leadership. Handler processes cannot be relied on for fencing:
+   * a process rejects a former leader only after the new leader has connected to it.
+   */
+  #assign(): void {
+    const { whenLeading } = this.#options;
+    if (whenLeading === undefined || this.#pending.size === 0) this.#assignPending();
+    else whenLeading(() => this.#isClosed || this.#assignPending());
+  }
+
+  #assignPending(): void {
+    if (this.#isAssigningLater) return;
+    let placed = 0;
+    for (const pending of this.#pending) {
+      const { start, journal, listener, backlog } = pending;
+      const connection = this.#connectionFor(start);
+      if (connection === undefined) continue;
+      if (placed++ === PLACED_PER_TICK) {
+        this.#assignLater();
+        return;
+      }
+      this.#pending.delete(pending);
+      const session = this.#begin(connection, start, journal, listener);
+      pending.session = session;
+      for (const call of backlog) call(session);
+    }
+    if (this.#pending.size > 0) this.#startSearch();
+  }
+
+  #assignLater(): void {
+    this.#isAssigningLater = true;
+    this.#options.clock.soon(() => {
+      this.#isAssigningLater = false;
+      if (!this.#isClosed) this.#assign();
+    });
+  }
+
+  /** Starts a search for processes, and the timer that limits the wait. Call this when sessions are waiting for a connection. */
+  #startSearch(): void {
+    if (this.#stopHomeWait !== undefined) return;
+    this.#stopHomeWait = this.#options.clock.after(HOME_WAIT_MS, () => this.#endHomeWait());
+    this.#search.begin(true);
+  }
+
+  /** Stops waiting for specific processes. Any process that is not connected by now is considered gone. */
+  #endHomeWait(): void {
+    if (this.#connections.size > 0) {
+      this.#isSurveyed = true;
+      this.#spread();
+    }
+    if (this.#stopHomeWait === undefined) return;
+    this.#stopHomeWait();
+    this.#stopHomeWait = undefined;
+    for (const [invocationId, instance] of this.#homes)
+      if (!this.#connections.has(instance)) this.#homes.delete(invocationId);
+    this.#assign();
+  }
+
+  #spread(): void {
+    this.#stopSpreading();
+    this.#sessionsMax = Number.POSITIVE_INFINITY;
+  }
+
+  #searched(failure: string | undefined): void {
+    if (failure !== undefined) {
+      this.#isReachable = false;
+      this.#stopHomeWait?.();
+      this.#stopHomeWait = undefined;
+      this.#rejectPending(failure);
+      return;
+    }
+    if (this.#unreported.size === 0) this.#endHomeWait();
+    if (!this.#connections.has(UNNAMED)) this.#scheduleRescan();
+  }
+
+  #rejectPending(reason: string): void {
+    const pending = [...this.#pending];
+    this.#pending.clear();
+    for (const { listener } of pending) listener.onLost("connection-lost", reason, false);
+  }
+
+  #scheduleRescan(): void {
+    this.#cancelRescan();
+    this.#cancelRescan = this.#options.clock.after(SEARCH_AGAIN_MS, () => this.#rescan());
+  }
+
+  /** Searches for newly started processes, as long as there is work. */
+  #rescan(): void {
+    this.#isCoolingDown = !this.#isUsed;
+    this.#isUsed = false;
+    if (!this.#isCoolingDown) this.#search.begin(false);
+  }
+
+  #dial(found: (what: DialResult) => void, failed: (reason: string) => void): () => void {
+    let isSettled = false;
+    return this.#options.dial(this.#options, {
+      opened: (socket, response) => {
+        if (isSettled || this.#isClosed) socket.destroy();
+        else found(this.#connected(socket, response));
+        isSettled = true;
+      },
+      failed: (reason, isRejection) => {
+        if (!isSettled) this.#rejection = isRejection === true ? reason : undefined;
+        if (!isSettled && !this.#isClosed) failed(reason);
+        isSettled = true;
+      },
+    });
+  }
+
+  #connected(socket: ByteSocket, { head, instance = UNNAMED, sealer }: DialResponse): DialResult {
+    const isNamed = instance !== UNNAMED;
+    if (this.#connections.has(instance)) {
+      socket.destroy();
+      return isNamed ? "known" : "unnamed";
+    }
+    this.#isReachable = true;
+    const { clock, messageBytesMax, sessionNumberMax, creditBytes } = this.#options;
+    const connection = new NativeConnection({
+      clock,
+      socket,
+      messageBytesMax,
+      ...(sealer === undefined ? {} : { seal: (bytes) => sealer.seal(bytes) }),
+      ...(sessionNumberMax === undefined ? {} : { sessionNumberMax }),
+      ...(creditBytes === undefined ? {} : { creditBytes }),
+      onGoAway: () => this.#drain(connection),
+      onAtWork: (invocationIds, goesOn) => {
+        for (const invocationId of invocationIds) this.#remember(invocationId, instance);
+        if (!goesOn) this.#onReported(connection);
+      },
+      onBrokenOff: (invocationId) => this.#remember(invocationId, instance),
+      onClosed: () => {
+        if (this.#connections.get(instance) === connection) this.#connections.delete(instance);
+        this.#draining.delete(connection);
+        this.#onReported(connection);
+      },
+    });
+    this.#connections.set(instance, connection);
+    if (!this.#isSurveyed) {
+      this.#stopSpreading();
+      this.#stopSpreading = clock.after(SPREAD_MS, () => {
+        this.#spread();
+        this.#assign();
+      });
+    }
+    if (isNamed) this.#unreported.add(connection);
+    if (head.length > 0) connection.receive(head);
+    this.#assign();
+    return isNamed ? "new" : "unnamed";
+  }
+
+  #remember(invocationId: string, instance: string): void {
+    this.#homes.delete(invocationId);
+    this.#homes.set(invocationId, instance);
+    if (this.#homes.size <= HOMES_MAX + HOMES_EVICTED) return;
+    for (const oldest of this.#homes.keys()) {
+      this.#homes.delete(oldest);
+      if (this.#homes.size === HOMES_MAX) return;
+    }
+  }
+
+  #onReported(connection: NativeConnection): void {
+    if (!this.#unreported.delete(connection) || this.#isClosed) return;
+    if (this.#unreported.size === 0 && this.#search.isOver) this.#endHomeWait();
+    else this.#assign();
+  }
+
+  #drain(connection: NativeConnection): void {
+    for (const [instance, one] of this.#connections)
+      if (one === connection) this.#connections.delete(instance);
+    this.#draining.add(connection);
+  }
+
+  #replace(connection: NativeConnection): void {
+    this.#drain(connection);
+    connection.closeWhenIdle();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#search.close();
+    this.#cancelRescan();
+    this.#stopSpreading();
+    this.#stopHomeWait?.();
+    const reason = "The engine is shutting down";
+    for (const connection of [...this.#connections.values(), ...this.#draining]) connection.close(reason);
+    queueMicrotask(() => this.#rejectPending(reason));
+  }
+}
+
+/** Returns a session that buffers calls until it has a connection. Calls `giveUp` if the session is aborted before then. */
+function deferred(pending: PendingSession, giveUp: () => void): Session {
+  const call = (action: (session: Session) => void): void => {
+    if (pending.session !== undefined) action(pending.session);
+    else pending.backlog.push(action);
+  };
+  return {
+    deliver: (entry) => call((session) => session.deliver(entry)),
+    ackRun: (completionId, entry) => call((session) => session.ackRun(completionId, entry)),
+    requestSuspend: (drains) => call((session) => session.requestSuspend(drains)),
+    suspendEarly: (kind) => call((session) => session.suspendEarly?.(kind)),
+    askAwaited: () => pending.session?.askAwaited() ?? false,
+    consumed: (bytes) => call((session) => session.consumed(bytes)),
+    abort: (reason) => {
+      if (pending.session === undefined) giveUp();
+      else pending.session.abort(reason);
+    },
+  };
+}

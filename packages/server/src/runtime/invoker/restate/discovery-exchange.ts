@@ -1,0 +1,68 @@
+/** Sends `GET /discover` over the HTTP/2 and Lambda transports that attempts also use. */
+
+import { systemClock } from "../../../base/index.ts";
+import { unreachableError } from "../discovery-errors.ts";
+import {
+  DISCOVERY_TIMEOUT_MS,
+  discoveryPath,
+  MANIFEST_BYTES_MAX,
+  manifestTooLarge,
+  type DiscoveryResponse,
+  type DiscoveryRequest,
+} from "../discovery-request.ts";
+import { authorityOf } from "../request-signer.ts";
+import { requestBuffered, NoAnswer } from "./buffered-request.ts";
+import type { ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import { Http2Transport } from "./http2-transport.ts";
+import { LambdaTransport } from "./lambda-transport.ts";
+
+/** Rejects with a `HoldfastError` if the endpoint does not respond. Closes the connection afterwards. */
+export function discoverOverHttp2(asked: DiscoveryRequest): Promise<DiscoveryResponse> {
+  const { base, addresses, headers } = asked;
+  const transport = new Http2Transport({ clock: systemClock, base, addresses });
+  const request: ExchangeRequest = {
+    method: "GET",
+    path: discoveryPath(base),
+    headers: { ...headers, host: authorityOf(base, headers) },
+  };
+  return discoverOver(transport, request, asked.url, "2");
+}
+
+/** Like `discoverOverHttp2`, but for a Lambda function at the URL. */
+export function discoverLambda({
+  url,
+  base,
+  addresses,
+  headers,
+}: DiscoveryRequest): Promise<DiscoveryResponse> {
+  const transport = new LambdaTransport({
+    clock: systemClock,
+    base,
+    addresses,
+    headers: { ...headers, host: authorityOf(base, headers) },
+    compresses: false,
+  });
+  return discoverOver(transport, { method: "GET", path: "/discover", headers }, url, "1.1");
+}
+
+/** Sends the request and then closes the transport. */
+async function discoverOver(
+  transport: HttpTransport,
+  request: ExchangeRequest,
+  url: string,
+  http: DiscoveryResponse["http"],
+): Promise<DiscoveryResponse> {
+  const limits = { clock: systemClock, timeoutMs: DISCOVERY_TIMEOUT_MS, bytesMax: MANIFEST_BYTES_MAX };
+  try {
+    const { status, headers, body } = await requestBuffered(transport, request, undefined, limits);
+    const { "content-type": type = "", "x-restate-server": server } = headers;
+    const text = Buffer.from(body).toString("utf8");
+    return { status, type, server: typeof server === "string" ? server : "", text, http };
+  } catch (error) {
+    if (!(error instanceof NoAnswer)) throw error;
+    if (error.isTooLarge) throw manifestTooLarge(url);
+    throw unreachableError(url, error.message, error.code);
+  } finally {
+    transport.close();
+  }
+}

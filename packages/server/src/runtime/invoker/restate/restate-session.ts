@@ -1,0 +1,316 @@
+/**
+ * One attempt of a Restate SDK handler. The attempt is an HTTP request: the request body carries the engine's messages, and
+ * the response body carries the SDK's.
+ *
+ * Ending the request body asks the SDK to suspend, and the engine cannot send anything after that. In request/response mode,
+ * the body ends right after the journal. When the suspension arrives, the state machine checks for entries that were added
+ * in the meantime.
+ */
+
+import type { IncomingHttpHeaders } from "node:http";
+
+import { isCancelSignal, type JournalEntry } from "@holdfast/engine";
+import {
+  encodeMessage,
+  encodeRestateStart,
+  errorMessage,
+  MessageType,
+  ProtocolError,
+  type StartMessage,
+  endsAttempt,
+} from "@holdfast/protocol";
+
+import type { Clock } from "../../../base/index.ts";
+import type { Session, SessionListener } from "../transport.ts";
+import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import { isAdvisory, readAwaitingOn, decodeIncoming, WANTS_ACK } from "./incoming-message.ts";
+import { outgoingEntryBody } from "./outgoing-journal.ts";
+import { attemptRejection } from "./rejected-attempt.ts";
+import {
+  RESTATE_HEADER_BYTES,
+  RestateFrameReader,
+  writeRestateFrame,
+  type RestateFrame,
+} from "./restate-frame.ts";
+import { SentNotifications } from "./sent-notifications.ts";
+import { StepActivity } from "./step-activity.ts";
+
+/** Small frames are combined up to this size. */
+const CHUNK_BYTES = 64 * 1024;
+/** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
+const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
+/** The overhead counted for each message in addition to its body, which may be empty. */
+const MESSAGE_BYTES = 512;
+/** How long to wait for the response to end. An SDK ends the response after it has read the end of the request. */
+const DRAIN_TIMEOUT_MS = 5_000;
+
+export type RestateSessionOptions = {
+  readonly clock: Clock;
+  readonly transport: HttpTransport;
+  readonly request: ExchangeRequest;
+  /** The media type of both the request and the response. */
+  readonly contentType: string;
+  readonly protocolVersion: number;
+  /** True in request/response mode, where the request ends after the journal. */
+  readonly isRequestResponse: boolean;
+  readonly messageBytesMax: number;
+};
+
+export class RestateSession implements Session, ExchangeListener {
+  missesCancel = false;
+  readonly #options: RestateSessionOptions;
+  readonly #listener: SessionListener;
+  readonly #reader: RestateFrameReader;
+  readonly #exchange: HttpExchange;
+  /** The frames to write, in order. The first `#sent` frames have already been written. */
+  #queue: Array<Pick<JournalEntry, "type" | "body">>;
+  #sent = 0;
+  #isWritable = false;
+  #isPumpScheduled = false;
+  /** True if the request ends once the queue has been written. */
+  #isHalfClosed: boolean;
+  #hasEnded = false;
+  readonly #sentNotifications: SentNotifications;
+  readonly #steps: StepActivity;
+  /** The completion ids of proposals that need a separate acknowledgement. */
+  readonly #wantAck = new Set<number>();
+  /** The latest report of what the handler is waiting for, still encoded. */
+  #awaitingOn: Uint8Array | undefined;
+  #unconsumed = 0;
+  #isPaused = false;
+  #hasHead = false;
+  /** True once the listener considers the session ended. The exchange may still be draining. */
+  #isOver = false;
+  #stopDraining: (() => void) | undefined;
+
+  constructor(
+    options: RestateSessionOptions,
+    start: StartMessage,
+    journal: readonly JournalEntry[],
+    listener: SessionListener,
+  ) {
+    this.#options = options;
+    this.#listener = listener;
+    this.#reader = new RestateFrameReader(options.messageBytesMax);
+    this.#sentNotifications = new SentNotifications(options.protocolVersion);
+    this.#steps = new StepActivity(options.protocolVersion, journal);
+    this.#queue = [
+      { type: MessageType.Start, body: encodeRestateStart(start, options.protocolVersion) },
+      ...journal,
+    ];
+    this.#isHalfClosed = options.isRequestResponse;
+    this.#exchange = options.transport.open(options.request, this);
+  }
+
+  // -- Calls from the engine --
+
+  deliver(entry: JournalEntry): void {
+    if (this.#isHalfClosed && isCancelSignal(entry)) this.missesCancel = true;
+    if (this.#isHalfClosed || this.#isOver) return;
+    this.#steps.sent(entry);
+    this.#queue.push(entry);
+    this.#schedulePump();
+  }
+
+  /**
+   * Acknowledges a step by sending its completion. If the SDK requested a short acknowledgement because it already has the
+   * result, sends that instead.
+   */
+  ackRun(completionId: number, entry: JournalEntry): void {
+    if (!this.#wantAck.delete(completionId)) {
+      this.deliver(entry);
+      return;
+    }
+    if (this.#isHalfClosed || this.#isOver) return;
+    this.#steps.sent(entry);
+    this.#sentNotifications.recordCompletion(completionId);
+    const ack = { type: MessageType.RunAck, completionId } as const;
+    this.#queue.push({ type: ack.type, body: encodeMessage(ack) });
+    this.#schedulePump();
+  }
+
+  requestSuspend(): void {
+    if (this.#isHalfClosed || this.#isOver) return;
+    this.#isHalfClosed = true;
+    this.#schedulePump();
+  }
+
+  mustStayOpen(openSteps: ReadonlySet<number>): boolean {
+    return !this.#isHalfClosed && this.#steps.awaitsAny(openSteps);
+  }
+
+  /** Restate's SDKs have their own combinators, so they suspend only on operations that the handler still needs. */
+  suspendEarly(): void {
+    this.requestSuspend();
+  }
+
+  /**
+   * Passes the SDK's latest report of what the handler awaits to the listener. No request is needed, because SDKs report
+   * every change automatically since protocol version 7.
+   */
+  askAwaited(): boolean {
+    const body = this.#awaitingOn;
+    const awaiting = body === undefined || this.#isOver ? undefined : readAwaitingOn(body);
+    if (body === undefined || awaiting === undefined) return false;
+    queueMicrotask(() => {
+      if (!this.#isOver) this.#listener.onMessage(awaiting, body, 0);
+    });
+    return true;
+  }
+
+  abort(_reason: string): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#exchange.cancel();
+  }
+
+  consumed(bytes: number): void {
+    this.#unconsumed -= bytes;
+    if (!this.#isPaused || this.#unconsumed > UNCONSUMED_BYTES_MAX / 2) return;
+    this.#isPaused = false;
+    this.#exchange.resume();
+  }
+
+  /** Batches all messages of one tick into a single write. */
+  #schedulePump(): void {
+    if (this.#isPumpScheduled) return;
+    this.#isPumpScheduled = true;
+    queueMicrotask(() => {
+      this.#isPumpScheduled = false;
+      this.#pump();
+    });
+  }
+
+  #pump(): void {
+    while (this.#isWritable && this.#sent < this.#queue.length) {
+      this.#isWritable = this.#exchange.write(this.#nextChunk());
+    }
+    if (this.#sent < this.#queue.length) return;
+    this.#queue = [];
+    this.#sent = 0;
+    if (!this.#isHalfClosed || this.#hasEnded || !this.#isWritable) return;
+    this.#hasEnded = true;
+    this.#exchange.end();
+  }
+
+  /**
+   * Returns a chunk that contains as many queued frames as fit, and always at least one. Entries are converted here, so that
+   * backpressure spreads the work for a long journal over many ticks.
+   */
+  #nextChunk(): Uint8Array {
+    const frames: Array<Pick<JournalEntry, "type" | "body">> = [];
+    let bytes = 0;
+    for (let next = this.#queue[this.#sent]; next !== undefined; next = this.#queue[++this.#sent]) {
+      const body = outgoingEntryBody(next, this.#options.protocolVersion);
+      const more = RESTATE_HEADER_BYTES + body.length;
+      if (bytes > 0 && bytes + more > CHUNK_BYTES) break;
+      bytes += more;
+      this.#sentNotifications.note(next);
+      frames.push({ type: next.type, body });
+    }
+    const chunk = new Uint8Array(bytes);
+    let at = 0;
+    for (const { type, body } of frames) at = writeRestateFrame(chunk, at, type, body);
+    return chunk;
+  }
+
+  // -- Events from the SDK --
+
+  onWritable(): void {
+    this.#isWritable = true;
+    this.#pump();
+  }
+
+  onHead(status: number, headers: IncomingHttpHeaders): void {
+    this.#hasHead = true;
+    if (this.#isOver) return;
+    const { contentType, clock } = this.#options;
+    const rejection = attemptRejection(status, headers, contentType, clock.now());
+    if (rejection === undefined) return;
+    this.#isOver = true;
+    this.#exchange.cancel();
+    this.#listener.onLost(rejection.code, rejection.reason, true, rejection.next);
+  }
+
+  onData(chunk: Uint8Array): void {
+    // Nothing is expected after the last message. Keep reading, so that the response can end.
+    if (this.#isOver) return;
+    try {
+      this.#reader.push(chunk, (frame) => this.#take(frame));
+    } catch (error) {
+      this.#violated(error);
+    }
+    if (this.#isOver || this.#isPaused || this.#unconsumed <= UNCONSUMED_BYTES_MAX) return;
+    this.#isPaused = true;
+    this.#exchange.pause();
+  }
+
+  #take(frame: RestateFrame): void {
+    if (this.#isOver) return;
+    const { protocolVersion } = this.#options;
+    if (isAdvisory(frame, protocolVersion)) {
+      // These messages can be very frequent, so they are decoded only on request.
+      this.#awaitingOn = frame.body.slice();
+      this.#steps.reported(this.#awaitingOn);
+      return;
+    }
+    let { message, body } = decodeIncoming(frame, protocolVersion);
+    if (message.type === MessageType.Suspension) {
+      message = this.#sentNotifications.withoutSent(message, this.#hasEnded);
+      body = encodeMessage(message);
+    } else if (message.type === MessageType.ProposeRunCompletion && frame.flags === WANTS_ACK) {
+      this.#wantAck.add(message.completionId);
+    }
+    this.#steps.received(message.type);
+    const bytes = MESSAGE_BYTES + body.length;
+    this.#unconsumed += bytes;
+    if (endsAttempt(message)) this.#drain();
+    this.#listener.onMessage(message, body, bytes);
+  }
+
+  /** Ends the request, because the SDK reads the whole request before it ends its response. */
+  #drain(): void {
+    this.#isOver = true;
+    this.#isHalfClosed = true;
+    this.#queue = [];
+    this.#sent = 0;
+    if (!this.#hasEnded) {
+      this.#hasEnded = true;
+      this.#exchange.end();
+    }
+    if (this.#isPaused) this.#exchange.resume();
+    this.#stopDraining = this.#options.clock.after(DRAIN_TIMEOUT_MS, () => this.#exchange.cancel());
+  }
+
+  #violated(error: unknown): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#exchange.cancel();
+    const reason = errorMessage(error);
+    if (error instanceof ProtocolError && error.reason === "frame-too-large") {
+      // A retry would fail in the same way, because the same code would send the same message.
+      this.#listener.onLost("message-too-large", reason, true);
+    } else {
+      this.#listener.onLost("protocol-violation", reason, true, { isCounted: true });
+    }
+  }
+
+  onEnd(): void {
+    this.#stopDraining?.();
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#exchange.cancel();
+    const where = this.#reader.isBetweenFrames
+      ? "without reporting the attempt's outcome"
+      : "in the middle of a message";
+    this.#listener.onLost("connection-lost", `The endpoint ended its response ${where}`, true);
+  }
+
+  onBroken(reason: string, isReached: boolean): void {
+    this.#stopDraining?.();
+    if (this.#isOver) return;
+    this.#isOver = true;
+    const what = this.#hasHead ? "The session was interrupted" : "The endpoint is unreachable";
+    this.#listener.onLost("connection-lost", `${what}: ${reason}`, isReached);
+  }
+}

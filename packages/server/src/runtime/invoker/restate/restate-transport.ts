@@ -1,0 +1,183 @@
+/** The transport to one deployment that uses a Restate SDK. Each attempt is one HTTP request. */
+
+import type { JournalEntry } from "@holdfast/engine";
+import type { RestateEndpoint, StartMessage } from "@holdfast/protocol";
+
+import { type Clock, normalizeHeaders } from "../../../base/index.ts";
+import { boundedStartMessage } from "../bounded-start-message.ts";
+import { unreachableError } from "../discovery-errors.ts";
+import type { EndpointAddresses } from "../endpoint-address.ts";
+import { authorityOf } from "../request-signer.ts";
+import {
+  unsendableSession,
+  type NoTransport,
+  type RestateAttempt,
+  type Session,
+  type SessionListener,
+  type WhenLeading,
+  type Transport,
+} from "../transport.ts";
+import { requestBuffered, NoAnswer, type CollectedResponse } from "./buffered-request.ts";
+import { CLUSTER_HEADERS } from "./cluster-name.ts";
+import { createHttpTransport } from "./fenced-transport.ts";
+import type { ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import type { IdentitySigner } from "./identity-signer.ts";
+import { LambdaTransport } from "./lambda-transport.ts";
+import { unsendableReason } from "./outgoing-journal.ts";
+import { sessionMediaType } from "./protocol-versions.ts";
+import { RestateSession } from "./restate-session.ts";
+
+export type RestateTransportOptions = {
+  readonly clock: Clock;
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly endpoint: RestateEndpoint;
+  readonly addresses: EndpointAddresses;
+  readonly messageBytesMax: number;
+  /** If omitted, requests are not signed. */
+  readonly signer?: IdentitySigner | undefined;
+  /** If omitted, the transport assumes that no other server can take over. */
+  readonly whenLeading?: WhenLeading | undefined;
+};
+
+/** The timeout for requests other than attempts. A client is waiting for these requests. */
+const REQUEST_TIMEOUT_MS = 10_000;
+
+export class RestateTransport implements Transport {
+  readonly #options: RestateTransportOptions;
+  readonly #base: URL;
+  readonly #transport: HttpTransport;
+
+  constructor(options: RestateTransportOptions) {
+    this.#options = options;
+    this.#base = new URL(options.url);
+    this.#transport = this.#createHttpTransport();
+  }
+
+  #createHttpTransport(): HttpTransport {
+    const { clock, addresses, headers, endpoint, whenLeading } = this.#options;
+    const options = { clock, addresses, base: this.#base, whenLeading };
+    if (endpoint.lambda !== undefined) {
+      const host = authorityOf(this.#base, headers);
+      const compresses = endpoint.lambda.compression === "zstd";
+      return new LambdaTransport({
+        ...options,
+        headers: { ...normalizeHeaders(Object.entries(headers)), host },
+        compresses,
+      });
+    }
+    return createHttpTransport(endpoint.http, options);
+  }
+
+  get isReachable(): boolean {
+    return this.#transport.isReachable;
+  }
+
+  get sessionsMax(): number | undefined {
+    return this.#transport.exchangesMax;
+  }
+
+  /** Does nothing, because sessions flush automatically at the end of each tick. */
+  send(): void {}
+
+  open(
+    start: StartMessage,
+    journal: readonly JournalEntry[],
+    listener: SessionListener,
+    attempt: RestateAttempt,
+  ): Session {
+    const unsendable = unsendableReason(journal);
+    if (unsendable !== undefined) return unsendableSession(listener, "protocol-violation", unsendable);
+    const { clock, endpoint, messageBytesMax } = this.#options;
+    const { version } = attempt;
+    return new RestateSession(
+      {
+        clock,
+        transport: this.#transport,
+        request: {
+          method: "POST",
+          path: this.#fullPath(invokePath(start)),
+          headers: this.#headers(start, attempt),
+        },
+        contentType: sessionMediaType(version),
+        protocolVersion: version,
+        isRequestResponse: endpoint.mode === "request-response" || endpoint.http === "1.1",
+        messageBytesMax,
+      },
+      boundedStartMessage(start, messageBytesMax),
+      journal,
+      listener,
+    );
+  }
+
+  /** Sends a request outside of an attempt. `path` is relative to the deployment's URL. Rejects with a `NoAnswer`. */
+  ask(path: string, body: Uint8Array, timeoutMs: number): Promise<CollectedResponse> {
+    const { clock, headers, signer, messageBytesMax } = this.#options;
+    const request: ExchangeRequest = {
+      method: "POST",
+      path: this.#fullPath(path),
+      headers: {
+        ...normalizeHeaders(Object.entries(headers)),
+        ...CLUSTER_HEADERS,
+        host: authorityOf(this.#base, headers),
+        "content-type": "application/octet-stream",
+        // Except for discovery and attempts, SDKs verify the signature against the full request path.
+        ...signer?.headersFor(this.#prefix + path, ""),
+      },
+    };
+    return requestBuffered(this.#transport, request, body, { clock, timeoutMs, bytesMax: messageBytesMax });
+  }
+
+  /** The path of the deployment's URL. Empty for Lambda functions, which receive only the rest of the path. */
+  get #prefix(): string {
+    return this.#options.endpoint.lambda !== undefined ? "" : this.#base.pathname.replace(/\/$/, "");
+  }
+
+  #fullPath(path: string): string {
+    return this.#prefix + path + (this.#options.endpoint.lambda === undefined ? this.#base.search : "");
+  }
+
+  #headers(start: StartMessage, { version, trace }: RestateAttempt): Readonly<Record<string, string>> {
+    const { headers, signer } = this.#options;
+    const mediaType = sessionMediaType(version);
+    return {
+      ...normalizeHeaders(Object.entries(headers)),
+      ...CLUSTER_HEADERS,
+      host: authorityOf(this.#base, headers),
+      "content-type": mediaType,
+      accept: mediaType,
+      ...trace(),
+      "x-restate-invocation-id": start.invocationId,
+      ...(start.key === "" ? {} : { "x-restate-service-key": escapedKey(start.key) }),
+      ...signer?.headersFor(invokePath(start), start.key),
+    };
+  }
+
+  close(): void {
+    this.#transport.close();
+  }
+}
+
+/** Service and handler names need no escaping. */
+function invokePath({ service, handler }: StartMessage): string {
+  return `/invoke/${service}/${handler}`;
+}
+
+/** Escapes a key for a header. Unpaired surrogates are replaced, as they are in the Start message. */
+function escapedKey(key: string): string {
+  return encodeURIComponent(key.toWellFormed());
+}
+
+/** Like `ask`, but accepts any transport. Rejects with a `HoldfastError`. */
+export async function requestOverTransport(
+  transport: Transport | NoTransport,
+  { url, path, body }: { readonly url: string; readonly path: string; readonly body: Uint8Array },
+): Promise<CollectedResponse> {
+  if ("isGone" in transport) throw unreachableError(url, transport.reason);
+  if (!(transport instanceof RestateTransport)) throw unreachableError(url, "it does not use a Restate SDK");
+  try {
+    return await transport.ask(path, body, REQUEST_TIMEOUT_MS);
+  } catch (error) {
+    throw error instanceof NoAnswer ? unreachableError(url, error.message) : error;
+  }
+}

@@ -1,0 +1,143 @@
+/** The part of the session contract that covers what is known about a step after an interruption. */
+
+import assert from "node:assert/strict";
+import { describe } from "node:test";
+
+import { MessageType, outcomeOfFailure } from "@holdfast/protocol";
+import { handler, service, TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { Gate } from "../../hosts/embedded/testing/semantics-harness.ts";
+import type { CheckSession, Open, SessionWorld } from "./testing/session-harness.ts";
+
+function outcomesOf(world: SessionWorld, id: string): string[] {
+  return world
+    .journal(id)
+    .flatMap((entry) =>
+      entry.type === MessageType.RunCompletion && entry.result.kind === "failure"
+        ? [outcomeOfFailure(entry.result.failure)]
+        : [],
+    );
+}
+
+function decline(): never {
+  throw new TerminalError("declined");
+}
+
+export function checkOutcomes(check: CheckSession): void {
+  describe("step outcomes:", () => {
+    checkInterruptions(check);
+    checkStepOptions(check);
+  });
+}
+
+function checkInterruptions(check: CheckSession): void {
+  const interruptions: Record<string, (world: SessionWorld, id: string) => Promise<unknown>> = {
+    "a crash": (world) => world.crash(),
+    "a pause": async (world, id) => {
+      await world.request({ kind: "pause", id });
+      await world.request({ kind: "resume", id, deployment: undefined });
+    },
+  };
+  for (const [what, interrupt] of Object.entries(interruptions)) {
+    const interrupted = async (open: Open, options: RunOptions<unknown>) => {
+      const gate = new Gate();
+      const undone: string[] = [];
+      const go = async (ctx: Context): Promise<void> => {
+        const first = await ctx
+          .run("charge", ({ signal }) => (gate.arrivals === 0 ? gate.pass(signal) : decline()), {
+            ...options,
+            undo: () => undone.push("charge"),
+          })
+          .catch((error: unknown) => error);
+        await ctx.sleep("1ms");
+        await ctx.run("ship", decline, { undo: () => undone.push("ship") }).catch(() => undefined);
+        throw first;
+      };
+      const flow = service("flow", { undoIfUnknown: true }, { go });
+      const world = await open([flow]);
+      const { invocationId } = await world.client.send(flow.go);
+      await until(() => gate.arrivals === 1, "the step");
+      await interrupt(world, invocationId);
+      await until(() => world.status(invocationId) === "completed", "the failure");
+      assert.deepEqual(outcomesOf(world, invocationId), ["unknown", "no-effect"]);
+      assert.deepEqual(undone, ["charge"]);
+      return world.client.handle(invocationId).attach();
+    };
+    check(`a step that is rejected after ${what} is unknown, and a later one is not`, (open) =>
+      assert.rejects(interrupted(open, {}), /declined/),
+    );
+    check(`an atMostOnce step is not executed again after ${what}`, (open) =>
+      assert.rejects(interrupted(open, { atMostOnce: true }), /atMostOnce: it was interrupted/),
+    );
+  }
+
+  check("a step whose command was lost in a crash is unknown", async (open) => {
+    let executions = 0;
+    const flow = service("flow", {
+      go: (ctx) => {
+        if (ctx.attempt === 1) world.log.isHeld = true;
+        return ctx.run("charge", () => (++executions === 1 ? "charged" : decline()));
+      },
+    });
+    const world = await open([flow]);
+    const { invocationId } = await world.client.send(flow.go);
+    await until(() => executions === 1, "the step");
+    await world.crash();
+    await until(() => world.status(invocationId) === "completed", "the failure");
+    assert.deepEqual(outcomesOf(world, invocationId), ["unknown"]);
+  });
+}
+
+function checkStepOptions(check: CheckSession): void {
+  check("an atMostOnce step runs only after its start is durable", async (open) => {
+    const attempts: number[] = [];
+    const flow = service("flow", {
+      go: (ctx) => {
+        if (ctx.attempt === 1) world.log.isHeld = true;
+        return ctx.run("publish", () => attempts.push(ctx.attempt), { atMostOnce: true });
+      },
+    });
+    const world = await open([flow]);
+    const { invocationId } = await world.client.send(flow.go);
+    await until(() => world.row(invocationId).journalLength === 3, "the start of the step");
+    await world.crash();
+    assert.equal(await world.client.handle(invocationId).attach(), 1);
+    assert.notEqual(attempts[0], 1);
+  });
+
+  check("an atMostOnce step is not executed again after an error", async (open) => {
+    let executions = 0;
+    const publish = (): never => {
+      executions += 1;
+      throw new Error("connection reset");
+    };
+    const flow = service("flow", {
+      go: (ctx) => ctx.run("publish", publish, { atMostOnce: true }).catch(({ code }: TerminalError) => code),
+    });
+    const world = await open([flow]);
+    const sent = await world.client.send(flow.go);
+    assert.deepEqual([await sent.attach(), executions], ["step-outcome-unknown", 1]);
+    assert.deepEqual(outcomesOf(world, sent.invocationId), ["unknown"]);
+  });
+
+  check(
+    "a step's result passes through its output schema, and a rejection pauses the invocation",
+    async (open) => {
+      const validate = (value: unknown) =>
+        typeof value === "string" ? { value: value.trim() } : { issues: [{ message: "expected a string" }] };
+      const output = { "~standard": { validate } };
+      const flow = service("flow", {
+        go: handler({}, (ctx, value: unknown) => ctx.run("read", () => value, { output })),
+      });
+      const world = await open([flow]);
+      assert.equal(await world.client.call(flow.go, " a "), "a");
+      const { invocationId } = await world.client.send(flow.go, 7);
+      await until(() => world.status(invocationId) === "paused", "the pause");
+      assert.match(
+        world.reason(invocationId),
+        /step "read" does not match its output schema: .*expected a string/,
+      );
+    },
+  );
+}

@@ -1,0 +1,73 @@
+/**
+ * Spreads work over event-loop ticks. Each item belongs to a group. The groups are served in rotation, so a burst in one group
+ * does not delay the others.
+ *
+ * An item that causes further work for this queue is *paced*. After a paced item, the next one waits until ordinary items of
+ * that cost have been served, or until none are left.
+ */
+import { RoundRobinQueue } from "./round-robin-queue.ts";
+
+export class TickQueue<Item> {
+  readonly #budget: number;
+  readonly #serve: (item: Item) => number;
+  readonly #requestTick: () => void;
+  readonly #furtherCostOf: (item: Item) => number;
+  /** New items. A paced item moves to `#paced` when its turn comes, because its cost can change while it waits. */
+  readonly #items = new RoundRobinQueue<Item>();
+  readonly #paced = new RoundRobinQueue<Item>();
+  /** Ordinary items take priority until this cost has been served. */
+  #owed = 0;
+
+  /**
+   * @param serve Does a bounded amount of work, and returns its cost in the unit of `budget`.
+   * @param requestTick Requests a call to `run` at the end of a tick.
+   * @param furtherCostOf Estimates the cost of the items that serving an item will cause. Returns 0 for an ordinary item.
+   */
+  constructor(
+    budget: number,
+    serve: (item: Item) => number,
+    requestTick: () => void,
+    furtherCostOf: (item: Item) => number = () => 0,
+  ) {
+    this.#budget = budget;
+    this.#serve = serve;
+    this.#requestTick = requestTick;
+    this.#furtherCostOf = furtherCostOf;
+  }
+
+  get isEmpty(): boolean {
+    return this.#items.isEmpty && this.#paced.isEmpty;
+  }
+
+  add(item: Item, key: unknown): void {
+    this.#items.push(item, key);
+    this.#requestTick();
+  }
+
+  /** Serves items until the budget is spent or `isLate` returns true. Serves at least one item. */
+  run(isLate?: () => boolean): void {
+    for (let cost = 0; !this.isEmpty;) {
+      if (cost >= this.#budget || (cost > 0 && isLate?.() === true)) return this.#requestTick();
+      const isPacedDue = !this.#paced.isEmpty && (this.#owed <= 0 || this.#items.isEmpty);
+      cost += isPacedDue ? this.#servePaced() : this.#serveOrPace();
+    }
+  }
+
+  #servePaced(): number {
+    const item = this.#paced.shift();
+    this.#owed = Math.max(1, this.#furtherCostOf(item));
+    return Math.max(1, this.#serve(item));
+  }
+
+  #serveOrPace(): number {
+    const key = this.#items.nextKey;
+    const item = this.#items.shift();
+    if (this.#furtherCostOf(item) > 0) {
+      this.#paced.push(item, key);
+      return 0;
+    }
+    const cost = Math.max(1, this.#serve(item));
+    this.#owed = Math.max(0, this.#owed - cost);
+    return cost;
+  }
+}

@@ -1,0 +1,162 @@
+/** Tests attempts and engines that have been replaced but keep running. Their messages must have no effect. */
+
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { decodeRecords } from "@holdfast/engine";
+import {
+  MessageType,
+  type EngineSessionPort,
+  type HandlerEndpoint,
+  type SdkMessage,
+  type StartMessage,
+} from "@holdfast/protocol";
+import { inProcessEndpoint, service } from "@holdfast/sdk";
+import { OrphanedExecutions } from "@holdfast/sdk/internals";
+import { LogMemory, MemoryLog, MemoryStore } from "@holdfast/storage";
+import { until } from "@holdfast/testkit";
+
+import { systemClock } from "../../base/clock.ts";
+import { LocalClient } from "../../hosts/embedded/local-client.ts";
+import { Engine } from "../engine/engine.ts";
+import { proposal, run, script, scriptedManifest } from "./testing/scripted-endpoint.ts";
+import { SessionWorld, settle } from "./testing/session-harness.ts";
+
+/** In-process handlers whose sessions the test drives manually. */
+class Puppets implements HandlerEndpoint {
+  readonly manifest = { ...scriptedManifest, wires: ["in-process"] as const };
+  readonly sessions: Array<{
+    readonly start: StartMessage;
+    readonly engine: EngineSessionPort;
+    aborted: string;
+  }> = [];
+
+  open(
+    start: StartMessage,
+    engine: EngineSessionPort,
+  ): { receive: () => void; abort: (reason: string) => void } {
+    const session = { start, engine, aborted: "" };
+    this.sessions.push(session);
+    return {
+      receive: () => {},
+      abort: (reason) => {
+        session.aborted = reason;
+      },
+    };
+  }
+
+  async session(attempt: number): Promise<EngineSessionPort> {
+    const find = () => this.sessions.find(({ start }) => start.attempt === attempt);
+    await until(() => find() !== undefined, `attempt ${attempt}`);
+    return find()?.engine as EngineSessionPort;
+  }
+}
+
+async function puppetWorld(): Promise<
+  { puppets: Puppets; world: SessionWorld; id: string } & AsyncDisposable
+> {
+  const puppets = new Puppets();
+  const endpoints = new Map([["puppets", puppets]]);
+  const world = await SessionWorld.open({ endpoints });
+  const { invocationId } = await world.client.send(script.go);
+  return { puppets, world, id: invocationId, [Symbol.asyncDispose]: () => world.close() };
+}
+
+const LAST_WORDS: readonly SdkMessage[] = [
+  run(7) as SdkMessage,
+  proposal(7, "from the dead") as SdkMessage,
+  { type: MessageType.Output, result: { kind: "void" } },
+  { type: MessageType.End },
+];
+
+describe("an abandoned attempt", () => {
+  it("records nothing once the next attempt has started, whatever it sends", async () => {
+    await using played = await puppetWorld();
+    const { puppets, world, id } = played;
+    const zombie = await puppets.session(1);
+    await world.request({ kind: "pause", id });
+    await world.request({ kind: "resume", id, deployment: undefined });
+    const living = await puppets.session(2);
+    for (const message of LAST_WORDS) zombie.receive(message);
+    zombie.closed("lost");
+    living.receive(run(1, "living") as SdkMessage);
+    await until(() => world.row(id).commandCount === 2, "the living one's command");
+    await settle();
+    assert.deepEqual(
+      [world.status(id), world.row(id).attempt, world.row(id).journalLength],
+      ["running", 2, 2],
+    );
+  });
+
+  it("is rejected by the state machine if its messages were on their way to the log when it was abandoned", async () => {
+    await using played = await puppetWorld();
+    const { puppets, world, id } = played;
+    const zombie = await puppets.session(1);
+    // All in one tick: the messages arrive just after the pause, the invocation resumes, and then the messages are proposed.
+    const paused = world.request({ kind: "pause", id });
+    for (const message of LAST_WORDS) zombie.receive(message);
+    const resumed = world.request({ kind: "resume", id, deployment: undefined });
+    await Promise.all([paused, resumed]);
+    await puppets.session(2);
+    const records = world.log.appended.flatMap(({ payload }) =>
+      decodeRecords(payload).map(({ body }) => body),
+    );
+    const order = records.flatMap((body) => ("id" in body && body.id === id ? [body.kind] : []));
+    assert.deepEqual(order, ["invoke", "pause", "resume", "attempt-messages"], "they are in the log");
+    assert.deepEqual(
+      [world.status(id), world.row(id).attempt, world.row(id).journalLength],
+      ["running", 2, 1],
+    );
+    await world.crash();
+    assert.deepEqual([world.status(id), world.row(id).journalLength], ["running", 1]);
+  });
+
+  it("is notified of the abort", async () => {
+    await using played = await puppetWorld();
+    const { puppets, world, id } = played;
+    await puppets.session(1);
+    await world.request({ kind: "kill", id });
+    await until(() => puppets.sessions[0]?.aborted !== "", "the abort");
+    assert.match(puppets.sessions[0]?.aborted ?? "", /killed/);
+  });
+});
+
+describe("an engine that is unaware that it was replaced", () => {
+  it("records nothing, acknowledges nothing and reports its failure", async () => {
+    const memory = new LogMemory();
+    let passed = 0;
+    const gates: Array<() => void> = [];
+    const flow = service("flow", {
+      go: async (ctx) => {
+        await ctx.run("step", () => new Promise<void>((resolve) => void gates.push(resolve)));
+        passed += 1;
+      },
+    });
+    const failures: Error[] = [];
+    const open = async (onFailed: (reason: Error) => void): Promise<Engine> =>
+      Engine.open({
+        clock: systemClock,
+        log: await MemoryLog.open({ memory }),
+        store: await MemoryStore.open(),
+        // Simulate a separate handler process for each engine.
+        endpoints: new Map([["embedded", inProcessEndpoint([flow], {}, { left: new OrphanedExecutions() })]]),
+        onFailed,
+        onWarning: assert.fail,
+      });
+    const zombie = await open((reason) => failures.push(reason));
+    using _abandoning = { [Symbol.dispose]: () => zombie.abandon() };
+    const { invocationId } = await new LocalClient(zombie).send(flow.go);
+    await until(() => gates.length === 1, "the step");
+    const living = await open(assert.fail);
+    await using _closing = { [Symbol.asyncDispose]: () => living.close() };
+    await until(() => gates.length === 2, "the step of the next attempt");
+    gates[0]?.();
+    await until(() => failures.length === 1, "the failure");
+    assert.match(failures[0]?.message ?? "", /taken over/);
+    assert.equal(passed, 0);
+    await assert.rejects(new LocalClient(zombie).send(flow.go), { code: "shutting-down" });
+    gates[1]?.();
+    await new LocalClient(living).handle(invocationId).attach();
+    assert.equal(passed, 1);
+  });
+});

@@ -1,0 +1,372 @@
+/**
+ * Implements group commit: collects records into batches and appends them to the log in order. All records proposed during
+ * one event-loop tick, or while the maximum number of appends is in flight, form one batch. A batch costs one frame, one
+ * write and one sync.
+ */
+
+import {
+  BinaryWriter,
+  encodeRecord,
+  type ApplyResult,
+  type Effect,
+  type LogRecord,
+  type ApplyOutcome,
+} from "@holdfast/engine";
+import type { ByteParts } from "@holdfast/engine/byte-parts";
+import type { AppendOutcome, PartitionLog } from "@holdfast/storage";
+
+import { type Clock, DELAY_BOUNDS_MS, Histogram } from "../../base/index.ts";
+
+/** The maximum number of concurrent appends: one that is being synced, and one queued so that the disk is never idle. */
+const APPENDS_IN_FLIGHT_MAX = 2;
+/**
+ * The maximum number of concurrent appends to a shared log. These appends are slow. If a second append were queued, its
+ * batch would be closed early, and the records that arrive afterward would have to wait for both appends.
+ */
+const SHARED_APPENDS_IN_FLIGHT_MAX = 1;
+/** The delay before an append is retried when the disk is full. */
+const FULL_RETRY_MS = 250;
+/** The number of encoding buffers kept for reuse: one per in-flight append, one for the open batch, and a spare. */
+const WRITERS_KEPT_MAX = APPENDS_IN_FLIGHT_MAX + 2;
+/** How long a deferrable record may stay in the open batch. This is the shortest possible timer delay. */
+const DEFERRABLE_MS = 1;
+/** After a batch that acknowledges this many steps, their handlers' next records are expected within `EXPECTED_MS`. */
+const EXPECTED_STEPS_MIN = 4;
+const EXPECTED_MS = 3;
+/**
+ * An append that takes longer than this is reported as stuck. A healthy disk syncs in milliseconds, and a busy one in tenths
+ * of a second.
+ */
+const SLOW_APPEND_MS = 2_000;
+/**
+ * No other server can take over a shared log within this time after the start of a successful append, because
+ * `cluster.takeOverAfter` is at least one second.
+ */
+const UNCONTESTED_MS = 750;
+
+/** A batch of records, with the work to do once it is durable. Effects are performed before proposers are notified. */
+export type RecordBatch = {
+  readonly position: number;
+  readonly effects: Effect[];
+  /** The proposers' callbacks, which receive the outcomes of their records. */
+  readonly proposers: Array<(outcome: ApplyOutcome) => void>;
+  readonly outcomes: ApplyOutcome[];
+  /** Holds the encoded records until they are durable. It refers to their large values, which never change. */
+  readonly writer: BinaryWriter;
+  bytes: number;
+  /** The number of steps that the batch acknowledges. */
+  steps: number;
+};
+
+/**
+ * A record is `deferrable` if no caller is waiting for it to be durable. Such a record joins the batch of the next record
+ * that has a waiting caller. On a busy object, this halves the number of syncs between one handler and the next. Without
+ * deferral, each queued call would trigger its own sync, and the completion of the running handler would have to wait for
+ * that sync.
+ */
+export type RecordUrgency = "urgent" | "deferrable";
+
+/**
+ * A `joining` record waits for the next records of running handlers if they are expected soon, and is otherwise urgent. A
+ * call that starts in its own batch tends to need its own sync for each of its steps too.
+ */
+export type AppendScheduling = RecordUrgency | "joining";
+
+export type BatcherDeps = {
+  readonly clock: Clock;
+  readonly log: PartitionLog;
+  readonly batchBytesMax: number;
+  /** Runs at the end of a tick, before the batch is closed. Records proposed here still join the batch. */
+  readonly beforeClose: () => void;
+  /** Called when a batch is durable, in position order. */
+  readonly onDurable: (batch: RecordBatch) => void;
+  readonly onClosed: (batch: RecordBatch) => void;
+  /** Called each time an append is rejected because the log is out of space. */
+  readonly onFull: () => void;
+  /** Called when the log fails. Records that are not durable yet never will be, and this process must stop acting. */
+  readonly onFailed: (reason: Error) => void;
+};
+
+export class Batcher {
+  readonly #deps: BatcherDeps;
+  readonly #spareWriters: BinaryWriter[] = [];
+  #open: RecordBatch;
+  #nextPosition: number;
+  /** Closed batches that are waiting to be appended, oldest first. */
+  #waiting: Array<{ readonly batch: RecordBatch; readonly payload: ByteParts }> = [];
+  /** In-flight appends, oldest first. */
+  readonly #appending: Array<{
+    readonly batch: RecordBatch;
+    /** The start time, from `Clock.elapsed`. */ readonly since: number;
+  }> = [];
+  /** The time from handing a batch to the log until it is durable. */
+  readonly appends: Histogram = new Histogram(DELAY_BOUNDS_MS);
+  #inFlightBytes = 0;
+  #appendedBytes = 0;
+  #durable: number;
+  /** When the latest successful append started, from `Clock.elapsed`. */
+  #confirmedAt = Number.NEGATIVE_INFINITY;
+  #tickScheduled = false;
+  /** True if a caller is waiting for a record in the open batch. */
+  #isOpenUrgent = false;
+  #isDeferring = false;
+  /** Handlers are expected to send records until this time, from `Clock.elapsed`. */
+  #expectedUntil = Number.NEGATIVE_INFINITY;
+  /** Cancels the timer that limits the wait of the `joining` records in the open batch. */
+  #stopJoining: (() => void) | undefined;
+  /** True if the open batch must be closed even if it is empty. */
+  #isAppendWanted = false;
+  /** True if the latest append was rejected because the disk is full. */
+  #full = false;
+  #isWaitingForSpace = false;
+  #failed = false;
+
+  constructor(deps: BatcherDeps) {
+    this.#deps = deps;
+    this.#durable = deps.log.tail();
+    this.#nextPosition = this.#durable + 1;
+    this.#open = newBatch(this.#nextPosition, BinaryWriter.referencing());
+  }
+
+  get #appendsMax(): number {
+    return this.#deps.log.isShared === true ? SHARED_APPENDS_IN_FLIGHT_MAX : APPENDS_IN_FLIGHT_MAX;
+  }
+
+  get durablePosition(): number {
+    return this.#durable;
+  }
+
+  /** The position of the batch that contains the latest applied record. */
+  get appliedPosition(): number {
+    return this.#open.writer.length > 0 ? this.#nextPosition : this.#nextPosition - 1;
+  }
+
+  /** The number of bytes that have been accepted but are not durable yet. */
+  get pendingBytes(): number {
+    return this.#open.writer.length + this.#inFlightBytes;
+  }
+
+  /** The number of bytes that this process has made durable. */
+  get appendedBytes(): number {
+    return this.#appendedBytes;
+  }
+
+  get isBusy(): boolean {
+    return this.#tickScheduled || this.#inFlightBytes > 0 || this.#isOpenUrgent;
+  }
+
+  /** True if the log is out of space. Accepted records wait until space is available. */
+  get isFull(): boolean {
+    return this.#full;
+  }
+
+  /** True if the disk is slow enough for the health check to report it. */
+  get isSlow(): boolean {
+    const oldest = this.#appending[0];
+    return oldest !== undefined && this.#deps.clock.elapsed() - oldest.since > SLOW_APPEND_MS;
+  }
+
+  /** True if no other server can have taken over yet. */
+  get isUncontested(): boolean {
+    return !this.#failed && this.#deps.clock.elapsed() - this.#confirmedAt < UNCONTESTED_MS;
+  }
+
+  /** Continues after a position that another process has written. Valid only before any record has been added. */
+  skipTo(position: number): void {
+    this.#durable = position;
+    this.#nextPosition = position + 1;
+    this.#open = newBatch(this.#nextPosition, this.#open.writer);
+  }
+
+  /** Ensures that a batch is appended after this call, even if it is empty. Returns the batch's position. */
+  requestAppend(): number {
+    this.#isAppendWanted = true;
+    this.#isOpenUrgent = true;
+    this.requestTick();
+    return this.#nextPosition;
+  }
+
+  /** Removes and returns the proposers of all records that are not durable. */
+  takeProposers(): Array<(outcome: ApplyOutcome) => void> {
+    const batches = [...this.#appending, ...this.#waiting].map(({ batch }) => batch);
+    return [...batches, this.#open].flatMap(({ proposers }) => proposers.splice(0));
+  }
+
+  /**
+   * Writes a record to the end of the open batch. The caller applies it and calls `add`. If the record cannot be encoded, this
+   * throws and the batch is unchanged.
+   */
+  encode(record: LogRecord): void {
+    encodeRecord(this.#open.writer, record);
+  }
+
+  /** Adds the outcome and effects of the most recently encoded record. */
+  add(
+    { outcome, effects }: ApplyResult,
+    done: ((outcome: ApplyOutcome) => void) | undefined,
+    scheduling: AppendScheduling,
+  ): void {
+    const batch = this.#open;
+    for (const effect of effects) {
+      batch.effects.push(effect);
+      if (effect.kind === "ack-run") batch.steps += 1;
+    }
+    if (done !== undefined) {
+      batch.proposers.push(done);
+      batch.outcomes.push(outcome);
+    }
+    if (batch.writer.length >= this.#deps.batchBytesMax) this.close();
+    else if (scheduling === "urgent" || this.#isOpenUrgent) this.hurry();
+    else if (scheduling === "joining") this.#join();
+    else this.#wait();
+  }
+
+  #join(): void {
+    const { clock } = this.#deps;
+    if (clock.elapsed() >= this.#expectedUntil) this.hurry();
+    else this.#stopJoining ??= clock.after(EXPECTED_MS, () => this.hurry());
+  }
+
+  /**
+   * Call this when a caller is waiting for a record in the open batch. The batch closes at the end of this tick, unless the
+   * maximum number of appends is in flight.
+   */
+  hurry(): void {
+    if (this.#open.writer.length === 0) return;
+    this.#isOpenUrgent = true;
+    this.requestTick();
+  }
+
+  #wait(): void {
+    if (this.#isDeferring) return;
+    this.#isDeferring = true;
+    this.#deps.clock.after(DEFERRABLE_MS, () => {
+      this.#isDeferring = false;
+      this.hurry();
+    });
+  }
+
+  /** Schedules the end-of-tick work, which runs `beforeClose` and then closes the open batch. */
+  requestTick(): void {
+    if (this.#tickScheduled || this.#failed) return;
+    this.#tickScheduled = true;
+    this.#deps.clock.soon(() => {
+      // Only this callback may reset the flag. Otherwise, each append could add another callback to every later tick.
+      this.#tickScheduled = false;
+      this.#endTick();
+    });
+  }
+
+  #endTick(): void {
+    this.#deps.beforeClose();
+    // The batch stays open while the maximum number of appends is in flight. `#appended` calls this again.
+    if (this.#isOpenUrgent && this.#appending.length < this.#appendsMax) this.close();
+  }
+
+  /** Closes the open batch unless it is empty. Returns the position of the latest closed batch. */
+  close(): number {
+    if (this.#open.writer.length === 0 && !this.#isAppendWanted) return this.#nextPosition - 1;
+    this.#isAppendWanted = false;
+    const batch = this.#open;
+    const payload = batch.writer.written();
+    batch.bytes = batch.writer.length;
+    this.#inFlightBytes += batch.bytes;
+    this.#nextPosition += 1;
+    this.#open = newBatch(this.#nextPosition, this.#spareWriters.pop() ?? BinaryWriter.referencing());
+    this.#isOpenUrgent = false;
+    this.#stopJoining?.();
+    this.#stopJoining = undefined;
+    // The period starts when the batch is durable.
+    this.#expectedUntil = batch.steps >= EXPECTED_STEPS_MIN ? Infinity : Number.NEGATIVE_INFINITY;
+    this.#waiting.push({ batch, payload });
+    this.#deps.onClosed(batch);
+    this.#appendNext();
+    return batch.position;
+  }
+
+  #appendNext(): void {
+    while (this.#appending.length < this.#appendsMax && !this.#isWaitingForSpace && !this.#failed) {
+      const next = this.#waiting.shift();
+      if (next === undefined) return;
+      const { batch, payload } = next;
+      this.#appending.push({ batch, since: this.#deps.clock.elapsed() });
+      this.#deps.log
+        .append({ position: batch.position, payload }, batch.position - 1)
+        .then(
+          (outcome) => this.#appended(batch, payload, outcome),
+          (error: unknown) => this.#fail(error),
+        )
+        .catch((error: unknown) => {
+          // An effect or a proposer threw. The rest of the batch was not processed, and nothing would retry it.
+          this.#fail(error);
+        });
+    }
+  }
+
+  #appended(batch: RecordBatch, payload: ByteParts, outcome: AppendOutcome): void {
+    if (this.#failed) return;
+    const startedAt = this.#appending[0]?.since ?? 0;
+    // After a failure, the batch stays in the list so that `takeProposers` can find it.
+    if (outcome === "ok" || outcome === "full") this.#appending.shift();
+    switch (outcome) {
+      case "ok":
+        this.#full = false;
+        this.#durable = batch.position;
+        this.#confirmedAt = startedAt;
+        this.#inFlightBytes -= batch.bytes;
+        this.#appendedBytes += batch.bytes;
+        this.appends.add(this.#deps.clock.elapsed() - startedAt);
+        if (batch.steps >= EXPECTED_STEPS_MIN) this.#expectedUntil = this.#deps.clock.elapsed() + EXPECTED_MS;
+        this.#recycleWriter(batch.writer);
+        this.#deps.onDurable(batch);
+        if (this.#isOpenUrgent) this.#endTick();
+        this.#appendNext();
+        return;
+      case "full":
+        this.#waitForSpace(batch, payload);
+        return;
+      case "fenced":
+        this.#fail(new Error("Another process has taken over this partition's log"));
+        return;
+      case "unknown":
+        this.#fail(
+          new Error(`The outcome of writing batch ${batch.position} is unknown; recovery will determine it`),
+        );
+        return;
+    }
+  }
+
+  #recycleWriter(writer: BinaryWriter): void {
+    writer.clear();
+    if (this.#spareWriters.length < WRITERS_KEPT_MAX) this.#spareWriters.push(writer);
+  }
+
+  /** Requeues a rejected append in position order for a retry. The log has also rejected every later append. */
+  #waitForSpace(batch: RecordBatch, payload: ByteParts): void {
+    const behind = this.#waiting.findIndex((waiting) => waiting.batch.position > batch.position);
+    this.#waiting.splice(behind < 0 ? this.#waiting.length : behind, 0, { batch, payload });
+    this.#full = true;
+    this.#deps.onFull();
+    if (this.#isWaitingForSpace) return;
+    this.#isWaitingForSpace = true;
+    this.#deps.clock.after(FULL_RETRY_MS, () => {
+      this.#isWaitingForSpace = false;
+      this.#appendNext();
+    });
+  }
+
+  #fail(reason: unknown): void {
+    if (this.#failed) return;
+    this.#failed = true;
+    this.#deps.onFailed(reason instanceof Error ? reason : new Error(String(reason)));
+  }
+
+  /** Stops appending. Records that are not durable are dropped, as in a crash. */
+  stop(): void {
+    this.#failed = true;
+  }
+}
+
+function newBatch(position: number, writer: BinaryWriter): RecordBatch {
+  return { position, effects: [], proposers: [], outcomes: [], writer, bytes: 0, steps: 0 };
+}

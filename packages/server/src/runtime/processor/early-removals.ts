@@ -1,0 +1,52 @@
+/**
+ * Records that invocations were removed before their retention period ended. A missing invocation then no longer proves that
+ * an earlier attempt of a forwarded request had no effect.
+ */
+
+import { documentKey, type DocumentChange, type RecordBody, type Tables } from "@holdfast/engine";
+
+import { shape, StoredDocument } from "../../base/index.ts";
+
+/** The disk budget removes only invocations without a key, so it has its own document. */
+type Cause = "purge" | "budget";
+
+const PREFIX = "early-removals/";
+const REMOVAL = new StoredDocument<{ readonly completedAt: number }>({
+  name: "early removal",
+  shape: shape.object({ completedAt: shape.number }),
+});
+
+/** Returns the latest completion time of a removed invocation. An unreadable document rules out nothing, and is kept. */
+export function removedUpTo(tables: Tables, cause: Cause): number {
+  const text = tables.documents.get(documentKey(PREFIX + cause))?.text;
+  if (text === undefined) return -Infinity;
+  const stored = REMOVAL.tryRead(PREFIX + cause, text);
+  return stored instanceof Error ? Infinity : stored.completedAt;
+}
+
+/** Returns the documents to store with a record, so that a crash cannot separate a removal from its document. */
+export function withEarlyRemoval(
+  tables: Tables,
+  body: RecordBody,
+  documents: readonly DocumentChange[] | undefined,
+  isShared: boolean,
+): readonly DocumentChange[] | undefined {
+  const removal = earlyRemovalOf(tables, body);
+  // Only a cluster or another partition repeats requests.
+  if (removal === undefined || (!isShared && tables.partitions.placement === undefined)) return documents;
+  return [...(documents ?? []), removal];
+}
+
+function earlyRemovalOf(tables: Tables, body: RecordBody): DocumentChange | undefined {
+  if (body.kind === "purge" && !body.journalOnly) return removalOf(tables, "purge", [body.id]);
+  return body.kind === "expire" && body.budget ? removalOf(tables, "budget", body.ids) : undefined;
+}
+
+function removalOf(tables: Tables, cause: Cause, ids: readonly string[]): DocumentChange | undefined {
+  const completedAt = ids.reduce(
+    (latest, id) => Math.max(latest, tables.invocations.get(id)?.completedAt ?? 0),
+    0,
+  );
+  if (completedAt <= removedUpTo(tables, cause)) return undefined;
+  return { key: PREFIX + cause, text: REMOVAL.write({ completedAt }) };
+}

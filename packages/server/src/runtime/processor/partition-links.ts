@@ -1,0 +1,554 @@
+/**
+ * Exchanges messages with the other partitions. This file is independent of the transport, which may break a connection at
+ * any time, but must keep the order within one.
+ *
+ * A message is sent once its record is durable, and is acknowledged once the receiver's record is durable. Each connection
+ * starts with the receiver's progress, and the sender resumes after it. The state machine ignores duplicates, so a former
+ * leader on either side is harmless.
+ *
+ * A *flush* waits until the messages that are now in an outbox have been applied. Its request is repeated on each new connection.
+ */
+
+import {
+  COORDINATOR,
+  decodePartitionMessage,
+  readSentTime,
+  type ApplyOutcome,
+  type ReceivedMessage,
+  type RecordBody,
+  type SendMessagesEffect,
+  type Tables,
+} from "@holdfast/engine";
+
+import type { Clock } from "../../base/index.ts";
+import { EventBarrier } from "./event-barrier.ts";
+import { EventTimeouts } from "./event-timeouts.ts";
+import { FlushQueue } from "./flush-queue.ts";
+import { RunningCounts } from "./running-counts.ts";
+
+/** The limits of one batch, and therefore of one record. A batch has at least one message, whatever its size. */
+const BATCH_MESSAGES_MAX = 200;
+const BATCH_BYTES_MAX = 1024 * 1024;
+/** The sender pauses while this much is unacknowledged. The receiver acknowledges early at a quarter of it. */
+const WINDOW_MESSAGES = 4_000;
+const WINDOW_BYTES = 8 * 1024 * 1024;
+/** The delay that lets one acknowledgement cover many batches, in ms. */
+const ACKNOWLEDGE_MS = 100;
+/** How long a deferrable message waits for the next message, in ms. */
+const DEFERRABLE_MS = 5;
+/** The delay after which acknowledged messages get their own record for their removal, in ms. */
+const REMOVE_MS = 1_000;
+/** The maximum number of messages that one record removes. */
+const REMOVED_MAX = 1_000;
+/** The interval at which a batch or a flush checks whether the records that it needs have been applied, in ms. */
+const POLL_MS = 5;
+
+export type FlushRequest = {
+  readonly id: number;
+  /** The receiver responds when it has durably applied the messages up to this number. */
+  readonly last: number;
+  /** The coordinator first also flushes its own outboxes for these partitions. */
+  readonly onward: readonly number[];
+};
+
+export type MessageBatch = {
+  readonly first: number;
+  /** The receiver applies the batch only when it has this many configuration changes. */
+  readonly configVersion: number;
+  /** It also waits for the event at this position, so no consequence of an event arrives first. Absent before format 9. */
+  readonly eventPosition?: number;
+  readonly messages: readonly Uint8Array[];
+  /** A batch with a request has no messages. */
+  readonly flush?: FlushRequest;
+};
+
+/** The number of the last message that the receiver has durably applied, and the time at which it was sent. */
+export type LinkProgress = {
+  readonly received: number;
+  readonly sentAt: number;
+  /** The ID of the flush that has ended, or 0. Absent before format 9. Such a receiver gets no flush requests. */
+  readonly flushed?: number;
+};
+
+/** The transport's end of a connection. After `close`, the transport must report the connection as closed. */
+export type LinkChannel<Sent> = { send(value: Sent): void; close(): void };
+/** This file's end of a connection. */
+export type LinkEndpoint<Received> = { receive(value: Received): void; closed(): void };
+
+export type LinkDeps = {
+  readonly tables: Tables;
+  readonly clock: Clock;
+  /** Throws if the partition currently accepts no records. */
+  readonly submit: (record: RecordBody, done: (outcome: ApplyOutcome) => void) => void;
+  /** Also confirms that this process is still the leader. */
+  readonly whenDurable: (notify: () => void, reject: () => void) => void;
+  /** Prepares a message for its record. */
+  readonly reservedIdFor: (message: NonNullable<ReceivedMessage["decoded"]>) => string | undefined;
+};
+
+export class PartitionLinks {
+  readonly barrier: EventBarrier;
+  readonly timeouts: EventTimeouts;
+  readonly #deps: LinkDeps;
+  readonly #outboxes = new Map<number, Outbox>();
+  readonly #eventFlushes: FlushQueue;
+  readonly #counts: RunningCounts;
+  #stopRemoving: (() => void) | undefined;
+  #isClosed = false;
+  /** While this is set, no `receive` record is proposed. See `backup/partition-backup.ts`. */
+  isPostponing = false;
+
+  /** Create it while everything in the tables is in the log, and open connections only once the engine has started. */
+  constructor(deps: LinkDeps) {
+    this.#deps = deps;
+    this.#counts = new RunningCounts(deps);
+    for (const to of deps.tables.partitions.others) this.#outboxes.set(to, new Outbox(deps, to));
+    const { placement, others } = deps.tables.partitions;
+    const own = placement?.partition ?? COORDINATOR;
+    const flushesTo = (partitions: readonly number[]): FlushQueue =>
+      new FlushQueue((done) =>
+        this.#flushEvents(
+          partitions.filter((to) => to !== COORDINATOR),
+          done,
+        ),
+      );
+    this.#eventFlushes = flushesTo([own, ...others]);
+    this.barrier = new EventBarrier(deps.tables, this.#eventFlushes);
+    this.timeouts = new EventTimeouts(deps, flushesTo([own]));
+  }
+
+  /** Waits until `partitions` have applied the events that this partition has sent or the coordinator has accepted. */
+  #flushEvents(partitions: readonly number[], done: () => void): void {
+    if (partitions.length === 0) return done();
+    const { tables, clock, whenDurable } = this.#deps;
+    if (!tables.partitions.isCoordinator) return this.#outbox(COORDINATOR).requestFlush(partitions, done);
+    const { tail } = tables.events.log;
+    let remaining = partitions.length + 1;
+    const countDown = (): void => {
+      if (--remaining === 0) done();
+    };
+    const retry = (step: () => void): void => {
+      if (!this.#isClosed) clock.after(POLL_MS, step);
+    };
+    // A former leader lacks the newest events.
+    const confirmLeader = (): void => whenDurable(countDown, () => retry(confirmLeader));
+    const flush = (): void => {
+      // Subscribers start in slices, so their messages may not be in the outboxes yet.
+      if (tables.events.log.head < tail) return retry(flush);
+      for (const to of partitions) this.#outbox(to).requestFlush([], countDown);
+    };
+    confirmLeader();
+    flush();
+  }
+
+  /** Performs the effects of a durable batch. */
+  send(effects: readonly SendMessagesEffect[]): void {
+    for (const effect of effects) this.#outbox(effect.to).add(effect);
+    if (effects.length > 0) for (const outbox of this.#outboxes.values()) outbox.sendWhenDue();
+    this.#counts.check();
+  }
+
+  /** Starts to send an outbox over a new connection, which replaces any earlier one. */
+  openOutgoing(to: number, channel: LinkChannel<MessageBatch>): LinkEndpoint<LinkProgress> {
+    const outbox = this.#outbox(to);
+    outbox.connect(channel);
+    this.#counts.check();
+    return {
+      receive: (progress) => {
+        outbox.acknowledge(channel, progress);
+        this.#removeLater(REMOVE_MS);
+      },
+      closed: () => outbox.disconnect(channel),
+    };
+  }
+
+  openIncoming(from: number, channel: LinkChannel<LinkProgress>): LinkEndpoint<MessageBatch> {
+    const outbox = this.#outbox(from);
+    const submit: LinkDeps["submit"] = (record, done) =>
+      this.#deps.submit(record, (outcome) => {
+        done(outcome);
+        this.#counts.check();
+      });
+    const flushEvents: InboxDeps["flushEvents"] = (partitions, done) => this.#flushEvents(partitions, done);
+    return new Inbox({ ...this.#deps, submit, flushEvents }, from, channel, () =>
+      this.isPostponing ? undefined : outbox.removable,
+    );
+  }
+
+  /** Resolves when every other partition has applied the messages that are now in its outbox, or after `ms`, with those that have not. */
+  async whenDelivered(ms: number): Promise<number[]> {
+    const late = new Set(this.#outboxes.keys());
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const stops = [...this.#outboxes].map(([to, outbox]) =>
+      outbox.whenDelivered(() => {
+        late.delete(to);
+        if (late.size === 0) resolve();
+      }),
+    );
+    stops.push(this.#deps.clock.after(ms, resolve));
+    await promise;
+    for (const stop of stops) stop();
+    return [...late];
+  }
+
+  /** Resolves with true when all partitions have applied the events so far, or with false after `ms`. */
+  whenFlushed(ms: number): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const stop = this.#deps.clock.after(ms, () => resolve(false));
+    this.#eventFlushes.request(() => resolve(true));
+    return promise.finally(stop);
+  }
+
+  /** The state of the outbox for each other partition. */
+  outboxes(): LinkOutboxState[] {
+    return [...this.#outboxes.values()].map((outbox) => outbox.state());
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#counts.close();
+    this.timeouts.close();
+    this.#stopRemoving?.();
+  }
+
+  #outbox(to: number): Outbox {
+    const outbox = this.#outboxes.get(to);
+    if (outbox === undefined) throw new RangeError(`There is no other partition ${to}`);
+    return outbox;
+  }
+
+  #removeLater(ms: number): void {
+    if (this.#isClosed) return;
+    // A backlog must not wait for the timer that an acknowledgement has set in the meantime.
+    if (ms === 0) {
+      this.#stopRemoving?.();
+      this.#stopRemoving = undefined;
+    }
+    this.#stopRemoving ??= this.#deps.clock.after(ms, () => {
+      this.#stopRemoving = undefined;
+      if (this.isPostponing) return this.#removeLater(REMOVE_MS);
+      for (const [from, { removable: acknowledged }] of this.#outboxes) {
+        const { head } = this.#deps.tables.partitions.link(from);
+        if (acknowledged < head) continue;
+        const isCapped = acknowledged === head + REMOVED_MAX - 1;
+        try {
+          this.#deps.submit({ kind: "receive", from, first: 0, messages: [], acknowledged }, ({ ok }) => {
+            if (isCapped || !ok) this.#removeLater(ok ? 0 : REMOVE_MS);
+          });
+        } catch {
+          this.#removeLater(REMOVE_MS); // The partition currently accepts no records.
+        }
+      }
+    });
+  }
+}
+
+export type LinkOutboxState = {
+  readonly to: number;
+  /** The number of unacknowledged messages, and the time at which the oldest one was sent, or 0 if there is none. */
+  readonly messages: number;
+  readonly oldestSentAt: number;
+  /** True if the two partitions disagree about which messages were sent. No further message is sent. */
+  readonly hasDiverged: boolean;
+};
+
+/** The sending side. */
+class Outbox {
+  /** The messages with a lower number are durable. */
+  #durableTail: number;
+  /** The messages from this number on are deferrable. */
+  #urgentTail = 0;
+  #stopDeferring: (() => void) | undefined;
+  readonly #deps: LinkDeps;
+  readonly #to: number;
+  #acknowledged: number;
+  #channel: LinkChannel<MessageBatch> | undefined;
+  /** The number of the next message to send, or 0 until the receiver has reported its progress. */
+  #next = 0;
+  /** The unacknowledged batches of the current connection. */
+  #inFlight: Array<{ readonly last: number; readonly bytes: number }> = [];
+  #inFlightBytes = 0;
+  #hasDiverged = false;
+  readonly #waiting = new Set<{ readonly last: number; readonly tell: () => void }>();
+  readonly #flushes = new Map<FlushRequest, () => void>();
+  #lastFlushId = 0;
+  #supportsFlushes = true;
+
+  constructor(deps: LinkDeps, to: number) {
+    this.#deps = deps;
+    this.#to = to;
+    const { head, tail } = deps.tables.partitions.link(to);
+    this.#durableTail = tail;
+    this.#acknowledged = head - 1;
+  }
+
+  /** The number of the last message that the next record may remove. */
+  get removable(): number {
+    return Math.min(this.#acknowledged, this.#deps.tables.partitions.link(this.#to).head + REMOVED_MAX - 1);
+  }
+
+  connect(channel: LinkChannel<MessageBatch>): void {
+    const previous = this.#channel;
+    this.#channel = channel;
+    this.#next = 0;
+    this.#inFlight = [];
+    this.#inFlightBytes = 0;
+    previous?.close();
+  }
+
+  disconnect(channel: LinkChannel<MessageBatch>): void {
+    if (this.#channel === channel) this.#channel = undefined;
+  }
+
+  acknowledge(channel: LinkChannel<MessageBatch>, progress: LinkProgress): void {
+    if (this.#channel !== channel) return;
+    if (!this.#isConsistentWith(progress)) {
+      this.#channel = undefined;
+      // A former leader also lacks messages that the receiver has, so only the current leader reports a divergence.
+      const diverge = (): void => {
+        this.#hasDiverged = true;
+        channel.close();
+      };
+      this.#deps.whenDurable(diverge, () => channel.close());
+      return;
+    }
+    const isFirstReport = this.#next === 0;
+    this.#supportsFlushes = progress.flushed !== undefined;
+    this.#hasDiverged = false;
+    this.#acknowledged = progress.received;
+    this.#next = Math.max(this.#next, progress.received + 1);
+    this.#inFlight = this.#inFlight.filter(({ last }) => last > progress.received);
+    this.#inFlightBytes = this.#inFlight.reduce((sum, { bytes }) => sum + bytes, 0);
+    for (const waiter of this.#waiting) if (waiter.last <= progress.received) waiter.tell();
+    this.#sendBatch();
+    if (isFirstReport) for (const request of this.#flushes.keys()) this.#sendRequest(request);
+    for (const [request, done] of this.#flushes) {
+      if (request.id !== progress.flushed && !this.#isSatisfied(request)) continue;
+      this.#flushes.delete(request);
+      done();
+    }
+  }
+
+  requestFlush(onward: readonly number[], done: () => void): void {
+    const last = this.#deps.tables.partitions.link(this.#to).tail - 1;
+    const request = { id: ++this.#lastFlushId, last, onward };
+    if (this.#isSatisfied(request)) return done();
+    this.#flushes.set(request, done);
+    this.#sendRequest(request);
+  }
+
+  /** During a rolling upgrade, the acknowledgement of an older coordinator has to suffice. */
+  #isSatisfied({ last, onward }: FlushRequest): boolean {
+    return last <= this.#acknowledged && (onward.length === 0 || !this.#supportsFlushes);
+  }
+
+  #sendRequest(flush: FlushRequest): void {
+    if (this.#next > 0 && this.#supportsFlushes)
+      this.#channel?.send({ first: this.#next, configVersion: 0, messages: [], flush });
+  }
+
+  /** Returns false if one of the two partitions was restored without the other. */
+  #isConsistentWith({ received, sentAt }: LinkProgress): boolean {
+    const { partitions } = this.#deps.tables;
+    if (received < this.#acknowledged || received >= this.#durableTail) return false;
+    // A restored sender reuses message numbers, but at later times.
+    return (
+      received < partitions.link(this.#to).head ||
+      readSentTime(partitions.message(this.#to, received)) === sentAt
+    );
+  }
+
+  add({ tail, isDeferrable }: SendMessagesEffect): void {
+    this.#durableTail = tail;
+    if (!isDeferrable) this.#urgentTail = tail;
+  }
+
+  /** Sends now, unless all unsent messages are deferrable. */
+  sendWhenDue(): void {
+    if (this.#next < this.#urgentTail) this.#sendBatch();
+    else if (this.#next < this.#durableTail)
+      this.#stopDeferring ??= this.#deps.clock.after(DEFERRABLE_MS, () => this.#sendBatch());
+  }
+
+  /** Sends one batch. The others follow in later ticks. */
+  #sendBatch(): void {
+    this.#stopDeferring?.();
+    this.#stopDeferring = undefined;
+    const channel = this.#channel;
+    const first = this.#next;
+    if (channel === undefined || first === 0 || first >= this.#durableTail) return;
+    if (first - this.#acknowledged > WINDOW_MESSAGES || this.#inFlightBytes >= WINDOW_BYTES) return;
+    const { partitions, events } = this.#deps.tables;
+    const messages: Uint8Array[] = [];
+    let bytes = 0;
+    for (
+      const end = Math.min(this.#durableTail, first + BATCH_MESSAGES_MAX);
+      this.#next < end && bytes < BATCH_BYTES_MAX;
+      this.#next++
+    ) {
+      const message = partitions.message(this.#to, this.#next);
+      messages.push(message);
+      bytes += message.length;
+    }
+    this.#inFlight.push({ last: this.#next - 1, bytes });
+    this.#inFlightBytes += bytes;
+    channel.send({
+      first,
+      configVersion: partitions.configVersion,
+      eventPosition: events.log.position,
+      messages,
+    });
+    if (this.#next < this.#durableTail) this.#deps.clock.soon(() => this.#sendBatch());
+  }
+
+  /** The returned function ends the wait. `notify` can be called several times until then. */
+  whenDelivered(notify: () => void): () => void {
+    const waiter = { last: this.#deps.tables.partitions.link(this.#to).tail - 1, tell: notify };
+    this.#waiting.add(waiter);
+    if (waiter.last <= this.#acknowledged) notify();
+    return () => this.#waiting.delete(waiter);
+  }
+
+  state(): LinkOutboxState {
+    const { partitions } = this.#deps.tables;
+    const oldest = this.#acknowledged + 1;
+    const messages = this.#durableTail - oldest;
+    const oldestSentAt = messages === 0 ? 0 : readSentTime(partitions.message(this.#to, oldest));
+    return { to: this.#to, messages, oldestSentAt, hasDiverged: this.#hasDiverged };
+  }
+}
+
+type InboxDeps = LinkDeps & {
+  readonly flushEvents: (partitions: readonly number[], done: () => void) => void;
+};
+
+/** The receiving side of one connection. */
+class Inbox implements LinkEndpoint<MessageBatch> {
+  readonly #deps: InboxDeps;
+  readonly #from: number;
+  readonly #channel: LinkChannel<LinkProgress>;
+  /** Returns undefined while `receive` records are postponed. */
+  readonly #removable: () => number | undefined;
+  /** The batches that are waiting for their configuration or events. The sender's window bounds them. */
+  readonly #batches: MessageBatch[] = [];
+  /** The batches whose records have no outcome yet. */
+  #submitted: MessageBatch[] = [];
+  /** The requests whose messages are not durable yet. */
+  readonly #flushes = new Set<FlushRequest>();
+  #progress: LinkProgress;
+  #unacknowledged = { messages: 0, bytes: 0 };
+  #stopAcknowledging: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(
+    deps: InboxDeps,
+    from: number,
+    channel: LinkChannel<LinkProgress>,
+    removable: () => number | undefined,
+  ) {
+    this.#deps = deps;
+    this.#from = from;
+    this.#channel = channel;
+    this.#removable = removable;
+    const { received, receivedSentAt: sentAt } = deps.tables.partitions.link(from);
+    this.#progress = { received, sentAt };
+    deps.whenDurable(
+      () => channel.send({ received, sentAt, flushed: 0 }),
+      () => channel.close(),
+    );
+  }
+
+  receive(batch: MessageBatch): void {
+    if (batch.flush !== undefined) {
+      this.#flushes.add(batch.flush);
+      this.#serveFlushes();
+    } else if (this.#batches.push(batch) === 1) this.#submitBatches();
+  }
+
+  #serveFlushes(): void {
+    for (const request of this.#flushes) {
+      if (request.last > this.#progress.received) return;
+      this.#flushes.delete(request);
+      this.#deps.flushEvents(request.onward, () => {
+        if (!this.#isClosed) this.#report(request.id);
+      });
+    }
+  }
+
+  closed(): void {
+    this.#isClosed = true;
+    this.#stopAcknowledging?.();
+  }
+
+  #submitBatches(): void {
+    const { tables, clock } = this.#deps;
+    for (let batch = this.#batches[0]; batch !== undefined && !this.#isClosed; batch = this.#batches[0]) {
+      // The coordinator's own messages contain the changes and the events, in order.
+      const isEarly =
+        this.#from !== COORDINATOR &&
+        (batch.configVersion > tables.partitions.configVersion ||
+          (batch.eventPosition ?? 0) > tables.events.log.position);
+      const acknowledged = this.#removable();
+      if (isEarly || acknowledged === undefined) {
+        clock.after(POLL_MS, () => this.#submitBatches());
+        return;
+      }
+      this.#batches.shift();
+      try {
+        this.#submit(batch, acknowledged);
+      } catch {
+        this.#close(); // The partition currently accepts no records. The sender reconnects and sends the batch again.
+      }
+    }
+  }
+
+  #submit(batch: MessageBatch, acknowledged: number): void {
+    const messages = batch.messages.map((bytes): ReceivedMessage => {
+      const decoded = decodePartitionMessage(bytes);
+      return { bytes, decoded, reservedId: this.#deps.reservedIdFor(decoded) };
+    });
+    const record = { kind: "receive", from: this.#from, first: batch.first, messages, acknowledged } as const;
+    const submitted = this.#submitted;
+    submitted.push(batch);
+    this.#deps.submit(record, (outcome) => {
+      // An earlier record was applied only in part, so this batch has been queued again.
+      if (submitted !== this.#submitted) return;
+      if (!outcome.ok) return this.#close();
+      if (outcome.detail?.pending === true) return this.#resubmit();
+      submitted.shift();
+      this.#acknowledge(batch);
+    });
+  }
+
+  /** Continues a batch that was applied only in part. The batches after it were rejected because of the gap. */
+  #resubmit(): void {
+    const isIdle = this.#batches.length === 0;
+    this.#batches.unshift(...this.#submitted);
+    this.#submitted = [];
+    if (isIdle) this.#submitBatches();
+  }
+
+  #acknowledge({ first, messages }: MessageBatch): void {
+    const last = messages.at(-1);
+    if (last === undefined || this.#isClosed) return;
+    this.#progress = { received: first + messages.length - 1, sentAt: readSentTime(last) };
+    const pending = this.#unacknowledged;
+    pending.messages += messages.length;
+    for (const { length } of messages) pending.bytes += length;
+    if (4 * pending.messages >= WINDOW_MESSAGES || 4 * pending.bytes >= WINDOW_BYTES) this.#report();
+    else this.#stopAcknowledging ??= this.#deps.clock.after(ACKNOWLEDGE_MS, () => this.#report());
+    this.#serveFlushes();
+  }
+
+  #report(flushed = 0): void {
+    this.#stopAcknowledging?.();
+    this.#stopAcknowledging = undefined;
+    this.#unacknowledged = { messages: 0, bytes: 0 };
+    this.#channel.send({ ...this.#progress, flushed });
+  }
+
+  #close(): void {
+    this.closed();
+    this.#channel.close();
+  }
+}

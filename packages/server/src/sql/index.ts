@@ -1,0 +1,12 @@
+// The names that other parts of the server import from `sql`.
+
+export { ARROW_STREAM_TYPE } from "./arrow/arrow-stream.ts";
+export { QueryHost } from "./query-host.ts";
+export {
+  type QueryFailure,
+  type QueryFormat,
+  type QueryParameter,
+  QueryRefusal,
+  type QueryTask,
+} from "./query-task.ts";
+export { STATEMENT_LENGTH_MAX } from "./statement.ts";

@@ -1,0 +1,129 @@
+/** Runs one query, from the statement to the encoded response, in the worker thread of the query process. */
+
+import type { StatementSync } from "node:sqlite";
+
+import { batchMessage, endOfStream, schemaMessage } from "./arrow/arrow-stream.ts";
+import { booleanColumnNames } from "./boolean-columns.ts";
+import type { Cell } from "./cell.ts";
+import { exportRows, importRows } from "./exported-rows.ts";
+import { writeJsonArrays, writeJsonObjects } from "./json-response.ts";
+import { QueryRefusal, type QueryLimits, type QueryTask } from "./query-task.ts";
+import { resultColumns, type ResultColumn } from "./result-column.ts";
+import { Snapshot } from "./snapshot.ts";
+import { runFailure } from "./statement-failure.ts";
+import { comparesColumn, stringLiterals, readStatement, requireParameters } from "./statement.ts";
+import { withoutInsertions } from "./time-comparisons.ts";
+import { CALLER_COLUMN } from "./view-sql.ts";
+import { SEARCHED_STATUSES } from "./views/invocation-views.ts";
+
+/** The size of a chunk. The engine's thread handles one chunk per tick. */
+const CHUNK_BYTES = 256 * 1024;
+const BATCH_ROWS = 4_096;
+/** The memory overhead of a value in addition to its bytes. */
+const CELL_BYTES = 16;
+
+type Rows = ReadonlyArray<readonly Cell[]>;
+
+/** Calls `send` with each chunk of the response and returns the number of rows. Throws a `QueryRefusal`. */
+export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): number {
+  const sql = readStatement(task.sql);
+  const snapshot = Snapshot.open(task.path, {
+    valueBytesMax: Math.floor(task.limits.memoryBytesMax / 2),
+    searched: {
+      byStatus: [...stringLiterals(task.sql), ...task.parameters].some((text) =>
+        SEARCHED_STATUSES.has(String(text)),
+      ),
+      byCaller: comparesColumn(task.sql, CALLER_COLUMN),
+    },
+    hidesPayloads: task.hidesPayloads,
+    now: task.partitions?.now,
+  });
+  try {
+    let statement = snapshot.prepare(sql);
+    requireParameters(task.sql, task.parameters.length);
+    const { partitions } = task;
+    if (partitions !== undefined) {
+      if (partitions.rows === undefined) {
+        exportRows(snapshot, sql, { ...task, partitions }, send);
+        return 0;
+      }
+      importRows(snapshot, sql, { ...task, partitions });
+      statement = snapshot.prepare(sql);
+    }
+    const names = statement.columns().map(({ name }) => withoutInsertions(name));
+    const rows = collect(statement, task);
+    const bounded = boundedSend(send, task.limits);
+    const columns = resultColumns(names, rows, booleanColumnNames(task.sql));
+    if (task.format === "arrow") sendArrow(columns, rows, bounded);
+    else sendText((task.format === "json" ? writeJsonObjects : writeJsonArrays)(columns, rows), bounded);
+    return rows.length;
+  } finally {
+    snapshot.close();
+  }
+}
+
+function collect(statement: StatementSync, { parameters, limits }: QueryTask): Rows {
+  const { rowsMax, resultBytesMax } = limits;
+  const rows: Cell[][] = [];
+  let bytes = 0;
+  try {
+    statement.setReadBigInts(true);
+    statement.setReturnArrays(true);
+    for (const row of statement.iterate(...parameters) as unknown as Iterable<Cell[]>) {
+      if (rows.length === rowsMax) throw limitError("The result", "query.rowsMax", rowsMax);
+      for (const cell of row) bytes += CELL_BYTES + sizeOf(cell);
+      if (bytes > resultBytesMax) throw limitError("The result", "query.resultBytesMax", resultBytesMax);
+      rows.push(row);
+    }
+  } catch (error) {
+    throw runFailure(error);
+  }
+  return rows;
+}
+
+function sizeOf(cell: Cell): number {
+  return typeof cell === "string" || cell instanceof Uint8Array ? cell.length : 0;
+}
+
+function sendText(parts: Iterable<string>, send: (bytes: Uint8Array) => void): void {
+  let text = "";
+  for (const part of parts) {
+    text += part;
+    if (text.length < CHUNK_BYTES) continue;
+    send(Buffer.from(text));
+    text = "";
+  }
+  send(Buffer.from(text));
+}
+
+function sendArrow(columns: readonly ResultColumn[], rows: Rows, send: (bytes: Uint8Array) => void): void {
+  send(schemaMessage(columns));
+  for (let at = 0; at < rows.length; at += BATCH_ROWS) {
+    const batch = batchMessage(columns, rows.slice(at, at + BATCH_ROWS));
+    for (let from = 0; from < batch.length; from += CHUNK_BYTES)
+      send(batch.subarray(from, from + CHUNK_BYTES));
+  }
+  send(endOfStream());
+}
+
+/**
+ * Enforces the size limit on the encoded response. The response can be larger than its rows, because each blob byte becomes
+ * two characters.
+ */
+function boundedSend(send: (bytes: Uint8Array) => void, limits: QueryLimits): (bytes: Uint8Array) => void {
+  let sent = 0;
+  return (bytes) => {
+    sent += bytes.length;
+    if (sent > limits.resultBytesMax)
+      throw limitError("The response", "query.resultBytesMax", limits.resultBytesMax);
+    send(bytes);
+  };
+}
+
+function limitError(
+  what: string,
+  name: "query.rowsMax" | "query.resultBytesMax",
+  limit: number,
+): QueryRefusal {
+  return new QueryRefusal({ kind: "limit", what, name, limit });
+}

@@ -1,0 +1,60 @@
+/** Converts SQLite's errors about a statement into rejections with a hint. */
+
+import { closestName, errorMessage } from "@holdfast/protocol";
+import { StoreCorruptError } from "@holdfast/storage";
+
+import { invalidQuery, QueryRefusal } from "./query-task.ts";
+import { identifierName, tokenize } from "./sql-tokens.ts";
+import { views } from "./views/views.ts";
+
+/** The maximum number of characters to quote, because an error may contain the whole statement. */
+const DISPLAY_LENGTH = 200;
+const NO_TABLE = /^no such table: (?:\w+\.)?(.+)$/;
+const NO_COLUMN =
+  /^no such column: (?:.*\.)?(.+?)(?: - should this be a string literal in single-quotes\?)?$/;
+
+export function statementFailure(error: unknown, sql: string): QueryRefusal {
+  const message = truncate(errorMessage(error));
+  const table = NO_TABLE.exec(message)?.[1];
+  if (table !== undefined) {
+    const names = views.map(({ name }) => name);
+    return invalidQuery(`table "${table}" does not exist`, hint(table, names, "Available tables:"));
+  }
+  const column = NO_COLUMN.exec(message)?.[1];
+  if (column === undefined) return invalidQuery(message);
+  const named = referencedViews(sql);
+  const names = [...new Set(named.flatMap(({ columns }) => columns.map(({ name }) => name)))];
+  const places = named.map(({ name }) => name).join(" and ");
+  return invalidQuery(
+    `column "${column}" does not exist`,
+    hint(column, names, `Columns of ${places === "" ? "the views" : places}:`),
+  );
+}
+
+function truncate(text: string): string {
+  return text.length > DISPLAY_LENGTH ? `${text.slice(0, DISPLAY_LENGTH)}…` : text;
+}
+
+function hint(name: string, known: readonly string[], before: string): string | undefined {
+  const meant = closestName(name, known);
+  const all = known.length === 0 ? "" : `${before} ${known.join(", ")}.`;
+  return [meant === undefined ? "" : `Did you mean "${meant}"?`, all].filter((text) => text !== "").join(" ");
+}
+
+function referencedViews(sql: string): typeof views {
+  const names = new Set(tokenize(sql).map((token) => identifierName(token)));
+  return views.filter(({ name }) => names.has(name));
+}
+
+/** Converts an error that occurred while the statement was running. */
+export function runFailure(error: unknown): QueryRefusal {
+  if (error instanceof QueryRefusal) return error;
+  if (error instanceof StoreCorruptError) return new QueryRefusal({ kind: "failed", message: error.message });
+  // The statement failed on its data, such as invalid JSON, a numeric overflow or a value of the wrong type.
+  if (isSqliteError(error)) return invalidQuery(truncate(error.message));
+  throw error;
+}
+
+function isSqliteError(error: unknown): error is Error {
+  return error instanceof Error && "code" in error && error.code === "ERR_SQLITE_ERROR";
+}

@@ -1,0 +1,86 @@
+/** Defines a view: its columns, their meaning and how each is computed. `docs/reference/sql.md` is generated from the definitions. */
+
+import { truncateForDetail } from "../base/truncation.ts";
+import type { ColumnType, CellInput } from "./cell.ts";
+import type { SnapshotRows } from "./snapshot-rows.ts";
+
+export type ViewColumn<Row> = {
+  readonly name: string;
+  readonly type: ColumnType;
+  readonly meaning: string;
+  /** True if the column contains inputs, results or state, which are hidden from the viewer role. */
+  readonly isPayload?: boolean;
+} & (
+  | {
+      /** SQL over the store's tables. SQLite evaluates it without decoding the row, and uses an index if there is one. */
+      readonly sql: string;
+    }
+  | {
+      /** Computes the value from the decoded row. Called only for rows and columns that the statement needs. */
+      readonly read: (row: Row, snapshot: SnapshotRows) => CellInput;
+    }
+);
+
+export type ViewBranch = {
+  /** The contents of the FROM and WHERE clauses. */
+  readonly from: string;
+  readonly where?: string;
+  /** The SQL for columns that differ in this branch of the view. */
+  readonly columns?: Readonly<Record<string, string>>;
+};
+
+/**
+ * The sources of a view's rows. With the single branch `whole`, SQLite applies ORDER BY and LIMIT before it computes the
+ * columns that appear only in the output. With `byStatus`, SQLite reads only the branches that can contain the requested
+ * status.
+ */
+export type ViewBranches = { readonly whole: ViewBranch; readonly byStatus?: readonly ViewBranch[] };
+
+export type ViewDefinition<Row> = {
+  readonly name: string;
+  readonly meaning: string;
+  readonly columns: ReadonlyArray<ViewColumn<Row>>;
+  readonly branches: ViewBranches;
+  /** SQL expressions that identify a row. Their values are passed to `find`. */
+  readonly row: readonly string[];
+  readonly find: (snapshot: SnapshotRows, ...row: ReadonlyArray<string | number>) => Row;
+};
+
+/** A view with its row type erased. */
+export type SqlView = {
+  readonly name: string;
+  readonly meaning: string;
+  readonly columns: ReadonlyArray<{
+    readonly name: string;
+    readonly type: ColumnType;
+    readonly meaning: string;
+    readonly isPayload?: boolean;
+  }>;
+  readonly branches: ViewBranches;
+  readonly row: readonly string[];
+  /** Returns the SQL for a column that needs no decoding, and undefined for other columns. */
+  readonly sqlOf: (index: number) => string | undefined;
+  /** Computes a column for the row with these identifying values. */
+  readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => CellInput;
+};
+
+export function defineView<Row>(view: ViewDefinition<Row>): SqlView {
+  const { columns, find } = view;
+  return {
+    ...view,
+    sqlOf: (index) => {
+      const column = columns[index];
+      return column !== undefined && "sql" in column ? column.sql : undefined;
+    },
+    read: (snapshot, index, row) => {
+      const column = columns[index];
+      if (column === undefined || !("read" in column)) return undefined;
+      const value = column.read(find(snapshot, ...row), snapshot);
+      // Do not truncate payloads, because users select them to see them in full. Do not truncate JSON either, because the
+      // strings in it are already truncated.
+      const isWhole =
+        column.type !== "text" || column.isPayload === true || /_json$|^tags$/.test(column.name);
+      return typeof value === "string" && !isWhole ? truncateForDetail(value) : value;
+    },
+  };
+}

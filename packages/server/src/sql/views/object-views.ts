@@ -1,0 +1,174 @@
+/** Views of the state and promises of objects and workflows. */
+
+import { splitObjectKey, type ObjectName, type ObjectRow, type PromiseRow } from "@holdfast/engine";
+
+import { truncateForDetail } from "../../base/truncation.ts";
+import { truncateSql } from "../cell.ts";
+import type { SnapshotRows } from "../snapshot-rows.ts";
+import { defineView, type ViewColumn } from "../view.ts";
+import { formatFailure } from "./failure-columns.ts";
+import { partitionKeyColumn } from "./partition-key.ts";
+import { requireRow } from "./require-row.ts";
+
+type Addressed = ObjectName;
+type Keyed = Addressed & { readonly row: Readonly<ObjectRow> };
+type Named = Keyed & { readonly name: string };
+type StateEntry = Named & { readonly value: Uint8Array };
+type NamedPromise = Named & { readonly promise: PromiseRow };
+
+const decoder = new TextDecoder("utf-8", { fatal: true });
+
+/** Returns the address columns. They are computed from the row key alone, so filters skip other rows without decoding them. */
+function address<Row extends Addressed>(): ReadonlyArray<ViewColumn<Row>> {
+  return [
+    partitionKeyColumn(({ scope, key }) => scope ?? key),
+    {
+      name: "service_name",
+      type: "text",
+      meaning: "Name of the object or workflow",
+      sql: "holdfast_address('service', CAST(o.key AS BLOB))",
+    },
+    {
+      name: "service_key",
+      type: "text",
+      meaning: "Key of the object or workflow",
+      sql: "holdfast_address('key', CAST(o.key AS BLOB))",
+    },
+  ];
+}
+
+/** Returns the scope column. It is separate from the address, because only some of Restate's views have it. */
+function scope<Row>(): ViewColumn<Row> {
+  return {
+    name: "scope",
+    type: "text",
+    meaning: "Scope of the key, if any",
+    sql: "holdfast_address('scope', CAST(o.key AS BLOB))",
+  };
+}
+
+export const stateView = defineView<StateEntry>({
+  name: "state",
+  meaning: "State of objects and workflows, with one row per state entry.",
+  columns: [
+    ...address<StateEntry>(),
+    scope(),
+    { name: "key", type: "text", meaning: "Name of the state entry", sql: truncateSql("e.value") },
+    {
+      name: "key_length",
+      type: "integer",
+      meaning: "Length of the name in bytes",
+      sql: "octet_length(e.value)",
+    },
+    {
+      name: "value_utf8",
+      type: "text",
+      meaning: "The value as text, if it is valid UTF-8",
+      isPayload: true,
+      read: ({ value }) => textOf(value),
+    },
+    {
+      name: "value",
+      type: "binary",
+      meaning: "Stored bytes of the value",
+      isPayload: true,
+      read: ({ value }) => value,
+    },
+    {
+      name: "value_length",
+      type: "integer",
+      meaning: "Length of the value in bytes",
+      read: ({ value }) => value.length,
+    },
+  ],
+  branches: {
+    whole: { from: "main.objects AS o, json_each(holdfast_names('state', CAST(o.key AS BLOB))) AS e" },
+  },
+  row: ["CAST(o.key AS BLOB)", "CAST(e.value AS BLOB)"],
+  find: (snapshot, object, name) => {
+    const keyed = keyedRow(snapshot, object);
+    return { ...keyed, name: String(name), value: requireRow(keyed.row.state.get(String(name))) };
+  },
+});
+
+export const promiseView = defineView<NamedPromise>({
+  name: "sys_promise",
+  meaning: "Durable workflow promises that are settled or awaited.",
+  columns: [
+    ...address<NamedPromise>(),
+    scope(),
+    { name: "key", type: "text", meaning: "Name of the promise", sql: truncateSql("e.value") },
+    {
+      name: "completed",
+      type: "boolean",
+      meaning: "Whether the promise is settled",
+      read: ({ promise }) => promise.result !== undefined,
+    },
+    {
+      name: "completion_success_value",
+      type: "binary",
+      meaning: "Value of a resolved promise",
+      isPayload: true,
+      read: ({ promise }) => successOf(promise),
+    },
+    {
+      name: "completion_success_value_utf8",
+      type: "text",
+      meaning: "Value of a resolved promise as text, if it is valid UTF-8",
+      isPayload: true,
+      read: ({ promise }) => {
+        const value = successOf(promise);
+        return value === undefined ? undefined : textOf(value);
+      },
+    },
+    {
+      name: "completion_failure",
+      type: "text",
+      meaning: "Failure of a rejected promise, as [code] message",
+      read: ({ promise: { result } }) =>
+        result?.kind === "failure" ? formatFailure(result.failure) : undefined,
+    },
+  ],
+  branches: {
+    whole: { from: "main.objects AS o, json_each(holdfast_names('promises', CAST(o.key AS BLOB))) AS e" },
+  },
+  row: ["CAST(o.key AS BLOB)", "CAST(e.value AS BLOB)"],
+  find: (snapshot, object, name) => {
+    const keyed = keyedRow(snapshot, object);
+    return { ...keyed, name: String(name), promise: requireRow(keyed.row.promises.get(String(name))) };
+  },
+});
+
+function keyedRow({ tables }: SnapshotRows, key: string | number | undefined): Keyed {
+  return { ...splitObjectKey(String(key)), row: requireRow(tables.objects.get(String(key))) };
+}
+
+/** Reads the service, key or scope from the key of an object's row. */
+export function objectKeyPart(part: string, rowKey: string): string | undefined {
+  const { service, key, scope } = splitObjectKey(rowKey);
+  return part === "scope" ? scope : part === "service" ? service : truncateForDetail(key);
+}
+
+/**
+ * Returns the names of the services, the limit rules, or an object's state entries or promises, depending on `what`. The
+ * result is a JSON array, which `json_each` expands into rows.
+ */
+export function listEntryNames({ tables }: SnapshotRows, what: string, key: string): string {
+  if (what === "services") return JSON.stringify([...tables.services.keys()].toSorted());
+  if (what === "rules") return JSON.stringify([...tables.limitRules.keys()].toSorted());
+  const row = requireRow(tables.objects.get(key));
+  if (what === "state") return JSON.stringify([...row.state.keys()]);
+  return JSON.stringify([...row.promises.keys()]);
+}
+
+function successOf({ result }: PromiseRow): Uint8Array | undefined {
+  return result?.kind === "value" ? result.value : undefined;
+}
+
+function textOf(value: Uint8Array): string | undefined {
+  try {
+    return decoder.decode(value);
+  } catch {
+    return undefined; // The value is not valid UTF-8.
+  }
+}

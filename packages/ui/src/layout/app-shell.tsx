@@ -1,0 +1,55 @@
+/** The layout around every page: the product name, the search box, the global status and the navigation. */
+import type { ComponentChildren, JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+
+import { Icon, type IconName } from "../components/icon.tsx";
+import { SearchBox, type SearchSource } from "../search/search-box.tsx";
+import { Navigation, type NavigationEntry } from "./navigation.tsx";
+import { linkTo, type Route } from "./route.ts";
+import { ThemeButton } from "./theme.tsx";
+
+type AppShellProps = {
+  /** The product name. */
+  readonly name: string;
+  readonly logo: IconName;
+  readonly place: Route;
+  /** The pages, in navigation order. */
+  readonly pages: readonly NavigationEntry[];
+  readonly search: SearchSource;
+  /** Shown in the header, after the search box. */
+  readonly status?: ComponentChildren;
+  /** Shown at the end of the header. */
+  readonly account?: ComponentChildren;
+  readonly children: ComponentChildren;
+};
+
+export function AppShell(props: AppShellProps): JSX.Element {
+  const { name, logo, place, pages, search, status, account, children } = props;
+  // After a navigation, scroll to the top and focus the heading so that screen readers announce it.
+  const page = place.path.join("/");
+  const [first] = useState(page);
+  useEffect(() => {
+    if (page === first && document.activeElement === document.body) return;
+    scrollTo(0, 0);
+    document.querySelector("h1")?.focus({ preventScroll: true });
+  }, [page]);
+  return (
+    <>
+      <header>
+        <button class="skip" onClick={() => document.querySelector("h1")?.focus()}>
+          Skip to content
+        </button>
+        <a class="brand" href={linkTo([])} aria-label={`${name} home`}>
+          <Icon name={logo} />
+          <b>{name}</b>
+        </a>
+        <SearchBox search={search} pages={pages} />
+        <span class="health">{status}</span>
+        <ThemeButton />
+        {account}
+      </header>
+      <Navigation entries={pages} section={place.path[0] ?? ""} />
+      <main>{children}</main>
+    </>
+  );
+}

@@ -1,0 +1,96 @@
+/** A page: its heading and status, a sentence that explains the status, its actions and its content. */
+import type { ComponentChildren, JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+
+import { CommandLine } from "../components/command-line.tsx";
+import { Icon } from "../components/icon.tsx";
+import { Badge, type BadgeState } from "../components/status-badge.tsx";
+import { UserText } from "../components/user-text.tsx";
+
+export type Breadcrumb = { readonly name: string; readonly href: string };
+
+/** A command that returns the same data as a page. */
+export type PageCommand = {
+  /** The label, such as "CLI" or "curl". */
+  readonly name: string;
+  readonly command: string;
+  /** A link to a page that runs the command. */
+  readonly href?: string;
+};
+
+export type PageLayoutProps = {
+  /** The title of the browser window or tab. */
+  readonly title: string;
+  /** The name of what the page shows. */
+  readonly heading: ComponentChildren;
+  /** Links to the pages above this one, outermost first. */
+  readonly crumbs?: readonly Breadcrumb[];
+  readonly state?: BadgeState | undefined;
+  /** One sentence with the most important information on the page. */
+  readonly summary?: ComponentChildren;
+  readonly actions?: ComponentChildren;
+  readonly commands?: readonly PageCommand[];
+  readonly children?: ComponentChildren;
+};
+
+export function PageLayout(props: PageLayoutProps): JSX.Element {
+  const { title, heading, crumbs = [], state, summary, actions, commands = [], children } = props;
+  const [showsCommands, setShowsCommands] = useState(false);
+  useEffect(() => {
+    document.title = title;
+  }, [title]);
+  return (
+    <>
+      <div class="page-head">
+        {crumbs.length > 0 && (
+          <ol class="crumbs" aria-label="Breadcrumbs">
+            {crumbs.map(({ name, href }) => (
+              <li key={href}>
+                <a href={href}>
+                  <UserText>{name}</UserText>
+                </a>
+                <Icon name="collapsed" />
+              </li>
+            ))}
+          </ol>
+        )}
+        <div class="page-name">
+          <h1 tabIndex={-1}>{heading}</h1>
+          {state !== undefined && <Badge {...state} />}
+        </div>
+        {summary !== undefined && <p class="summary">{summary}</p>}
+        <div class="page-actions">{actions}</div>
+        {commands.length > 0 && (
+          <button
+            class="plain show-commands"
+            aria-expanded={showsCommands}
+            onClick={() => setShowsCommands(!showsCommands)}
+          >
+            <Icon name="terminal" /> CLI
+          </button>
+        )}
+      </div>
+      {showsCommands && <Commands commands={commands} />}
+      {children}
+    </>
+  );
+}
+
+function Commands({ commands }: { readonly commands: readonly PageCommand[] }): JSX.Element {
+  return (
+    <section class="commands" aria-label="Equivalent commands">
+      {commands.map(({ name, command, href }) => (
+        <div key={name} role="group" aria-label={name}>
+          {href === undefined ? (
+            <span>{name}</span>
+          ) : (
+            <a href={href} title="Open in the editor">
+              {name}
+            </a>
+          )}
+          <CommandLine command={command} />
+        </div>
+      ))}
+    </section>
+  );
+}
