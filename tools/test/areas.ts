@@ -141,6 +141,7 @@ export const AREAS: readonly Area[] = [
       "tools/launcher.",
       `${SLIPWAY}processes/`,
       `${SLIPWAY}runtimes/local/`,
+      `${SLIPWAY}runtimes/files/`,
     ],
   },
   {
@@ -199,6 +200,7 @@ export const AREAS: readonly Area[] = [
       `${SLIPWAY}workflows/`,
       `${SLIPWAY}proxy/`,
       `${SLIPWAY}runtimes/local/`,
+      `${SLIPWAY}runtimes/files/`,
       `${SLIPWAY}platform/`,
     ],
   },
@@ -212,7 +214,12 @@ export const AREAS: readonly Area[] = [
     name: "slipway-containers",
     minutes: 5,
     paths: [`${SLIPWAY}runtimes/containers/`, `${SLIPWAY}images/`, `${SLIPWAY}platform/images.`],
-    dependsOn: [`${SLIPWAY}runtimes/local/`, `${SLIPWAY}runtimes/supervisor/`],
+    dependsOn: [
+      `${SLIPWAY}runtimes/local/`,
+      `${SLIPWAY}runtimes/files/`,
+      `${SLIPWAY}runtimes/container-engine/`,
+      `${SLIPWAY}runtimes/supervisor/`,
+    ],
   },
   {
     name: "slipway-kubernetes",

@@ -136,7 +136,7 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ],
     [
       "runtimes",
-      "Runs instances as processes (`local/`), with Docker or Podman (`containers/`), or in clusters (`kubernetes/`); `supervisor/` is the parent process of a local instance",
+      "Runs instances as processes (`local/`), with Docker or Podman (`containers/`), or in clusters (`kubernetes/`); `supervisor/` is the parent process of a local instance, `container-engine/` runs one container, and `files/` keeps the files that applications write",
     ],
     ["sources", "Source code from directories, uploads and Git repositories"],
     ["builders", "Builds Node, Python, Go and static sites; `dockerfile/` builds images with buildah"],

@@ -8,7 +8,7 @@ import { after, before, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { PATCH_FILE } from "../../src/model/cluster-patch.ts";
+import { PATCH_FILE } from "../../src/model/patch/cluster-patch.ts";
 import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-harness.ts";
 import { TEAM_MANIFESTS } from "../../src/runtimes/kubernetes/testing/team-manifests.ts";
 import { REGISTRY_LOGIN } from "../../src/testing/docker-registry.ts";

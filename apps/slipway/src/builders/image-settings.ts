@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { readText } from "../app-files/text-files.ts";
 import { SETTINGS_FILE, parseRawSettings } from "../model/app-settings.ts";
-import { invalidPatch, PATCH_FILE } from "../model/cluster-patch.ts";
+import { invalidPatch, PATCH_FILE } from "../model/patch/cluster-patch.ts";
 import { readPatch } from "../model/patch/read-patch.ts";
 import { parsePatchYaml } from "./patch-yaml.ts";
 

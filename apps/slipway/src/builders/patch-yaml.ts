@@ -12,7 +12,7 @@ import {
   type Document,
 } from "yaml";
 
-import { invalidPatch } from "../model/cluster-patch.ts";
+import { invalidPatch } from "../model/patch/cluster-patch.ts";
 import { PATCH_DEPTH_MAX } from "../model/patch/read-patch.ts";
 
 const TOKENS_MAX = 120_000;

@@ -1,7 +1,7 @@
 import { formatLine } from "@holdfast/ui/text";
 
 import { DatabaseError } from "../database/database-error.ts";
-import { BackupError } from "../platform/backup/backup-error.ts";
+import { BackupError } from "../platform/backup-error.ts";
 import { resolveDataDir, UsageError } from "../platform/config.ts";
 import { SecretsKeyError } from "../secrets/key-file.ts";
 import { formatMessage } from "../text/report.ts";

@@ -3,8 +3,8 @@ import { findNodeAtLocation, parse, parseTree, visit } from "jsonc-parser";
 
 import { CANARY_FORMAT_HINT, parseCanarySettings, type CanarySettings } from "./canary-settings.ts";
 import { closestName } from "./closest-name.ts";
-import type { PatchDocument } from "./cluster-patch.ts";
 import { jsonSyntaxError, jsonLimitError } from "./json-errors.ts";
+import type { PatchDocument } from "./patch/cluster-patch.ts";
 import { readPatch } from "./patch/read-patch.ts";
 import { lineNumber } from "./text-decoding.ts";
 import { WORKER_NAME_PATTERN } from "./workers.ts";

@@ -1,7 +1,7 @@
-import { appContainers, selectPatches, getObject, type PatchDocument } from "./cluster-patch.ts";
 import { errorReason } from "./error-reason.ts";
 import { portGuessText } from "./image-ports.ts";
 import { hasAccountName, missingUserWarning, resolveUser } from "./image-user.ts";
+import { appContainers, selectPatches, getObject, type PatchDocument } from "./patch/cluster-patch.ts";
 import type { RunPlan } from "./run-plan.ts";
 
 /** Returns warnings about image fields that behave differently in a cluster than under Docker. */

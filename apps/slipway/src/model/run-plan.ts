@@ -4,7 +4,7 @@ import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
 import type { PortGuess } from "./image-ports.ts";
 import type { BuildResult, ImageConfig } from "./interfaces/builder.ts";
 import type { InstanceSpec, Region, ResourceRequests } from "./interfaces/region.ts";
-import { resolvePatch } from "./patch/resolve-patch.ts";
+import { resolvePatch } from "./patch-resolution/resolve-patch.ts";
 import type { ServiceDiscovery } from "./service-discovery.ts";
 import { workerLabels, type Worker } from "./workers.ts";
 

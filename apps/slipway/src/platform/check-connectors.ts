@@ -6,7 +6,7 @@
 import { RegistryLogins } from "../images/registry-logins.ts";
 import { RegistrySession } from "../images/registry-session.ts";
 import { errorReason } from "../model/error-reason.ts";
-import { ContainerEngine } from "../runtimes/containers/container-engine.ts";
+import { ContainerEngine } from "../runtimes/container-engine/container-engine.ts";
 import type { Config } from "./config.ts";
 import { createBucketClient } from "./open-store.ts";
 

@@ -8,8 +8,8 @@ import { findOwnedProcesses, killOrphans } from "../processes/orphans.ts";
 import { sendMessage } from "../proxy/control-messages.ts";
 import { edgeLifelinePath } from "../proxy/edge-process.ts";
 import { ENGINE_SOCKET_FILE, removeOrphans } from "../runtimes/containers/orphan-containers.ts";
+import { readIfExists } from "../runtimes/files/version-folder.ts";
 import { STOP_GRACE_MS } from "../runtimes/local/open-regions.ts";
-import { readIfExists } from "../runtimes/local/version-folder.ts";
 import { SupervisedProcess, LIFELINE_FILE } from "../runtimes/supervisor/supervised-process.ts";
 import { resumeProcesses } from "./backup/pause-processes.ts";
 
@@ -49,7 +49,7 @@ export async function stopDetached(
 async function removeContainers(dataDirectory: string): Promise<void> {
   const socket = readIfExists(join(dataDirectory, ENGINE_SOCKET_FILE));
   if (socket === undefined) return;
-  const { ContainerEngine } = await import("../runtimes/containers/container-engine.ts");
+  const { ContainerEngine } = await import("../runtimes/container-engine/container-engine.ts");
   // If the engine is unavailable, the next Slipway run removes them.
   await removeOrphans(new ContainerEngine(socket), dataDirectory, () => true).catch(() => undefined);
 }

@@ -8,7 +8,7 @@ import type { Command } from "commander";
 import { DatabaseError } from "../../database/database-error.ts";
 import { asRecord } from "../../model/as-record.ts";
 import { errorReason } from "../../model/error-reason.ts";
-import { BackupError } from "../../platform/backup/backup-error.ts";
+import { BackupError } from "../../platform/backup-error.ts";
 import { MANIFEST_FILE, readBackup, type BackupManifest } from "../../platform/backup/backup-file.ts";
 import type { BackupInput } from "../../platform/backup/restore.ts";
 import { resolveDataDir, readConfig, UsageError, type SettingFlags } from "../../platform/config.ts";

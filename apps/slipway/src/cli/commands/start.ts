@@ -4,7 +4,6 @@ import { join, resolve } from "node:path";
 import type { Command } from "commander";
 
 import { closestName } from "../../model/closest-name.ts";
-import { rejectPartialRestore } from "../../platform/backup/restore-markers.ts";
 import {
   commandFlags,
   resolveDataDir,
@@ -14,6 +13,7 @@ import {
   type SettingFlags,
 } from "../../platform/config.ts";
 import { DataLockedError, lockData, readServerInfo } from "../../platform/data-lock.ts";
+import { rejectPartialRestore } from "../../platform/restore-markers.ts";
 import { pathArgument, stopHint } from "../../text/shell-hints.ts";
 import type { CommandContext } from "../command-context.ts";
 import { explicitAddress } from "../connection.ts";

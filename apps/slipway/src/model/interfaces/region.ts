@@ -1,7 +1,7 @@
 import type { Writable } from "node:stream";
 
-import type { PatchDocument } from "../cluster-patch.ts";
 import type { PortGuess } from "../image-ports.ts";
+import type { PatchDocument } from "../patch/cluster-patch.ts";
 import type { ServiceDiscovery } from "../service-discovery.ts";
 import type { ImageConfig } from "./builder.ts";
 import type { RegionEdge } from "./edge.ts";

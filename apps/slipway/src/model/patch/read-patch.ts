@@ -1,6 +1,7 @@
 /** Validates the documents of a patch. The validation needs neither the image nor the cluster, so it runs before the build. */
 
 import { closestName } from "../closest-name.ts";
+import { fieldProblems, PATCH_KINDS } from "./allowed-fields.ts";
 import {
   getObject,
   invalidPatch,
@@ -8,8 +9,7 @@ import {
   objectItems,
   type JsonObject,
   type PatchDocument,
-} from "../cluster-patch.ts";
-import { fieldProblems, PATCH_KINDS } from "./allowed-fields.ts";
+} from "./cluster-patch.ts";
 import { patchReferences } from "./references.ts";
 import {
   findAppContainer,

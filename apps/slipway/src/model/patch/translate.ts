@@ -1,5 +1,6 @@
 /** Translates one Kubernetes object, as kubectl would accept it, into a document of the patch. The input is not validated yet. */
 
+import { FALLBACK_USER_ID } from "../image-user.ts";
 import {
   APP_CONTAINER,
   APP_IMAGE,
@@ -9,8 +10,7 @@ import {
   type JsonObject,
   objectItems,
   omit,
-} from "../cluster-patch.ts";
-import { FALLBACK_USER_ID } from "../image-user.ts";
+} from "./cluster-patch.ts";
 
 // Handles pod annotations that refer to the application's container by its original name.
 

@@ -1,4 +1,4 @@
-import { selectPatches, getObject, objectItems, type PatchDocument } from "../cluster-patch.ts";
+import { selectPatches, getObject, objectItems, type PatchDocument } from "./cluster-patch.ts";
 
 /** Returns the names of the patch fields that define a worker's readiness. Workers do not inherit the web process's probes. */
 export function readinessFields(

@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { TestSlipway } from "../../testing/test-slipway.ts";
+import { RESTORED_MARKER } from "../restore-markers.ts";
 import { finishRestore } from "./after-restore.ts";
-import { RESTORED_MARKER } from "./restore-markers.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -9,7 +9,7 @@ import { recordAudit } from "../../database/audit.ts";
 import type { DbTransaction, Database } from "../../database/database.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import { DELETION_DELAY_MS } from "../../operations/deletions.ts";
-import { RESTORED_MARKER } from "./restore-markers.ts";
+import { RESTORED_MARKER } from "../restore-markers.ts";
 
 /** Deletions due within this time after startup are postponed, because users would have no time to undo them. */
 const NOTICE_MS = 3_600_000;

@@ -9,9 +9,9 @@ import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import { findOwnedProcesses } from "../../processes/orphans.ts";
-import { listEntries } from "../../runtimes/local/created-files.ts";
-import { createdPaths, EnvironmentFiles, lastModifiedMs } from "../../runtimes/local/environment-files.ts";
-import { VersionFolder } from "../../runtimes/local/version-folder.ts";
+import { listEntries } from "../../runtimes/files/created-files.ts";
+import { createdPaths, EnvironmentFiles, lastModifiedMs } from "../../runtimes/files/environment-files.ts";
+import { VersionFolder } from "../../runtimes/files/version-folder.ts";
 import { toByteString, FileSnapshot } from "./snapshot.ts";
 
 /** The replacement character, which appears in a decoded name that is not valid UTF-8. */

@@ -19,7 +19,7 @@ import {
   type TarHeader,
 } from "../../storage/tar-header.ts";
 import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
-import { BackupError } from "./backup-error.ts";
+import { BackupError } from "../backup-error.ts";
 import { createByteReader, readTarHeader, type ReadBytes } from "./backup-headers.ts";
 
 export const BACKUP_FORMAT = 1;

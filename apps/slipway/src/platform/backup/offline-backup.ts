@@ -5,14 +5,14 @@ import { backup as copyRows } from "node:sqlite";
 import { backUpDirectory as backUpEngine, type PackedBackup } from "@holdfast/server";
 
 import { copyRowsToFile } from "../../database/copy-rows.ts";
+import { BackupError } from "../backup-error.ts";
 import type { Config } from "../config.ts";
 import { lockData } from "../data-lock.ts";
 import { locateDatabase, SQLITE_FILE } from "../database/database-location.ts";
 import { openDatabase } from "../database/open-database.ts";
 import { openBlobs } from "../open-store.ts";
-import { BackupError } from "./backup-error.ts";
+import { rejectPartialRestore } from "../restore-markers.ts";
 import { ENGINE_BACKUP_FILE, makeBackup } from "./make-backup.ts";
-import { rejectPartialRestore } from "./restore-markers.ts";
 import { openReadSnapshot } from "./sqlite-copy.ts";
 
 /** Backs up a data directory while Slipway is not running. Slipway cannot start on it until the backup is disposed. */

@@ -16,13 +16,13 @@ import { DS_STORE } from "../../storage/ds-store.ts";
 import { syncDirectory } from "../../storage/folder-blobs.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
+import { BackupError } from "../backup-error.ts";
 import { CONFIG_FILE } from "../config-file.ts";
 import { lockData } from "../data-lock.ts";
 import { SQLITE_FILE } from "../database/database-location.ts";
-import { BackupError } from "./backup-error.ts";
+import { RESTORED_MARKER, RESTORING_MARKER } from "../restore-markers.ts";
 import { damagedBackupError, readBackup, backupTooNewError, type BackupManifest } from "./backup-file.ts";
 import { ENGINE_BACKUP_FILE } from "./make-backup.ts";
-import { RESTORED_MARKER, RESTORING_MARKER } from "./restore-markers.ts";
 import { BackupUnpacker } from "./unpacker.ts";
 
 /** The top-level entries that a restore writes. */

@@ -20,7 +20,7 @@ import {
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { SQLITE_SUFFIXES, SQLITE_MAGIC } from "../../runtimes/local/created-files.ts";
+import { SQLITE_SUFFIXES, SQLITE_MAGIC } from "../../runtimes/files/created-files.ts";
 import { requireFreeSpace } from "../../storage/free-space.ts";
 import { TAR_BLOCK_BYTES, paddedSize } from "../../storage/tar-header.ts";
 import { CHUNK_BYTES } from "../../storage/tar-writer.ts";

@@ -6,7 +6,7 @@ import { backup, DatabaseSync } from "node:sqlite";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { asRecord } from "../../model/as-record.ts";
-import { BackupError } from "./backup-error.ts";
+import { BackupError } from "../backup-error.ts";
 import { whilePaused } from "./pause-processes.ts";
 
 /** The suffixes of a database's journal files. */

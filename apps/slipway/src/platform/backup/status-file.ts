@@ -7,7 +7,7 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
 import type { BackupStatus } from "../../model/backup-status.ts";
-import { replaceFile } from "../../runtimes/local/version-folder.ts";
+import { replaceFile } from "../../runtimes/files/version-folder.ts";
 
 /** The directory with the status and the installation's ID. Backups do not include it. */
 export const SCHEDULE_DIRECTORY = "backup-schedule";

@@ -3,7 +3,7 @@ import { sep } from "node:path";
 
 import { TarError } from "../../storage/tar-header.ts";
 import { isWindowsPath } from "../../storage/windows-files.ts";
-import { BackupError } from "./backup-error.ts";
+import { BackupError } from "../backup-error.ts";
 import type { BackupEntry } from "./backup-file.ts";
 import { toByteString, type ByteString } from "./snapshot.ts";
 

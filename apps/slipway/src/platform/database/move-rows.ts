@@ -15,9 +15,9 @@ import { DatabaseError, rejectionError } from "../../database/database-error.ts"
 import { Database, sqliteDialect } from "../../database/database.ts";
 import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
 import { NO_OWNER, OWNER_TABLE } from "../../database/mysql/ownership.ts";
-import { rejectPartialRestore } from "../backup/restore-markers.ts";
 import type { DatabaseConfig } from "../config.ts";
 import { lockData } from "../data-lock.ts";
+import { rejectPartialRestore } from "../restore-markers.ts";
 import {
   prepareClaim,
   locateDatabase,

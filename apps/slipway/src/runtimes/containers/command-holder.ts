@@ -9,8 +9,8 @@
 import { Socket } from "node:net";
 
 import { onJson } from "../../processes/json-lines.ts";
-import { ContainerProgram } from "./container-program.ts";
-import type { ContainerRun } from "./container-run.ts";
+import { ContainerProgram } from "../container-engine/container-program.ts";
+import type { ContainerRun } from "../container-engine/container-run.ts";
 
 export const COMMAND_HOLDER = import.meta.filename;
 

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import type { ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { findOwnedProcesses } from "../../processes/orphans.ts";
-import { EngineGone, type ContainerEngine } from "./container-engine.ts";
-import { demuxOutput } from "./output-frames.ts";
+import { EngineGone, type ContainerEngine } from "../container-engine/container-engine.ts";
+import { demuxOutput } from "../container-engine/output-frames.ts";
 
 /**
  * A marker file in an instance's directory that records that the current container has passed its health check. A new

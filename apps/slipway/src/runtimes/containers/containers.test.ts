@@ -9,11 +9,11 @@ import { describe, it } from "node:test";
 
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { ContainerEngine } from "./container-engine.ts";
+import { ContainerEngine } from "../container-engine/container-engine.ts";
+import { ContainerProgram } from "../container-engine/container-program.ts";
+import { listUnsavedFiles } from "../container-engine/unsaved-files.ts";
 import { healthcheckWarning } from "./container-healthcheck.ts";
-import { ContainerProgram } from "./container-program.ts";
 import { Containers } from "./containers.ts";
-import { listUnsavedFiles } from "./unsaved-files.ts";
 
 const IMAGE = `registry.example/api@sha256:${"1".repeat(64)}`;
 const HAS_IT = { [`/images/${IMAGE}/json`]: { Id: "sha256:1", Config: {} } };

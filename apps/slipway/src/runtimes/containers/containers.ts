@@ -13,13 +13,14 @@ import type { Images } from "../../model/interfaces/images.ts";
 import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
 import { OWNER_VARIABLE } from "../../processes/orphans.ts";
-import { EnvironmentFiles } from "../local/environment-files.ts";
-import { readIfExists, VersionFolder } from "../local/version-folder.ts";
+import { ContainerEngine, EngineGone, isNotFound } from "../container-engine/container-engine.ts";
+import type { ContainerRun } from "../container-engine/container-run.ts";
+import { UNSAVED_LIST_FILE, listUnsavedFiles } from "../container-engine/unsaved-files.ts";
+import { EnvironmentFiles } from "../files/environment-files.ts";
+import { readIfExists, VersionFolder } from "../files/version-folder.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { COMMAND_HOLDER } from "./command-holder.ts";
-import { ContainerEngine, EngineGone, isNotFound } from "./container-engine.ts";
 import { ContainerHealthcheck, healthcheckWarning, HEALTHY_MARKER } from "./container-healthcheck.ts";
-import type { ContainerRun } from "./container-run.ts";
 import { ImageContents } from "./image-contents.ts";
 import {
   COMMAND_LABEL,
@@ -29,7 +30,6 @@ import {
   removeOrphans,
 } from "./orphan-containers.ts";
 import { PulledImages, type PulledImage } from "./pulled-images.ts";
-import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
 import { CONTAINER_DATA_DIR, VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
 import { hiddenImageFilesWarnings } from "./volume-seeds.ts";

@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import type { AccountFiles } from "../../model/image-user.ts";
 import { readTarContent, tarEntries } from "../../storage/tar-entries.ts";
 import { tarPadding } from "../../storage/tar-header.ts";
-import { isNotFound, PODMAN_API_PREFIX, type ContainerEngine } from "./container-engine.ts";
+import { isNotFound, PODMAN_API_PREFIX, type ContainerEngine } from "../container-engine/container-engine.ts";
 import { isRealFolder } from "./volume-layout.ts";
 
 const ACCOUNT_BYTES_MAX = 1024 * 1024;

@@ -3,7 +3,7 @@
  * only if its supervisor was killed or the engine was down.
  */
 
-import type { ContainerEngine } from "./container-engine.ts";
+import type { ContainerEngine } from "../container-engine/container-engine.ts";
 
 /** A file in the data directory that stores the container engine's socket path, for commands that run without settings. */
 export const ENGINE_SOCKET_FILE = "container-engine";

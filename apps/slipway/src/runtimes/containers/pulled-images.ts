@@ -5,8 +5,13 @@ import { TerminalError } from "@holdfast/sdk";
 import { tryParseJson } from "../../images/manifests.ts";
 import { isLocalRegistry, storedImageName } from "../../model/image-name.ts";
 import type { Images, ImagePull } from "../../model/interfaces/images.ts";
-import { readIfExists, replaceFile } from "../local/version-folder.ts";
-import { EngineRefusal, isNotFound, PODMAN_API_PREFIX, type ContainerEngine } from "./container-engine.ts";
+import {
+  EngineRefusal,
+  isNotFound,
+  PODMAN_API_PREFIX,
+  type ContainerEngine,
+} from "../container-engine/container-engine.ts";
+import { readIfExists, replaceFile } from "../files/version-folder.ts";
 
 /** Records the images that Slipway has pulled for this data directory. Only these images are ever pruned. */
 class PullRecord {

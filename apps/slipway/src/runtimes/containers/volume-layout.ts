@@ -8,8 +8,8 @@ import { lstat, realpath } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
 import { unescape } from "node:querystring";
 
-import { listEntries } from "../local/created-files.ts";
-import { hasFile } from "../local/walk-files.ts";
+import { listEntries } from "../files/created-files.ts";
+import { hasFile } from "../files/walk-files.ts";
 
 /** The path of CONTAINER_DATA_DIR in a container, chosen so that it does not collide with an image's files. */
 export const CONTAINER_DATA_DIR = "/slipway/data";

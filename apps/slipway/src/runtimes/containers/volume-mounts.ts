@@ -20,9 +20,9 @@ import { basename, dirname, join, posix } from "node:path";
 import { promisify } from "node:util";
 
 import { FALLBACK_USER_ID, type ImageAccount } from "../../model/image-user.ts";
-import { listEntries } from "../local/created-files.ts";
-import { readIfExists } from "../local/version-folder.ts";
-import { hasFile } from "../local/walk-files.ts";
+import { listEntries } from "../files/created-files.ts";
+import { readIfExists } from "../files/version-folder.ts";
+import { hasFile } from "../files/walk-files.ts";
 import type { ImageContents } from "./image-contents.ts";
 import { CONTAINER_DATA_DIR, isRealFolder, isWithin, volumePaths, VolumeLayout } from "./volume-layout.ts";
 import { volumeFiles, writeVolumeSeed } from "./volume-seeds.ts";

@@ -9,7 +9,7 @@ import { readFile, writeFile } from "node:fs/promises";
 
 import { errorReason } from "../../model/error-reason.ts";
 import { listPaths } from "../../model/unsaved-files-text.ts";
-import { listEntries } from "../local/created-files.ts";
+import { listEntries } from "../files/created-files.ts";
 import type { ImageContents } from "./image-contents.ts";
 import { isWithin, volumePaths, type VolumeLayout } from "./volume-layout.ts";
 

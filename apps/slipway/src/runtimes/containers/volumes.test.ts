@@ -14,7 +14,7 @@ import { describe, it } from "node:test";
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { snapshotFiles } from "../../platform/backup/application-files.ts";
-import { EnvironmentFiles } from "../local/environment-files.ts";
+import { EnvironmentFiles } from "../files/environment-files.ts";
 import { VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes } from "./volume-mounts.ts";
 import { hiddenImageFilesWarnings } from "./volume-seeds.ts";

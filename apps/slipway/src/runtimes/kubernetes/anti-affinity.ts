@@ -1,6 +1,6 @@
 /** Handles anti-affinity rules that are meant for replicas but also match the pods of other versions and of commands. */
 
-import { getObject, objectItems, omit } from "../../model/cluster-patch.ts";
+import { getObject, objectItems, omit } from "../../model/patch/cluster-patch.ts";
 import { includesAny, matchesSelector } from "./label-selector.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 import {

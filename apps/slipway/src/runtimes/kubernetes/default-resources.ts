@@ -1,7 +1,7 @@
 /** Resource requests for applications that specify none. Without requests, a pod is the first to be evicted or starved. */
 
-import { getObject, objectItems } from "../../model/cluster-patch.ts";
 import type { InstanceSpec, ResourceRequests } from "../../model/interfaces/region.ts";
+import { getObject, objectItems } from "../../model/patch/cluster-patch.ts";
 import type { ObjectList } from "./cluster-api.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 import type { PodTemplate } from "./pod-patch.ts";

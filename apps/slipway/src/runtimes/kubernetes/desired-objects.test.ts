@@ -7,7 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { readImageSettings } from "../../builders/image-settings.ts";
 import { parseSettings } from "../../model/app-settings.ts";
-import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import { readPatch } from "../../model/patch/read-patch.ts";
 import { patchReferences } from "../../model/patch/references.ts";
 import { createRunPlan } from "../../model/run-plan.ts";

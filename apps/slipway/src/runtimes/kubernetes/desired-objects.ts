@@ -2,12 +2,12 @@
 
 import { createHmac } from "node:crypto";
 
-import { APP_PORT_NAME, selectPatches, type PatchDocument } from "../../model/cluster-patch.ts";
 import { containerCommand } from "../../model/command-line.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import { storedImageName } from "../../model/image-name.ts";
 import type { ImagePull } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { APP_PORT_NAME, selectPatches, type PatchDocument } from "../../model/patch/cluster-patch.ts";
 import { pullSecretLogin } from "../../model/registry-credentials.ts";
 import { usesDiscovery, withServiceLinks } from "../../model/service-discovery.ts";
 import { withDefaultRequests } from "./default-resources.ts";

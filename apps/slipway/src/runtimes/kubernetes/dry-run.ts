@@ -6,10 +6,10 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { omit } from "../../model/cluster-patch.ts";
 import { errorReason } from "../../model/error-reason.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { RegionCheckRequest, RegionCheckResult } from "../../model/interfaces/region.ts";
+import { omit } from "../../model/patch/cluster-patch.ts";
 import { ANTI_AFFINITY_WARNING, repelsOtherVersions } from "./anti-affinity.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
 import {

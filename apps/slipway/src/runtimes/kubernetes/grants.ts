@@ -5,8 +5,8 @@
 
 import { shellQuote } from "@holdfast/ui/text";
 
-import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import { patchReferences, type ObjectReference } from "../../model/patch/references.ts";
 import { hasStatus } from "./cluster-api.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";

@@ -1,6 +1,6 @@
 /** Evaluates Kubernetes label selectors. */
 
-import { getObject, objectItems } from "../../model/cluster-patch.ts";
+import { getObject, objectItems } from "../../model/patch/cluster-patch.ts";
 import type { JsonObject } from "./resource-kinds.ts";
 
 /** Returns whether the selector matches the labels. A missing selector matches nothing, and an empty one matches everything. */

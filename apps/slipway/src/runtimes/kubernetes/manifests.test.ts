@@ -7,9 +7,9 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { readImageSettings } from "../../builders/image-settings.ts";
 import { parseSettings } from "../../model/app-settings.ts";
-import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
 import { patchDocument } from "../../model/patch/allowed-fields.ts";
+import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import { clusterSpec, createRunPlan, commonSpec } from "../../model/run-plan.ts";
 import { buildObjects, toWorkload } from "./desired-objects.ts";
 import { checkGrants } from "./grants.ts";

@@ -1,6 +1,6 @@
 /** Describes manual changes to Slipway's objects. The messages name fields but never include their values. */
 
-import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import type { DesiredObject } from "./desired-objects.ts";
 import {
   getAnnotation,

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 
-import { getObject } from "../../model/cluster-patch.ts";
+import { getObject } from "../../model/patch/cluster-patch.ts";
 import { isJsonObject, type JsonObject } from "./resource-kinds.ts";
 
 export type PatchMerger = (base: unknown, patch: unknown, field?: string) => unknown;

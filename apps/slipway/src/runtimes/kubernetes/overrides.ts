@@ -3,14 +3,14 @@
  * service accounts that a patch refers to.
  */
 
+import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import {
   appContainers,
   selectPatches,
   getObject,
   objectItems,
   type JsonObject,
-} from "../../model/cluster-patch.ts";
-import type { InstanceSpec } from "../../model/interfaces/region.ts";
+} from "../../model/patch/cluster-patch.ts";
 import { probePorts } from "../../model/patch/port-candidates.ts";
 import { patchReferences, type ObjectReference } from "../../model/patch/references.ts";
 import type { PatchFindings } from "../../model/patch/translate.ts";

@@ -1,5 +1,7 @@
 /** Applies the patch to the pod template of one program, and then removes the privileges that no pod may have. */
 
+import { FALLBACK_USER_ID } from "../../model/image-user.ts";
+import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import {
   APP_IMAGE,
   APP_PORT_NAME,
@@ -11,9 +13,7 @@ import {
   WEB_ONLY_FIELDS,
   omit,
   type PatchDocument,
-} from "../../model/cluster-patch.ts";
-import { FALLBACK_USER_ID } from "../../model/image-user.ts";
-import type { InstanceSpec } from "../../model/interfaces/region.ts";
+} from "../../model/patch/cluster-patch.ts";
 import { mapObjects } from "../../model/patch/translate.ts";
 import { withoutSelfRepulsion } from "./anti-affinity.ts";
 import { withStopHook } from "./image-in-pod.ts";

@@ -1,8 +1,12 @@
 /** The kinds of objects that Slipway manages in a namespace, and the fields that it reads from them. */
 
-import { APP_CONTAINER, type JsonObject } from "../../model/cluster-patch.ts";
+import { APP_CONTAINER, type JsonObject } from "../../model/patch/cluster-patch.ts";
 
-export { APP_CONTAINER as CONTAINER, isJsonObject, type JsonObject } from "../../model/cluster-patch.ts";
+export {
+  APP_CONTAINER as CONTAINER,
+  isJsonObject,
+  type JsonObject,
+} from "../../model/patch/cluster-patch.ts";
 
 /** The API version and resource name of each kind, as used in URL paths. Objects are applied in this order. */
 export const RESOURCE_KINDS = {

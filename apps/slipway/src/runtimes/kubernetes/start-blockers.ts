@@ -1,9 +1,9 @@
 /** Translates pod statuses into user-facing messages. */
 
-import { objectItems } from "../../model/cluster-patch.ts";
 import type { FailureCode } from "../../model/failure-codes.ts";
 import type { InstanceExit } from "../../model/interfaces/region.ts";
-import { INIT_CONTAINER_ADVICE } from "../../model/patch/warnings.ts";
+import { INIT_CONTAINER_ADVICE } from "../../model/patch-resolution/warnings.ts";
+import { objectItems } from "../../model/patch/cluster-patch.ts";
 import { fileCapabilitiesAdvice } from "../local/file-capabilities.ts";
 import { pendingStartupProbe } from "./probes.ts";
 import {

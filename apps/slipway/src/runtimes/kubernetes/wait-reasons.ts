@@ -1,7 +1,7 @@
 /** Determines what a program is still waiting for, based on the known state of its objects. */
 
-import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { portGuessText } from "../../model/image-ports.ts";
+import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import { antiAffinityAdvice } from "./anti-affinity.ts";
 import { appPort, type Workload } from "./desired-objects.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";

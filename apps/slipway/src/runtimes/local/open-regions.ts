@@ -2,7 +2,7 @@ import type { Clock } from "../../model/interfaces/clock.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { LINGER_MS } from "../../processes/lifeline.ts";
 import type { Containers } from "../containers/containers.ts";
-import { AppFolders } from "./app-folders.ts";
+import { AppFolders } from "../files/app-folders.ts";
 import { ProcessRegion } from "./process-region.ts";
 import { RestartQueue } from "./restart-queue.ts";
 import { StoppingPrograms } from "./stopping-programs.ts";

@@ -19,7 +19,7 @@ import { originalCommand } from "../../model/run-plan.ts";
 import { workerLabel, workerLog } from "../../model/workers.ts";
 import { isStoreError } from "../../storage/blob-tree-store.ts";
 import { diskFullError, isDiskFull } from "../../storage/free-space.ts";
-import { ENGINE_GONE } from "../containers/container-run.ts";
+import { ENGINE_GONE } from "../container-engine/container-run.ts";
 import { VolumeLayout } from "../containers/volume-layout.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { readLogTail } from "./log-tail.ts";

@@ -7,8 +7,8 @@ import { applyStartFile } from "../../builders/start-environment.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
 import type { Containers } from "../containers/containers.ts";
+import type { AppFolders } from "../files/app-folders.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
-import type { AppFolders } from "./app-folders.ts";
 
 export interface StartOptions {
   readonly region: string;

@@ -1,7 +1,7 @@
 /** Messages between Slipway and a supervisor. The supervisor may have been started by an older version of Slipway. */
 
 import type { ExitStatus, ProgramOptions } from "../../processes/process-group.ts";
-import type { ContainerRun } from "../containers/container-run.ts";
+import type { ContainerRun } from "../container-engine/container-run.ts";
 
 export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {
   /** A container to run instead of the command line. */

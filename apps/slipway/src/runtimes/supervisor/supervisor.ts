@@ -46,10 +46,11 @@ let graceMs = 0;
 let isEnding = false;
 
 /** Loaded on demand, to save memory in supervisors of plain processes. */
-let containers: typeof import("../containers/container-program.ts") | undefined = undefined;
+let containers: typeof import("../container-engine/container-program.ts") | undefined = undefined;
 
 if (process.argv[1] === SUPERVISOR_PATH) {
-  if (process.argv.at(-1) === "container") containers = await import("../containers/container-program.ts");
+  if (process.argv.at(-1) === "container")
+    containers = await import("../container-engine/container-program.ts");
   lifeline = await Lifeline.open({
     words: process.argv.slice(2),
     onHolder: hold,

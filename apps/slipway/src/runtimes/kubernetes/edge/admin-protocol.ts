@@ -3,8 +3,8 @@
  * the replicas are upgraded separately, so changes to these messages must be backward and forward compatible.
  */
 
-import { objectItems } from "../../../model/cluster-patch.ts";
 import type { DrainOptions, EdgeResponse, HostTraffic } from "../../../model/interfaces/edge.ts";
+import { objectItems } from "../../../model/patch/cluster-patch.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
 import type { ClusterApi } from "../cluster-api.ts";
 import { Informer } from "../informer.ts";

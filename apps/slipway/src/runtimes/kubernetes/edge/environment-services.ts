@@ -5,8 +5,8 @@
 
 import { hash } from "node:crypto";
 
-import { getObject, objectItems } from "../../../model/cluster-patch.ts";
 import { errorReason } from "../../../model/error-reason.ts";
+import { getObject, objectItems } from "../../../model/patch/cluster-patch.ts";
 import { SERVICE_PORT } from "../../../model/service-discovery.ts";
 import { hasStatus } from "../cluster-api.ts";
 import { Informer } from "../informer.ts";

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { KubernetesCluster } from "../../../../test-servers/kubernetes-cluster.ts";
 import { isInNetns } from "../../../../test-servers/network-namespace.ts";
-import { objectItems } from "../../../model/cluster-patch.ts";
+import { objectItems } from "../../../model/patch/cluster-patch.ts";
 import { ClusterAccessSource } from "../cluster-access.ts";
 import { ClusterApi, hasStatus } from "../cluster-api.ts";
 import { Informer } from "../informer.ts";

@@ -1,14 +1,20 @@
 /** Decides which process each document of a patch is for. */
 
-import { getObject, invalidPatch, omit, type JsonObject, type PatchDocument } from "../cluster-patch.ts";
-import { patchNotes, type ParsedDocument, type ParsedPatch } from "./read-patch.ts";
+import {
+  getObject,
+  invalidPatch,
+  omit,
+  type JsonObject,
+  type PatchDocument,
+} from "../patch/cluster-patch.ts";
+import { patchNotes, type ParsedDocument, type ParsedPatch } from "../patch/read-patch.ts";
 import {
   findAppContainer,
   imageBaseName,
   isCompleteDeployment,
   withAppRenamed,
   type PatchFindings,
-} from "./translate.ts";
+} from "../patch/translate.ts";
 
 /**
  * Returns the documents, each with its name replaced by the name of the process that it applies to.

@@ -1,5 +1,6 @@
 /** Decides which port gets the traffic, and checks the port names in probes and hooks. */
 
+import { toPortGuess, type PortGuess } from "../image-ports.ts";
 import {
   APP_CONTAINER,
   APP_PORT_NAME,
@@ -9,13 +10,12 @@ import {
   objectItems,
   type JsonObject,
   type PatchDocument,
-} from "../cluster-patch.ts";
-import { toPortGuess, type PortGuess } from "../image-ports.ts";
-import { AUXILIARY_PORT_NAME, isPort, PortCandidates, TRAFFIC_PORT_NAMES } from "./port-candidates.ts";
+} from "../patch/cluster-patch.ts";
+import { AUXILIARY_PORT_NAME, isPort, PortCandidates, TRAFFIC_PORT_NAMES } from "../patch/port-candidates.ts";
+import type { ParsedDocument } from "../patch/read-patch.ts";
+import { isCompleteDeployment, mapObjects, type PatchFindings } from "../patch/translate.ts";
 import { selectsDocument } from "./processes.ts";
 import { protocolMismatch, portProtocol } from "./protocols.ts";
-import type { ParsedDocument } from "./read-patch.ts";
-import { isCompleteDeployment, mapObjects, type PatchFindings } from "./translate.ts";
 
 const TO_CHANGE = 'To change that, set "port" in slipway.json.';
 

@@ -3,13 +3,13 @@
  * changes afterwards.
  */
 
-import { selectPatches, invalidPatch, PATCH_FILE, omit, type PatchDocument } from "../cluster-patch.ts";
 import { toPortGuess, type PortGuess } from "../image-ports.ts";
 import type { BuildResult } from "../interfaces/builder.ts";
+import { selectPatches, invalidPatch, PATCH_FILE, omit, type PatchDocument } from "../patch/cluster-patch.ts";
+import { patchNotes, readDocuments } from "../patch/read-patch.ts";
 import { resolveCommands } from "./commands.ts";
 import { choosePort, protocolFindings, resolvePortNames } from "./ports.ts";
 import { assignProcesses, workerImageFindings } from "./processes.ts";
-import { patchNotes, readDocuments } from "./read-patch.ts";
 import { documentWarnings, serviceLinkWarnings, skippedWarnings, workerWarnings } from "./warnings.ts";
 
 const WARNINGS_MAX = 50;

@@ -1,5 +1,6 @@
 /** Produces warnings about parts of a valid patch that might not behave as their author expects. */
 
+import type { BuildResult } from "../interfaces/builder.ts";
 import {
   APP_CONTAINER,
   APP_IMAGE,
@@ -11,11 +12,10 @@ import {
   WEB_ONLY_FIELDS,
   type JsonObject,
   type PatchDocument,
-} from "../cluster-patch.ts";
-import type { BuildResult } from "../interfaces/builder.ts";
-import { objectTitle, type ParsedDocument } from "./read-patch.ts";
-import { imageBaseName, isCompleteDeployment } from "./translate.ts";
-import { readinessFields } from "./worker-readiness.ts";
+} from "../patch/cluster-patch.ts";
+import { objectTitle, type ParsedDocument } from "../patch/read-patch.ts";
+import { imageBaseName, isCompleteDeployment } from "../patch/translate.ts";
+import { readinessFields } from "../patch/worker-readiness.ts";
 
 const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
   ["Service", "Slipway routes traffic to the pods itself. A Service would select every version and preview."],

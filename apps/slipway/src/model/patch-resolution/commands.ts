@@ -1,10 +1,10 @@
 /** Decides how the `command` and `args` of a patch combine with the start command of a process. */
 
-import { APP_CONTAINER, appContainers, selectPatches, type PatchDocument } from "../cluster-patch.ts";
 import type { BuildResult } from "../interfaces/builder.ts";
-import type { PatchedPod } from "./allowed-fields.ts";
-import type { ParsedDocument } from "./read-patch.ts";
-import { isCompleteDeployment } from "./translate.ts";
+import type { PatchedPod } from "../patch/allowed-fields.ts";
+import { APP_CONTAINER, appContainers, selectPatches, type PatchDocument } from "../patch/cluster-patch.ts";
+import type { ParsedDocument } from "../patch/read-patch.ts";
+import { isCompleteDeployment } from "../patch/translate.ts";
 
 export interface ResolvedCommands {
   /** Default documents. They are merged first, so the patch can override them. */

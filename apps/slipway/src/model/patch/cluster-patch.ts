@@ -5,7 +5,7 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { PATCH_KINDS, PatchedContainer, PatchedPod } from "./patch/allowed-fields.ts";
+import type { PATCH_KINDS, PatchedContainer, PatchedPod } from "./allowed-fields.ts";
 
 /** The patch file, next to slipway.json. Its documents become the "kubernetes" setting. */
 export const PATCH_FILE = "slipway.kubernetes.yaml";

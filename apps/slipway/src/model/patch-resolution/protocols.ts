@@ -6,7 +6,7 @@ import {
   PROBE_FIELDS,
   type JsonObject,
   type PatchDocument,
-} from "../cluster-patch.ts";
+} from "../patch/cluster-patch.ts";
 
 /** These patterns match a port's name or `appProtocol`. A name may have a suffix, as in "https-api". */
 const TLS = /^(https|tls|grpcs|kubernetes\.io\/wss)($|-)/i;
