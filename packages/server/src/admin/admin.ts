@@ -285,13 +285,12 @@ for (const [methods, pattern, role, routing, handler, options] of ROUTES)
 /** The default retention limits of the audit log. */
 const DEFAULT_AUDIT_LIMITS: AuditLimits = { keptMs: 365 * 86_400_000, entriesMax: 10_000 };
 
-/** `onInternalError` receives every internal server error. */
-export function createAdmin(
+/** Resumes the work that an earlier process left, and serves the requests of other partitions. */
+function startOperations(
   engine: EngineAccess,
   settings: AdminSettings,
-  onInternalError: (error: unknown) => void = console.error,
-): HttpHandler {
-  const rules: AccessRules = { hosts: settings.hosts, refuseCrossSite: true, origins: [] };
+  onInternalError: (error: unknown) => void,
+): AdminScope {
   const audit = new AuditLog(engine, settings.audit ?? DEFAULT_AUDIT_LIMITS);
   const deps: BulkDeps = {
     engine,
@@ -310,6 +309,17 @@ export function createAdmin(
   settings.hourly?.(() => audit.sweep((entryId) => scope.bulk.isRunning(entryId)));
   resumeRestarts(engine, onInternalError);
   servePartition({ ...scope, engine });
+  return scope;
+}
+
+/** `onInternalError` receives every internal server error. */
+export function createAdmin(
+  engine: EngineAccess,
+  settings: AdminSettings,
+  onInternalError: (error: unknown) => void = console.error,
+): HttpHandler {
+  const rules: AccessRules = { hosts: settings.hosts, refuseCrossSite: true, origins: [] };
+  const scope = startOperations(engine, settings, onInternalError);
   const identify = adminAuthenticator(settings.token, settings.tokens ?? []);
   return (req, res) => {
     let form: ApiKind = "ours";
@@ -345,7 +355,7 @@ export function createAdmin(
       form = found.form;
       requireRole(identity, requiredRole(found.handler, query));
       const theirs = isWriteRequest(method, segments)
-        ? auditedEngine(engine, audit, known, (entry) => settings.onAction?.(changeAction(entry)))
+        ? auditedEngine(engine, scope.audit, known, (entry) => settings.onAction?.(changeAction(entry)))
         : engine;
       const limit = { bytesMax: settings.bodyBytesMax, name: "admin.bodyBytesMax", budget: settings.budget };
       const withBody = (body: Uint8Array): void => {

@@ -5,9 +5,9 @@ import { isCommandType, MessageType } from "@holdfast/protocol";
 
 import { instantCell } from "../cell.ts";
 import { entryJson, entryKind } from "../entry-json.ts";
-import { eventJson, eventType } from "../event-json.ts";
 import type { DecodedEntry, LazyJournal } from "../journal-reader.ts";
 import { defineView } from "../view.ts";
+import { eventJson, eventType } from "./event-json.ts";
 import { partitionKeyOfInvocation } from "./partition-key.ts";
 
 type EntryRow = DecodedEntry & { readonly journal: LazyJournal; readonly index: number };

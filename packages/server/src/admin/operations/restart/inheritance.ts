@@ -224,12 +224,8 @@ function* inheritedCall(
     throw new UnsafeRestart(
       `${stepLabel(step)} would receive the old failure of ${callee.id}, to which its key refers. Restart that invocation first`,
     );
-  if (
-    row === undefined
-      ? "idempotencyKey" in command && command.idempotencyKey !== undefined
-      : isIdentifiedByKey(row)
-  )
-    return undefined;
+  const hasKey = "idempotencyKey" in command && command.idempotencyKey !== undefined;
+  if (row === undefined ? hasKey : isIdentifiedByKey(row)) return undefined;
   // This entry only keeps the call from matching the entry of a later call.
   if (decision === "repeat" || (callee?.attempt === 0 && callee.inherited === undefined))
     return { inherited: NO_INHERITANCE };

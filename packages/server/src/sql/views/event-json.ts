@@ -2,10 +2,10 @@
 
 import type { Invocation, InvocationEvent } from "@holdfast/engine";
 
-import { shortJson } from "./cell.ts";
-import { entryKind } from "./entry-json.ts";
-import type { DecodedEntry } from "./journal-reader.ts";
-import { documentationCode, failureStatus } from "./views/failure-columns.ts";
+import { shortJson } from "../cell.ts";
+import { entryKind } from "../entry-json.ts";
+import type { DecodedEntry } from "../journal-reader.ts";
+import { documentationCode, failureStatus } from "./failure-columns.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 type FindCommand = (commandIndex: number) => DecodedEntry | undefined;
