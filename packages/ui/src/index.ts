@@ -44,16 +44,16 @@ export {
   type BarFill,
   type TimeScale,
   type TimelineSpan,
-} from "./components/timeline.tsx";
+} from "./charts/timeline.tsx";
 export { useConfirmation } from "./components/use-confirmation.tsx";
 export type { NavigationCount, NavigationEntry } from "./layout/navigation.tsx";
-export { goTo, linkTo, parseRoute, toQueryString, useRoute, type Route } from "./layout/route.ts";
-export { BASE_URL, defineSession } from "./layout/session.ts";
+export { goTo, linkTo, parseRoute, toQueryString, useRoute, type Route } from "./browser/route.ts";
+export { BASE_URL, defineSession } from "./browser/session.ts";
 export { PageLayout, type PageCommand, type PageLayoutProps } from "./layout/page-layout.tsx";
 export { AppShell } from "./layout/app-shell.tsx";
 export { SignIn } from "./layout/sign-in.tsx";
-export { applyTheme } from "./layout/theme.tsx";
-export type { SearchSource, SearchItem } from "./search/search-box.tsx";
+export { applyTheme } from "./browser/theme.tsx";
+export type { SearchSource, SearchItem } from "./layout/search-box.tsx";
 export { compactNumber, compactPercent } from "./text/compact-number.ts";
 export { errorText } from "./text/error-text.ts";
 export { formatCount } from "./text/format-count.ts";

@@ -15,13 +15,11 @@ import {
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
+import { Page } from "../components/page.tsx";
 import { IncidentsChangeContext } from "../incidents/use-incidents.ts";
+import { RemediationProvider } from "../remediation/remediation-buttons.tsx";
 import { consoleSearch } from "../search/console-search.ts";
-import { RemediationProvider } from "../services/remediation-buttons.tsx";
-import { LiveUpdates } from "./live-updates.ts";
-import { PAGES } from "./page-table.tsx";
-import { Page } from "./page.tsx";
-import { ServerProblems, ServerStatus } from "./server-status.tsx";
+import { LiveUpdates } from "../session/live-updates.ts";
 import {
   createAdminClient,
   IdentityProvider,
@@ -31,8 +29,10 @@ import {
   storeToken,
   useSession,
   type Session,
-} from "./session.ts";
-import { useFetch } from "./use-fetch.ts";
+} from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
+import { PAGES } from "./page-table.tsx";
+import { ServerProblems, ServerStatus } from "./server-status.tsx";
 
 const HEALTH_MS = 5_000;
 const IDENTITY_MS = 60_000;

@@ -5,8 +5,8 @@ import { Badge, errorText, linkTo, MessageText, formatTime, StatusIcon, type Bad
 import type { JSX } from "preact";
 
 import { ResumeButton } from "../limits/resume-button.tsx";
-import { isUnreachable } from "./session.ts";
-import type { FetchState } from "./use-fetch.ts";
+import { isUnreachable } from "../session/session.ts";
+import type { FetchState } from "../session/use-fetch.ts";
 
 type HealthProps = { readonly health: FetchState<HealthInfo> };
 

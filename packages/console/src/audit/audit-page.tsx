@@ -15,10 +15,10 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
+import { Page } from "../components/page.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 // The filters of the audit page, as stored in the URL.
 

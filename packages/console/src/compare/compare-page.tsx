@@ -20,16 +20,16 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { DeploymentName } from "../components/deployment-name.tsx";
 import { FailureText } from "../components/failure-text.tsx";
 import { Timestamp, TargetLabel } from "../components/inline-labels.tsx";
 import { invocationState } from "../components/invocation-state.ts";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { statusText } from "../components/status-text.ts";
 import { StoredValue } from "../components/stored-value.tsx";
 import { entryTypeLabel } from "../invocations/journal-rows.ts";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 type ComparePageProps = {
   readonly id: string;

@@ -2,8 +2,8 @@
 import { linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { ShortId } from "./inline-labels.tsx";
 
 type DeploymentNameProps = { readonly id: string; readonly release: string | undefined };

@@ -5,7 +5,7 @@ import { errorText, fieldValue, Form, UserText, formatCount } from "@holdfast/ui
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { parseJsonInput } from "../forms/json-input.ts";
+import { parseJsonInput } from "./json-input.ts";
 import { StepToggle, type RestartChoiceProps } from "./restart-choices.tsx";
 import { ErrorMessage } from "./use-async-action.tsx";
 

@@ -19,10 +19,10 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession, withReason } from "../app/session.ts";
-import { restartWarnings } from "../jobs/job-text.ts";
+import { useHasRole, useSession, withReason } from "../session/session.ts";
 import { toBulkRequest, type BulkActionSpec } from "./bulk-actions.ts";
 import { narrowToDryRun } from "./dry-run-filter.ts";
+import { restartWarnings } from "./job-text.ts";
 import { RestartQuestions, type RestartChoiceProps } from "./restart-choices.tsx";
 import { RestartEditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
 import { ErrorMessage, useAsyncAction } from "./use-async-action.tsx";

@@ -16,10 +16,10 @@ import {
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page } from "../app/page.tsx";
-import { useHasRole, useSession, withReason } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
+import { Page } from "../components/page.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasRole, useSession, withReason } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 10_000;
 

@@ -4,10 +4,10 @@ import { countNoun } from "@holdfast/protocol";
 import { UserText, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
 import { StoredValue } from "../components/stored-value.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { DataPage, ScopeLabel, toCliOptions, type DataChange, type DataPageSpec } from "./data-page.tsx";
 
 const EVENTS: Omit<DataPageSpec<EventInfo>, "changesOf"> = {

@@ -5,9 +5,9 @@ import { errorText, linkTo, UserText, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { StoredValue } from "../components/stored-value.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { DataPage, ScopeLabel, toCliOptions, type DataPageSpec } from "./data-page.tsx";
 
 const ITEMS_SHOWN = 10;

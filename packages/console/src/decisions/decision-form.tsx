@@ -5,12 +5,12 @@ import { errorText, Form, ConfirmDialog, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
 import { StoredValue } from "../components/stored-value.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { toValuePreview } from "../components/value-text.ts";
 import { requireSafeNumbers } from "../forms/large-numbers.ts";
 import { useValueForm } from "../forms/value-form.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
 
 type DecisionFormProps = {
   readonly decision: Pick<DecisionInfo, "promise" | "awakeable" | "schema">;

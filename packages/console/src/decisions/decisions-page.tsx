@@ -4,13 +4,13 @@ import { EmptyState, Icon, linkTo, UserText, formatCount, formatElapsed, StatusI
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp, TargetLabel } from "../components/inline-labels.tsx";
 import { waitState } from "../components/invocation-state.ts";
+import { InvocationInput } from "../components/invocation-values.tsx";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
-import { InvocationInput } from "../invocations/invocation-values.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { DecisionForm } from "./decision-form.tsx";
 
 const EVERY_MS = 5_000;

@@ -7,9 +7,9 @@ import { errorText, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
-import { InvocationInput } from "../invocations/invocation-values.tsx";
+import { InvocationInput } from "../components/invocation-values.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { DecisionForm } from "./decision-form.tsx";
 
 type UpcomingProps = { readonly detail: InvocationDetail; readonly onDone: () => void };

@@ -14,11 +14,11 @@ import { Dialog, DismissButton, errorText, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
 import { narrowToDryRun } from "../components/dry-run-filter.ts";
+import { restartWarnings } from "../components/job-text.ts";
 import { RestartQuestions } from "../components/restart-choices.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
-import { restartWarnings } from "../jobs/job-text.ts";
+import { useHasRole, useSession } from "../session/session.ts";
 
 const LOOK_MS = 300;
 

@@ -18,10 +18,10 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
+import { Page, placeholderPage } from "../components/page.tsx";
 import type { ChartSubject } from "../history/traffic-charts.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { FailureRow } from "./failure-row.tsx";
 
 const EVERY_MS = 3_000;

@@ -1,7 +1,7 @@
 /** Models the input that the user has entered so far, and converts it to a value. */
 import { isSameJson } from "@holdfast/protocol";
 
-import { parseJsonInput } from "./json-input.ts";
+import { parseJsonInput } from "../components/json-input.ts";
 import type { FormField, NamedField } from "./schema-fields.ts";
 
 export type FormDraft = {

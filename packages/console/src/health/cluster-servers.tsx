@@ -4,9 +4,9 @@ import { UserText, ConfirmDialog, formatCount, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession, withReason } from "../app/session.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasRole, useSession, withReason } from "../session/session.ts";
 
 type ServersProps = {
   readonly cluster: ClusterInfo;

@@ -15,12 +15,12 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { BarWithLegend, type BarSegment } from "../components/stacked-bar.tsx";
 import { DiskChart } from "../history/gauge-charts.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { ClusterServers } from "./cluster-servers.tsx";
 
 const EVERY_MS = 2_000;

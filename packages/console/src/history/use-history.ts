@@ -1,8 +1,8 @@
 import type { HistoryFilter, HistoryInfo } from "@holdfast/protocol";
 import { refreshIntervalMs, type ChartMarker, type TimeRange } from "@holdfast/ui";
 
-import { useSession } from "../app/session.ts";
-import { useFetch, type FetchState } from "../app/use-fetch.ts";
+import { useSession } from "../session/session.ts";
+import { useFetch, type FetchState } from "../session/use-fetch.ts";
 
 /** The most intervals that a chart shows. It allows ten-second intervals for the last 15 minutes. */
 const CHART_POINTS = 100;

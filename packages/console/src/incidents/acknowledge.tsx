@@ -4,8 +4,8 @@ import { Icon, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
 import { LocalTimeText } from "./incident-state.tsx";
 
 type Acknowledgement = {

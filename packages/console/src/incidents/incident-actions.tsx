@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 
 import { BULK_CANCEL, BULK_RESUME, BULK_MOVE, BULK_RETRY } from "../components/bulk-actions.ts";
 import { useBulkAction, type BulkRunner } from "../components/use-bulk-action.tsx";
-import { PauseButton, RollbackButton } from "../services/remediation-buttons.tsx";
+import { PauseButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
 
 const OFFERS = { retry: BULK_RETRY, resume: BULK_RESUME, move: BULK_MOVE, cancel: BULK_CANCEL };
 

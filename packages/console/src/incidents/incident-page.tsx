@@ -3,7 +3,7 @@ import { incidentClosureReason, formatIncidentPeriod, type Incident } from "@hol
 import { EmptyState, errorText, linkTo, UserText, Section, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../app/page.tsx";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useAcknowledgement } from "./acknowledge.tsx";
 import { IncidentActions } from "./incident-actions.tsx";

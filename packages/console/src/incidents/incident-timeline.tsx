@@ -3,10 +3,10 @@ import type { IncidentEvent } from "@holdfast/protocol";
 import { errorText, Icon, UserText, Section, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { LocalTimeText } from "./incident-state.tsx";
 
 const ICONS: Readonly<Record<IncidentEvent["kind"], JSX.Element>> = {

@@ -2,7 +2,7 @@
 import { EmptyState, errorText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../app/page.tsx";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { IncidentRows } from "./incident-rows.tsx";
 import { LocalTimeText } from "./incident-state.tsx";

@@ -3,8 +3,8 @@ import type { IncidentReport } from "@holdfast/protocol";
 import { createContext, type Context } from "preact";
 import { useContext, useEffect, useRef } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
-import { useFetch, type FetchState } from "../app/use-fetch.ts";
+import { useSession } from "../session/session.ts";
+import { useFetch, type FetchState } from "../session/use-fetch.ts";
 
 const EVERY_MS = 2_000;
 

@@ -5,9 +5,9 @@ import { errorText, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useIdentity, useHasRole, useSession, withReason } from "../app/session.ts";
+import { parseJsonInput } from "../components/json-input.ts";
 import { formatJson } from "../components/value-text.ts";
-import { parseJsonInput } from "../forms/json-input.ts";
+import { useIdentity, useHasRole, useSession, withReason } from "../session/session.ts";
 import type { RestartRequest } from "./restart-dialog.tsx";
 
 type ActionSpec = ActionOffer & { readonly action: InvocationAction };

@@ -18,11 +18,11 @@ import {
 import { Fragment, type JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { TargetLabel } from "../components/inline-labels.tsx";
 import { invocationState } from "../components/invocation-state.ts";
 import { ErrorMessage } from "../components/use-async-action.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 1_000;
 /** A tree of completed invocations changes only when its invocations are restarted or purged. */

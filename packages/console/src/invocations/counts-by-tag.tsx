@@ -7,8 +7,8 @@ import { errorText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
 import { TagCounts } from "../components/tags.tsx";
+import { useSession } from "../session/session.ts";
 import { toApiFilter, type ListFilters } from "./list-query.ts";
 
 const VALUES_SHOWN = 20;

@@ -25,15 +25,15 @@ import {
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { Page } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch, type FetchState } from "../app/use-fetch.ts";
 import { Timestamp, shortIds, TargetLabel } from "../components/inline-labels.tsx";
 import { invocationState } from "../components/invocation-state.ts";
+import { Page } from "../components/page.tsx";
 import { statusText } from "../components/status-text.ts";
 import { TagLink } from "../components/tags.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../components/use-bulk-action.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch, type FetchState } from "../session/use-fetch.ts";
 import { CountsByTag } from "./counts-by-tag.tsx";
 import { FilterBar } from "./filter-bar.tsx";
 import {

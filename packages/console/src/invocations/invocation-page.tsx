@@ -17,22 +17,22 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { AuditEntries } from "../audit/audit-page.tsx";
 import { DeploymentName } from "../components/deployment-name.tsx";
 import { FailureText } from "../components/failure-text.tsx";
 import { Timestamp, ShortId, TargetLabel } from "../components/inline-labels.tsx";
 import { invocationState } from "../components/invocation-state.ts";
+import { InvocationValues } from "../components/invocation-values.tsx";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { statusText } from "../components/status-text.ts";
 import { TagLink } from "../components/tags.tsx";
 import { InvocationDecisions } from "../decisions/decisions-page.tsx";
 import { UpcomingPromises } from "../decisions/upcoming-promises.tsx";
 import { Blockers, SlotHolders } from "../objects/blockers.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { InvocationActions } from "./actions.tsx";
 import { CallTree } from "./call-tree.tsx";
-import { InvocationValues } from "./invocation-values.tsx";
 import { isFailingStep } from "./journal-rows.ts";
 import { StepExecutions, Journal } from "./journal.tsx";
 import { RescheduleForm } from "./reschedule-form.tsx";

@@ -22,13 +22,13 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { FailureText } from "../components/failure-text.tsx";
 import { Timestamp } from "../components/inline-labels.tsx";
+import { JournalValue } from "../components/journal-value.tsx";
 import { formatJson } from "../components/value-text.ts";
+import { useHasRole, useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
-import { JournalValue } from "./journal-value.tsx";
 import { RecordOutcome } from "./record-outcome.tsx";
 import type { RestartRequest } from "./restart-dialog.tsx";
 import { LiveOutput, useStepOutput } from "./step-output.tsx";

@@ -5,7 +5,7 @@ import { errorText, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession, withReason } from "../app/session.ts";
+import { useSession, withReason } from "../session/session.ts";
 import { parseJsonField } from "./actions.tsx";
 
 type RecordOutcomeProps = {

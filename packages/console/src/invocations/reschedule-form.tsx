@@ -5,8 +5,8 @@ import { fieldValue, Form, formatTime, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
 
 type RescheduleProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
 

@@ -30,10 +30,10 @@ import {
 import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 
-import { useSession, withReason } from "../app/session.ts";
+import { parseJsonInput } from "../components/json-input.ts";
 import { RestartQuestions, StepToggle, type RestartChoiceProps } from "../components/restart-choices.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { parseJsonInput } from "../forms/json-input.ts";
+import { useSession, withReason } from "../session/session.ts";
 
 export type RestartRequest = {
   /** The question shown as the dialog's title. */

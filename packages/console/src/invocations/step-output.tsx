@@ -4,8 +4,8 @@ import { countNoun, formatLine, formatLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
+import { useHasRole, useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 250;
 

@@ -2,7 +2,7 @@
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import { useEffect, useRef, useState } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
+import { useSession } from "../session/session.ts";
 
 type Entries = { readonly entries: readonly JournalEntryInfo[]; readonly error: unknown };
 

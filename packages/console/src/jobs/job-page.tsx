@@ -5,11 +5,7 @@ import { errorText, DetailList, linkTo, UserText, formatCount, type DetailRow } 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useHasRole, useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
-import { BarWithLegend } from "../components/stacked-bar.tsx";
 import {
   jobHeading,
   jobBarSegments,
@@ -17,7 +13,11 @@ import {
   jobState,
   restartWarnings,
   jobRequester,
-} from "./job-text.ts";
+} from "../components/job-text.ts";
+import { Page, placeholderPage } from "../components/page.tsx";
+import { BarWithLegend } from "../components/stacked-bar.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 1_000;
 const CRUMBS = [{ name: "Bulk actions", href: linkTo(["jobs"]) }];

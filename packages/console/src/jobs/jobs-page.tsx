@@ -5,12 +5,18 @@ import { countNoun } from "@holdfast/protocol";
 import { Badge, EmptyState, errorText, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
+import {
+  jobHeading,
+  jobBarSegments,
+  jobProgressText,
+  jobState,
+  jobRequester,
+} from "../components/job-text.ts";
+import { Page } from "../components/page.tsx";
 import { StackedBar } from "../components/stacked-bar.tsx";
-import { jobHeading, jobBarSegments, jobProgressText, jobState, jobRequester } from "./job-text.ts";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 2_000;
 

@@ -5,11 +5,11 @@ import { EmptyState, Form, linkTo, formatCount, StatusIcon } from "@holdfast/ui"
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useHasRole, useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { waitState } from "../components/invocation-state.ts";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { PauseForm } from "./pause-form.tsx";
 import { RuleForm } from "./rule-form.tsx";
 

@@ -3,8 +3,8 @@ import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
 import { fieldValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession, withReason } from "../app/session.ts";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useSession, withReason } from "../session/session.ts";
 import { readRulePattern, RuleTargetFields } from "./rule-target-fields.tsx";
 
 type PauseFormProps = {

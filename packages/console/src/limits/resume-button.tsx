@@ -4,8 +4,8 @@ import { formatLine, formatPattern } from "@holdfast/protocol";
 import { UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useHasRole, useSession } from "../app/session.ts";
 import { useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
 
 type ResumeProps = { readonly rule: LimitRuleInfo; readonly onDone: () => void };
 

@@ -8,8 +8,8 @@ import { fieldValue, Form, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useSession } from "../session/session.ts";
 import { readRulePattern, RuleTargetFields } from "./rule-target-fields.tsx";
 
 type RuleFormProps = {

@@ -18,11 +18,11 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { QueueChart } from "../history/gauge-charts.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { Blockers } from "./blockers.tsx";
 import { ObjectState, type ObjectAddress } from "./object-state.tsx";
 

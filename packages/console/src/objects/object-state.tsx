@@ -4,10 +4,10 @@ import { errorText, DetailList, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { StoredValue } from "../components/stored-value.tsx";
 import { VALUE_LENGTH_MAX, toValuePreview, formatJson } from "../components/value-text.ts";
+import { useHasRole, useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { StateEntryEditor } from "./state-entry-editor.tsx";
 
 export type ObjectAddress = {

@@ -17,11 +17,11 @@ import {
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { Page } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { waitState } from "../components/invocation-state.ts";
+import { Page } from "../components/page.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const PATH = ["objects"];
 const EVERY_MS = 5_000;

@@ -3,10 +3,10 @@ import { OPEN_STATUSES, type WaitReason } from "@holdfast/protocol";
 import { Badge, errorText, linkTo, Section, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { waitState } from "../components/invocation-state.ts";
 import { ErrorMessage } from "../components/use-async-action.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 /** The refresh interval for the counts. Counting requires a checkpoint, which a busy server writes at this interval anyway. */
 const EVERY_MS = 10_000;

@@ -11,14 +11,14 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
+import { Page } from "../components/page.tsx";
 import { SelectedRange, TrafficCharts } from "../history/traffic-charts.tsx";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
 import { LocalTimeText } from "../incidents/incident-state.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
 import { NoServices, ServiceTable } from "../services/service-table.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { InFlightCounts } from "./in-flight-counts.tsx";
 
 const SERVICES_EVERY_MS = 5_000;

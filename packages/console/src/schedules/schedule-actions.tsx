@@ -5,8 +5,8 @@ import { fieldValue, Form, goTo, ConfirmDialog, formatCount, useConfirmation } f
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession, withReason } from "../app/session.ts";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useSession, withReason } from "../session/session.ts";
 
 type ActionsProps = { readonly info: ScheduleInfo; readonly onDone: () => void };
 

@@ -5,9 +5,9 @@ import { fieldValue, Form, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { NextOccurrences } from "./next-occurrences.tsx";
 import { ScheduleWarnings } from "./schedule-warnings.tsx";
 

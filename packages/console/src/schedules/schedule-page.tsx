@@ -4,10 +4,10 @@ import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
 import { DetailList, linkTo, UserText, formatCount, type DetailRow } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useHasRole, useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
+import { Page, placeholderPage } from "../components/page.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { NextOccurrences } from "./next-occurrences.tsx";
 import { OccurrenceOutcome } from "./occurrence-outcome.tsx";
 import { ScheduleActions } from "./schedule-actions.tsx";

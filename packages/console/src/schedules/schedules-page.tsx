@@ -16,10 +16,10 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useHasRole, useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
+import { Page, placeholderPage } from "../components/page.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { OccurrenceOutcome } from "./occurrence-outcome.tsx";
 import { ScheduleForm } from "./schedule-form.tsx";
 import { SCHEDULE_STATES } from "./schedule-state.ts";

@@ -10,8 +10,6 @@ import { errorText, fieldValue, Form, linkTo, StatusIcon, useConfirmation } from
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { FailureText } from "../components/failure-text.tsx";
 import { invocationState } from "../components/invocation-state.ts";
 import { statusText } from "../components/status-text.ts";
@@ -19,6 +17,8 @@ import { StoredValue } from "../components/stored-value.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { requireSafeNumbers } from "../forms/large-numbers.ts";
 import { useValueForm } from "../forms/value-form.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 1_000;
 const REPEAT = {

@@ -4,10 +4,10 @@ import { useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { RollbackButton } from "../remediation/remediation-buttons.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
 import { DeploymentConfirm, type DeploymentPrompt } from "./deployment-confirm.tsx";
-import { RollbackButton } from "./remediation-buttons.tsx";
 
 type DeploymentActionsProps = {
   readonly deployment: DeploymentInfo;

@@ -3,7 +3,7 @@ import type { AdminClient, DeploymentInfo } from "@holdfast/client";
 import { fieldValue, Form, REASON_FIELD, ReasonField } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import { useHasRole, useSession, withReason } from "../app/session.ts";
+import { useHasRole, useSession, withReason } from "../session/session.ts";
 
 export type DeploymentPrompt =
   | { readonly kind: "remove"; readonly losses: string }

@@ -3,8 +3,8 @@ import { fieldValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession } from "../app/session.ts";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasRole, useSession } from "../session/session.ts";
 import { RegistrationChanges } from "./registration-changes.tsx";
 import { previewRegistration, type RegistrationPreview } from "./registration-preview.ts";
 

@@ -9,9 +9,9 @@ import {
 import { UserText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { ReplayCheckGroups, ScheduleFindings } from "../components/replay-check-groups.tsx";
 import { ScheduleWarnings } from "../schedules/schedule-warnings.tsx";
 import type { RegistrationPreview } from "./registration-preview.ts";
-import { ReplayCheckGroups, ScheduleFindings } from "./replay-check-groups.tsx";
 
 const WORDS = {
   added: "will be added",

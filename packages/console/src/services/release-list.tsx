@@ -6,9 +6,9 @@ import { capitalize, type ReleaseCause, type ReleaseHealth, type ReleaseInfo } f
 import { Badge, UserText, Section, formatTime, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
-import { RollbackButton } from "./remediation-buttons.tsx";
+import { RollbackButton } from "../remediation/remediation-buttons.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 5_000;
 /** The number of releases shown. Older releases are collapsed. */

@@ -5,10 +5,10 @@ import { Form, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
+import { ReplayCheckGroups } from "../components/replay-check-groups.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { ReplayCheckGroups } from "./replay-check-groups.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 15_000;
 

@@ -22,16 +22,16 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { StepCharts } from "../history/step-charts.tsx";
 import { SelectedRange, TrafficCharts } from "../history/traffic-charts.tsx";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
+import { PauseButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { CallForm } from "./call-form.tsx";
 import { ReleaseList } from "./release-list.tsx";
-import { PauseButton, RollbackButton } from "./remediation-buttons.tsx";
 import { useServiceStates } from "./service-state.ts";
 
 const EVERY_MS = 5_000;

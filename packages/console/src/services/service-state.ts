@@ -3,10 +3,10 @@ import type { ServiceInfo } from "@holdfast/client";
 import type { Incident } from "@holdfast/protocol";
 import { sumValues, type BadgeState } from "@holdfast/ui";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { TRAFFIC_KINDS, computeTraffic } from "../history/traffic.ts";
 import { useHistory } from "../history/use-history.ts";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 const FAILING: BadgeState = { word: "Failing", mark: "fail" };
 const UNAVAILABLE: BadgeState = { word: "Unavailable", mark: "off" };

@@ -16,11 +16,11 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { Timestamp } from "../components/inline-labels.tsx";
+import { Page, placeholderPage } from "../components/page.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { DeploymentActions } from "./deployment-actions.tsx";
 import { RegisterForm } from "./register-form.tsx";
 import { SinceNames, UnservedInvocations } from "./required-versions.tsx";

@@ -8,10 +8,10 @@ import { errorText, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 
-import { Page } from "../app/page.tsx";
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
+import { Page } from "../components/page.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import type { SqlSchema } from "./autocomplete.ts";
 import { ResultTable } from "./result-table.tsx";
 import { SqlField } from "./sql-field.tsx";

@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 
-import { useTheme } from "../layout/theme.tsx";
+import { useTheme } from "../browser/theme.tsx";
 import { formatClock, formatDay } from "../text/format-time.ts";
 import { axisTicks } from "./axis-ticks.ts";
 import { formatChartValue, type ChartLine, type ChartSpec } from "./chart-spec.ts";

@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { PHONE_MEDIA_QUERY, useMediaQuery } from "../layout/use-media.ts";
+import { PHONE_MEDIA_QUERY, useMediaQuery } from "../browser/use-media.ts";
 import type { ChartMarker, ChartSpec } from "./chart-spec.ts";
 import { Chart, ChartSummary } from "./chart.tsx";
 import { intervalCount, type Intervals } from "./intervals.ts";

@@ -2,8 +2,8 @@
 import { MINUTE, parseDuration, SECOND } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
 
+import { linkTo, parseRoute, type Route } from "../browser/route.ts";
 import { Icon } from "../components/icon.tsx";
-import { linkTo, parseRoute, type Route } from "../layout/route.ts";
 import { formatTimeRange } from "../text/format-time.ts";
 
 export const RANGE_PRESETS = ["15m", "1h", "6h", "24h", "7d", "30d"] as const;

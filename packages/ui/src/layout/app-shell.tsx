@@ -2,11 +2,11 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
+import { linkTo, type Route } from "../browser/route.ts";
+import { ThemeButton } from "../browser/theme.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
-import { SearchBox, type SearchSource } from "../search/search-box.tsx";
 import { Navigation, type NavigationEntry } from "./navigation.tsx";
-import { linkTo, type Route } from "./route.ts";
-import { ThemeButton } from "./theme.tsx";
+import { SearchBox, type SearchSource } from "./search-box.tsx";
 
 type AppShellProps = {
   /** The product name. */

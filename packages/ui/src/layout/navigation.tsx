@@ -2,10 +2,10 @@
 import { Fragment, type JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
+import { linkTo } from "../browser/route.ts";
 import { Icon, type IconName } from "../components/icon.tsx";
 import type { StatusTone } from "../components/status-badge.tsx";
 import { compactNumber } from "../text/compact-number.ts";
-import { linkTo } from "./route.ts";
 
 export type NavigationCount = {
   readonly value: number;

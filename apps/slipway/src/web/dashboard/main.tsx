@@ -2,7 +2,7 @@
 import { applyTheme } from "@holdfast/ui";
 import { render } from "preact";
 
-import { Dashboard } from "./frame/dashboard.tsx";
+import { Dashboard } from "./app/dashboard.tsx";
 
 applyTheme();
 const root = document.getElementById("page");

@@ -2,9 +2,9 @@
 import { EmptyState, errorText, linkTo, UserText, formatTime, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { Page } from "../components/page.tsx";
 import { Timestamp } from "../components/times.tsx";
-import { Page } from "../frame/page.tsx";
-import { useQuery } from "../frame/session.ts";
+import { useQuery } from "../session/session.ts";
 import { formatAuditDetail, formatAuditAction } from "./audit-text.ts";
 
 const PAGE_LENGTH = 100;

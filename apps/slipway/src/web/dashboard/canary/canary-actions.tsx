@@ -6,11 +6,11 @@ import type { CanaryAction, CanaryView } from "../../../operations/canary-view.t
 import type { RevisionGuard } from "../../../operations/revision-guard.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
+import { GuardedDialog } from "../actions/guarded-dialog.tsx";
 import { isBusy } from "../components/action-status.tsx";
-import { GuardedDialog } from "../environments/guarded-dialog.tsx";
-import { OvertakenError, type ObservedOutcome } from "../frame/action-tracker.ts";
-import { useHasRole } from "../frame/role.tsx";
-import { useEnvironmentAction, type PerformAction } from "../frame/session.ts";
+import { OvertakenError, type ObservedOutcome } from "../session/action-tracker.ts";
+import { useHasRole } from "../session/role.tsx";
+import { useEnvironmentAction, type PerformAction } from "../session/session.ts";
 
 type Offer = {
   readonly name: string;

@@ -2,7 +2,7 @@
 import { errorText, UserText, StatusIcon, type StatusIconName } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import type { TrackedAction, ActionOutcome } from "../frame/action-tracker.ts";
+import type { TrackedAction, ActionOutcome } from "../session/action-tracker.ts";
 
 /** The icon of each outcome, and the text that follows the action's label. */
 const OUTCOMES: Readonly<Record<ActionOutcome, readonly [StatusIconName, string]>> = {

@@ -1,7 +1,7 @@
 /** Renders a host name as a link to its application. */
 import type { JSX } from "preact";
 
-import { useQuery } from "../frame/session.ts";
+import { useQuery } from "../session/session.ts";
 
 export function HostLink({ host }: { readonly host: string }): JSX.Element {
   const { value } = useQuery("machine", (api) => api.machine());

@@ -2,7 +2,7 @@
 import { formatElapsed, formatTime } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useNow } from "../frame/use-now.ts";
+import { useNow } from "./use-now.ts";
 
 /** Renders "14:32:20" for today, or "19 Dec 14:32" for another day. */
 export function Timestamp({ time }: { readonly time: number }): JSX.Element {

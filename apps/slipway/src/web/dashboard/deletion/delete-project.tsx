@@ -6,8 +6,8 @@ import { useState } from "preact/hooks";
 import type { ProjectView } from "../../../operations/views.ts";
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import { HostList } from "../components/host-list.tsx";
-import { RequireRole } from "../frame/role.tsx";
-import { useAction } from "../frame/session.ts";
+import { RequireRole } from "../session/role.tsx";
+import { useAction } from "../session/session.ts";
 
 export function DeleteProject({
   project: { name, environments, revision },

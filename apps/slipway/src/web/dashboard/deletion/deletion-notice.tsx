@@ -5,8 +5,8 @@ import type { JSX } from "preact";
 import type { ProjectView } from "../../../operations/views.ts";
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
-import { RequireRole } from "../frame/role.tsx";
-import { useQuery, useAction } from "../frame/session.ts";
+import { RequireRole } from "../session/role.tsx";
+import { useQuery, useAction } from "../session/session.ts";
 
 type DeletionNoticeProps = { readonly project: Pick<ProjectView, "name" | "deletion"> };
 

@@ -4,7 +4,6 @@ import { useState } from "preact/hooks";
 
 import type { DeploymentAction } from "../../../model/allowed-actions.ts";
 import type { DeploymentDetail, DeploymentView, EnvironmentView } from "../../../operations/views.ts";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import {
   cancelDeployAction,
   stopActionOptions,
@@ -13,11 +12,12 @@ import {
   cancelRequestAction,
   requireStopped,
   restartAction,
-} from "../environments/actions.ts";
-import { EnvironmentProgress } from "../environments/environment-actions.tsx";
-import { useGuardedAction, type GuardedAction } from "../environments/guarded-dialog.tsx";
-import { SwitchDialog } from "../environments/switch-dialog.tsx";
-import { useAction, useEnvironment, useEnvironmentAction, type PerformAction } from "../frame/session.ts";
+} from "../actions/actions.ts";
+import { EnvironmentProgress } from "../actions/environment-actions.tsx";
+import { useGuardedAction, type GuardedAction } from "../actions/guarded-dialog.tsx";
+import { SwitchDialog } from "../actions/switch-dialog.tsx";
+import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { useAction, useEnvironment, useEnvironmentAction, type PerformAction } from "../session/session.ts";
 
 type Offer = {
   readonly name: string;

@@ -5,9 +5,9 @@ import type { JSX } from "preact";
 import type { DeploymentView } from "../../../operations/views.ts";
 import { DeploymentName } from "../components/deployment-name.tsx";
 import { HELD_REASON, isHeld, isDeploying, deploymentState } from "../components/deployment-state.ts";
+import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { SourceText } from "../components/source-text.tsx";
 import { Timestamp, Duration } from "../components/times.tsx";
-import { RollbackNotice } from "../environments/rollback-notice.tsx";
 
 type DeploymentListProps = {
   readonly deployments: readonly DeploymentView[];

@@ -26,15 +26,15 @@ import {
   statePhrase,
 } from "../components/deployment-state.ts";
 import { HostLink } from "../components/host-link.tsx";
+import { Page } from "../components/page.tsx";
+import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { sourceCommit, SourceText } from "../components/source-text.tsx";
 import { Timestamp, RelativeTime, Duration } from "../components/times.tsx";
 import { DeletionNoticeByName } from "../deletion/deletion-notice.tsx";
-import { RollbackNotice } from "../environments/rollback-notice.tsx";
-import { Page } from "../frame/page.tsx";
-import { RequireRole } from "../frame/role.tsx";
-import { useDeployment, useEnvironment } from "../frame/session.ts";
 import { parseLogSelection, selectLog } from "../logs/log-query.ts";
 import { LogViewer } from "../logs/log-view.tsx";
+import { RequireRole } from "../session/role.tsx";
+import { useDeployment, useEnvironment } from "../session/session.ts";
 import { DeploymentActions, DeploymentProgress } from "./deployment-actions.tsx";
 import { InstanceList } from "./instances.tsx";
 import { DeploymentSteps } from "./steps.tsx";

@@ -3,8 +3,8 @@ import { EmptyState, errorText, goTo, linkTo, Tabs, type Route } from "@holdfast
 import type { JSX } from "preact";
 
 import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../../../model/deployment-status.ts";
-import { Page } from "../frame/page.tsx";
-import { useQuery } from "../frame/session.ts";
+import { Page } from "../components/page.tsx";
+import { useQuery } from "../session/session.ts";
 import { DeploymentList } from "./deployment-list.tsx";
 
 const PAGE_LENGTH = 50;

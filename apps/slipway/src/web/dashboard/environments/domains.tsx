@@ -10,8 +10,8 @@ import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import { HostLink } from "../components/host-link.tsx";
 import { submitAndClear } from "../components/submit-form.ts";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
-import { RequireRole } from "../frame/role.tsx";
-import { useQuery, useAction, type ActionOptions } from "../frame/session.ts";
+import { RequireRole } from "../session/role.tsx";
+import { useQuery, useAction, type ActionOptions } from "../session/session.ts";
 
 type DomainsProps = { readonly project: string; readonly environment: string };
 

@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { Timestamp } from "../components/times.tsx";
-import { useDeployment } from "../frame/session.ts";
+import { useDeployment } from "../session/session.ts";
 
 export function FailedSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   return (

@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 
 import type { ActivationKind } from "../../../model/activation.ts";
 import { Timestamp } from "../components/times.tsx";
-import { useSwitchHistory } from "../frame/session.ts";
+import { useSwitchHistory } from "../session/session.ts";
 
 const VERBS: Readonly<Record<ActivationKind, string>> = {
   deploy: "",

@@ -3,12 +3,12 @@ import { UserText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
+import { LIFT_HOLD_LABEL, readEnvironment } from "../actions/actions.ts";
+import { useGuardedAction } from "../actions/guarded-dialog.tsx";
 import { isBusy } from "../components/action-status.tsx";
 import { Timestamp } from "../components/times.tsx";
-import { RequireRole } from "../frame/role.tsx";
-import { useEnvironmentAction } from "../frame/session.ts";
-import { LIFT_HOLD_LABEL, readEnvironment } from "./actions.ts";
-import { useGuardedAction } from "./guarded-dialog.tsx";
+import { RequireRole } from "../session/role.tsx";
+import { useEnvironmentAction } from "../session/session.ts";
 
 const STILL_HELD = "A deployment that is already Held goes live only if you promote it.";
 

@@ -2,9 +2,9 @@ import { linkTo, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { ALL_INSTANCES_LOG } from "../../../model/log-sources.ts";
-import { useDeployment } from "../frame/session.ts";
 import { parseLogSelection, selectLog } from "../logs/log-query.ts";
 import { LogViewer } from "../logs/log-view.tsx";
+import { useDeployment } from "../session/session.ts";
 
 type LiveLogsProps = {
   /** The ID of the deployment whose logs are shown. It was live when the user opened the tab. */

@@ -6,7 +6,7 @@ import type { EnvironmentView } from "../../../operations/views.ts";
 import { HostLink } from "../components/host-link.tsx";
 import { sourceCommit, SourceText } from "../components/source-text.tsx";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
-import { useDeployment } from "../frame/session.ts";
+import { useDeployment } from "../session/session.ts";
 import { RegionSummary } from "./region-summary.tsx";
 
 export function LiveVersion({ environment }: { readonly environment: EnvironmentView }): JSX.Element {

@@ -5,12 +5,12 @@ import type { JSX } from "preact";
 import type { RequestView } from "../../../operations/request-views.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { requestText } from "../../../text/wait-reasons.ts";
+import { cancelRequestAction } from "../actions/actions.ts";
+import { useGuardedAction } from "../actions/guarded-dialog.tsx";
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import { Timestamp } from "../components/times.tsx";
-import { RequireRole } from "../frame/role.tsx";
-import { useAction } from "../frame/session.ts";
-import { cancelRequestAction } from "./actions.ts";
-import { useGuardedAction } from "./guarded-dialog.tsx";
+import { RequireRole } from "../session/role.tsx";
+import { useAction } from "../session/session.ts";
 
 export function PendingSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   // The outcome is shown outside the notice, because the notice disappears when its request ends.

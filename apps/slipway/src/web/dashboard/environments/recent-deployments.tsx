@@ -4,11 +4,11 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
+import { SwitchDialog } from "../actions/switch-dialog.tsx";
 import { isBusy } from "../components/action-status.tsx";
 import { DeploymentList } from "../deployments/deployment-list.tsx";
-import { RequireRole } from "../frame/role.tsx";
-import { useQuery, useEnvironmentAction, useRollbackTargets } from "../frame/session.ts";
-import { SwitchDialog } from "./switch-dialog.tsx";
+import { RequireRole } from "../session/role.tsx";
+import { useQuery, useEnvironmentAction, useRollbackTargets } from "../session/session.ts";
 
 const PAGE_LENGTH = 50;
 

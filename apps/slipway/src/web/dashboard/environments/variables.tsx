@@ -8,8 +8,8 @@ import type { NewVariable, VariableView } from "../../../operations/variables.ts
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import { submitAndClear } from "../components/submit-form.ts";
 import { Timestamp } from "../components/times.tsx";
-import { RequireRole } from "../frame/role.tsx";
-import { useQuery, useAction } from "../frame/session.ts";
+import { RequireRole } from "../session/role.tsx";
+import { useQuery, useAction } from "../session/session.ts";
 import { VariableForm } from "./variable-form.tsx";
 
 type EnvironmentProps = { readonly project: string; readonly environment: string };

@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../../model/log-sources.ts";
-import { useQuery } from "../frame/session.ts";
+import { useQuery } from "../session/session.ts";
 import type { LoadedLog } from "./loaded-log.ts";
 import { LogRow } from "./log-line.tsx";
 import { isErrorLine } from "./log-text.ts";

@@ -2,7 +2,7 @@
 import { useEffect, useLayoutEffect, useMemo, useReducer, useState } from "preact/hooks";
 
 import type { LogEntries } from "../../../operations/logs.ts";
-import { useSession } from "../frame/session.ts";
+import { useSession } from "../session/session.ts";
 import { toLoadedLog, withNewerLines, withOlderLines, type LoadedLog } from "./loaded-log.ts";
 
 /** The number of lines in one request. */

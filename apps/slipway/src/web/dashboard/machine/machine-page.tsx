@@ -3,8 +3,8 @@ import { Badge, errorText, UserText, Section, formatCount, type BadgeState } fro
 import type { ComponentChildren, JSX } from "preact";
 
 import type { MachineView } from "../../../operations/machine-view.ts";
-import { Page } from "../frame/page.tsx";
-import { useQuery } from "../frame/session.ts";
+import { Page } from "../components/page.tsx";
+import { useQuery } from "../session/session.ts";
 
 const BYTES_PER_GB = 1_000_000_000;
 /** Usage at or above this fraction is shown as a warning. */

@@ -2,9 +2,9 @@
 import { fieldValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { performDeployment } from "../actions/actions.ts";
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
-import { performDeployment } from "../environments/actions.ts";
-import { useAction } from "../frame/session.ts";
+import { useAction } from "../session/session.ts";
 
 export function DeployFolderForm(): JSX.Element {
   const { deed, perform } = useAction("folder");

@@ -3,7 +3,7 @@ import { compactPercent, type BadgeState } from "@holdfast/ui";
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { ProjectView } from "../../../operations/views.ts";
 import { urgentProblem } from "../components/urgent-problem.ts";
-import { usePolledQuery } from "../frame/session.ts";
+import { usePolledQuery } from "../session/session.ts";
 
 const EVERY_MS = 30_000;
 /** A project needs attention from this share of server errors in the last 15 minutes, given at least `ERRORS_MIN` errors. */

@@ -6,10 +6,10 @@ import { useState } from "preact/hooks";
 import { ROLES, type Role } from "../../../model/roles.ts";
 import type { NewToken, TokenView } from "../../../operations/tokens.ts";
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { Page } from "../components/page.tsx";
 import { submitAndClear } from "../components/submit-form.ts";
 import { Timestamp } from "../components/times.tsx";
-import { Page } from "../frame/page.tsx";
-import { useQuery, useAction } from "../frame/session.ts";
+import { useQuery, useAction } from "../session/session.ts";
 
 const ALLOWS: Readonly<Record<Role, string>> = {
   read: "view only",

@@ -24,7 +24,7 @@ import {
 import type { JSX } from "preact";
 
 import type { TrafficPoint, TrafficSwitch, TrafficView } from "../../../operations/traffic.ts";
-import { usePolledQuery } from "../frame/session.ts";
+import { usePolledQuery } from "../session/session.ts";
 
 /** The most intervals that a chart shows. It allows ten-second intervals for the last 15 minutes. */
 const POINTS = 100;

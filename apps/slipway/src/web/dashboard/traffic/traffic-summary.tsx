@@ -11,7 +11,7 @@ import {
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
-import { usePolledQuery } from "../frame/session.ts";
+import { usePolledQuery } from "../session/session.ts";
 
 const EVERY_MS = 60_000;
 const POINTS = 50;

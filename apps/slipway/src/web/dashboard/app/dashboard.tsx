@@ -18,16 +18,23 @@ import { useEffect, useMemo, useReducer, useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
 import { isDeploying } from "../components/deployment-state.ts";
+import { Page } from "../components/page.tsx";
 import { useUrgentProblems } from "../projects/use-urgent-problems.ts";
 import { dashboardSearch } from "../search/dashboard-search.ts";
-import { ActionTracker } from "./action-tracker.ts";
-import { createClient, isUnauthorized } from "./connection.ts";
-import { LiveUpdates } from "./live-updates.ts";
-import { Page } from "./page.tsx";
+import { ActionTracker } from "../session/action-tracker.ts";
+import { createClient, isUnauthorized } from "../session/connection.ts";
+import { LiveUpdates } from "../session/live-updates.ts";
+import { QueryCache } from "../session/query-cache.ts";
+import { useHasRole, useIdentity } from "../session/role.tsx";
+import {
+  SessionProvider,
+  storedToken,
+  storeToken,
+  useQuery,
+  useSession,
+  type Session,
+} from "../session/session.ts";
 import { ADMIN_PAGE_GROUP, PAGES } from "./pages.tsx";
-import { QueryCache } from "./query-cache.ts";
-import { useHasRole, useIdentity } from "./role.tsx";
-import { SessionProvider, storedToken, storeToken, useQuery, useSession, type Session } from "./session.ts";
 
 export function Dashboard(): JSX.Element {
   const [token, setToken] = useState(storedToken);

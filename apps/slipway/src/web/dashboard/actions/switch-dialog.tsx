@@ -6,11 +6,11 @@ import { useState } from "preact/hooks";
 import type { RevisionGuard } from "../../../operations/revision-guard.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import { HostList } from "../components/host-list.tsx";
+import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { SourceText } from "../components/source-text.tsx";
-import { useQuery, useEnvironmentAction } from "../frame/session.ts";
+import { useQuery, useEnvironmentAction } from "../session/session.ts";
 import { performSwitch } from "./actions.ts";
 import { GuardedDialog } from "./guarded-dialog.tsx";
-import { RollbackNotice } from "./rollback-notice.tsx";
 
 type SwitchDialogProps = {
   readonly kind: "rollback" | "promote";

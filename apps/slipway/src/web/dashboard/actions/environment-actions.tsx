@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
-import { useEnvironment, useEnvironmentAction, useRollbackTargets } from "../frame/session.ts";
+import { useEnvironment, useEnvironmentAction, useRollbackTargets } from "../session/session.ts";
 import {
   isRunning,
   LIFT_HOLD_LABEL,

@@ -1,8 +1,8 @@
 /** The axis and the bars of a timeline, in which each row shows when something ran. The styles are in `timeline.css`. */
 import type { ComponentChildren, JSX } from "preact";
 
-import { roundDuration } from "../charts/axis-ticks.ts";
 import { formatElapsed } from "../text/format-time.ts";
+import { roundDuration } from "./axis-ticks.ts";
 
 /** The time range of a timeline, in epoch milliseconds. `to` must be greater than `from`. */
 export type TimeScale = { readonly from: number; readonly to: number };

@@ -3,10 +3,10 @@ import type { InvocationDetail } from "@holdfast/client";
 import { errorText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
-import { StoredValue } from "../components/stored-value.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { JournalValue } from "./journal-value.tsx";
+import { StoredValue } from "./stored-value.tsx";
 
 export function InvocationValues({ detail }: { readonly detail: InvocationDetail }): JSX.Element {
   const { id, value, journal, journalEntries, journalKept } = detail;

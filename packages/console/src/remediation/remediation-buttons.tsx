@@ -6,8 +6,8 @@ import { Dialog, UserText } from "@holdfast/ui";
 import { createContext, type ComponentChildren, type JSX } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 
-import { useHasRole } from "../app/session.ts";
 import { PauseForm } from "../limits/pause-form.tsx";
+import { useHasRole } from "../session/session.ts";
 import { RollbackDialog, type RollbackTarget } from "./rollback-dialog.tsx";
 
 /** The target to pause, such as "billing", "billing/charge" or "cart/ada/*". */

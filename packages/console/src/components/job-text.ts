@@ -3,7 +3,7 @@ import type { BulkProgress } from "@holdfast/client";
 import { actionInfo, countNoun } from "@holdfast/protocol";
 import { formatCount, type BadgeState } from "@holdfast/ui";
 
-import type { BarSegment } from "../components/stacked-bar.tsx";
+import type { BarSegment } from "./stacked-bar.tsx";
 
 /** Returns a heading such as "Cancel 412 invocations". */
 export function jobHeading({ action, matched }: BulkProgress): string {

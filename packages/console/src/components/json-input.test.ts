@@ -3,8 +3,8 @@ import { it } from "node:test";
 
 import { stringifyExactJson } from "@holdfast/protocol";
 
-import { formatJson } from "../components/value-text.ts";
 import { parseJsonInput } from "./json-input.ts";
+import { formatJson } from "./value-text.ts";
 
 it("a value is unchanged after a round trip through an editor", () => {
   for (const text of [

@@ -2,13 +2,13 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
+import { linkTo } from "../browser/route.ts";
 import { Icon, type IconName } from "../components/icon.tsx";
 import { isComposing } from "../components/input-events.ts";
 import { Badge, type BadgeState } from "../components/status-badge.tsx";
 import { UserText } from "../components/user-text.tsx";
-import type { NavigationEntry } from "../layout/navigation.tsx";
-import { linkTo } from "../layout/route.ts";
 import { errorText } from "../text/error-text.ts";
+import type { NavigationEntry } from "./navigation.tsx";
 
 export type SearchItem = {
   readonly title: string;

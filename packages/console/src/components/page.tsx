@@ -11,8 +11,8 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession } from "./session.ts";
-import type { FetchState } from "./use-fetch.ts";
+import { useSession } from "../session/session.ts";
+import type { FetchState } from "../session/use-fetch.ts";
 
 /** The CLI's default admin URL. */
 const CLI_ADDRESS = "http://localhost:9070";

@@ -3,9 +3,9 @@ import type { ValuePreview } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
-import { StoredValue } from "../components/stored-value.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useSession } from "../session/session.ts";
+import { StoredValue } from "./stored-value.tsx";
+import { ErrorMessage, useAsyncAction } from "./use-async-action.tsx";
 
 /** The maximum size of a value that is shown in full. A browser takes seconds to lay out a larger value. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;

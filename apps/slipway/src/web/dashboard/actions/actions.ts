@@ -4,8 +4,8 @@ import { goTo } from "@holdfast/ui";
 import type { Activation } from "../../../database/activate.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import type { EnvironmentName, SlipwayClient } from "../../api/client.ts";
-import { OvertakenError } from "../frame/action-tracker.ts";
-import type { ActionOptions, PerformAction } from "../frame/session.ts";
+import { OvertakenError } from "../session/action-tracker.ts";
+import type { ActionOptions, PerformAction } from "../session/session.ts";
 import type { GuardedAction } from "./guarded-dialog.tsx";
 
 type EnvironmentKey = Required<EnvironmentName>;

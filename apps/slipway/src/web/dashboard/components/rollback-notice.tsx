@@ -2,8 +2,8 @@ import { UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
-import { Timestamp } from "../components/times.tsx";
-import { useSwitchHistory } from "../frame/session.ts";
+import { useSwitchHistory } from "../session/session.ts";
+import { Timestamp } from "./times.tsx";
 
 type RollbackNoticeProps = { readonly deployment: DeploymentView; readonly class: string };
 

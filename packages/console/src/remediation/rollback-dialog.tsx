@@ -27,13 +27,13 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession } from "../app/session.ts";
-import { useFetch } from "../app/use-fetch.ts";
 import { BULK_RESTART_FAILED } from "../components/bulk-actions.ts";
+import { ReplayCheckGroups } from "../components/replay-check-groups.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../components/use-bulk-action.tsx";
 import { ResumeButton } from "../limits/resume-button.tsx";
-import { ReplayCheckGroups } from "./replay-check-groups.tsx";
+import { useSession } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 
 export type RollbackTarget = { readonly service: string; readonly to?: string | undefined };
 
