@@ -111,7 +111,7 @@ export function chat(
         isUnfinished: unfinished?.version === version,
       };
     }),
-    // An answer sets `OPEN_RESPONSE_KEY` before it checks for the event, and `cancel` reads `OPEN_RESPONSE_KEY` after the event. One of them sees the other.
+    // An answer sets `OPEN_RESPONSE_KEY` before it checks for the event, and `cancel` reads it after the event. One of them sees the other.
     stop: shared({}, async (ctx: SharedContext) => {
       ctx.emit(STOPPED, chatStreamName(name, ctx.key));
       // A cancelled answer cannot store its tool calls if its code is failing.
@@ -146,13 +146,10 @@ async function generateResponse(
     stored = findStoredResponse(submission, entries);
     if (stored !== undefined && !isUnfinished(stored.id, entries, unfinished)) return show(stored);
     retry = stored === undefined ? findRetry(submission, entries, unfinished) : prepareRetry(stored);
-    if (retry === undefined)
-      appendMessages(
-        ctx,
-        entries,
-        newHistoryEntries(submission, entries, unfinished?.version === entries.length),
-      );
-    else if (retry.isChanged) appendMessages(ctx, entries, [retry.message]);
+    if (retry === undefined) {
+      const isLastUnfinished = unfinished?.version === entries.length;
+      appendMessages(ctx, entries, newHistoryEntries(submission, entries, isLastUnfinished));
+    } else if (retry.isChanged) appendMessages(ctx, entries, [retry.message]);
   } catch (error) {
     if (error instanceof TerminalError) ctx.stream(stream).write({ type: "error", errorText: error.message });
     throw error;
@@ -167,11 +164,8 @@ async function generateResponse(
   else if (retry?.isShortened === true) ctx.stream(stream).write({ type: "reset-step" });
   const index =
     stored === undefined ? entries.length - 1 : entries.findLastIndex(({ role }) => role === "user");
-  ctx.state.set(OPEN_RESPONSE_KEY, {
-    invocationId: ctx.invocationId,
-    index,
-    messageId: base.id,
-  } satisfies OpenResponse);
+  const open: OpenResponse = { invocationId: ctx.invocationId, index, messageId: base.id };
+  ctx.state.set(OPEN_RESPONSE_KEY, open);
   let writer: ResponseWriter | undefined;
   try {
     if ((await ctx.waitFor(STOPPED, stream, { timeout: "0s" })).ok) throw new CancelledError();
@@ -180,11 +174,8 @@ async function generateResponse(
     const { tools = {} } = settings;
     writer = new ResponseWriter(ctx, stream, tools, base);
     const prompt = await convertToModelMessages(messages, { tools });
-    const result = new DurableCall(ctx, { modelStep, toolSteps }, writer).streamText({
-      ...settings,
-      messages: prompt,
-    });
-    await result.stream.pipeTo(new WritableStream());
+    const call = new DurableCall(ctx, { modelStep, toolSteps }, writer);
+    await call.streamText({ ...settings, messages: prompt }).stream.pipeTo(new WritableStream());
     const message = await writer.finish();
     checkMessageSize(message);
     closeResponse(ctx, entries, message);

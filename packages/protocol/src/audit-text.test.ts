@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { ACTION_NAMES } from "./admin/invocation-actions.ts";
 import { auditActionText } from "./audit-text.ts";
-import { ACTION_NAMES } from "./invocation-actions.ts";
 
 test("an action is shown in the past tense", () => {
   assert.equal(auditActionText("roll back"), "rolled back");

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { assertGenerated } from "@holdfast/testkit";
 
 import { errorCatalogue } from "./error-catalogue.ts";
-import { errorDocumentation } from "./error-documentation.ts";
 import type { ErrorCatalogueEntry } from "./error-entry.ts";
 import { HoldfastError, isErrorCode, problemJson } from "./errors.ts";
+import { errorDocumentation } from "./testing/error-documentation.ts";
 
 const entries: ReadonlyArray<readonly [string, ErrorCatalogueEntry]> = Object.entries(errorCatalogue);
 

@@ -340,7 +340,7 @@ export {
   type InvocationAction,
   type InvocationActionRequest,
   type RestartFrom,
-} from "./invocation-actions.ts";
+} from "./admin/invocation-actions.ts";
 export { isRole, roleCovers, ROLES, type Identity, type Role } from "./roles.ts";
 export {
   comparableNumber,
@@ -552,7 +552,7 @@ export {
   type NumberRule,
 } from "./number-option.ts";
 export { stringifyRequest } from "./request-json.ts";
-export { ACTION_HELP } from "./action-help.ts";
+export { ACTION_HELP } from "./admin/action-help.ts";
 export { closestName } from "./closest-name.ts";
 export { stringifyFiniteJson } from "./finite-json.ts";
 export { headersOption } from "./headers-option.ts";

@@ -1,8 +1,8 @@
 /** Admin API bodies for actions on single invocations and for bulk actions. */
 
-import type { InvocationAction, InvocationActionRequest } from "../invocation-actions.ts";
 import type { InvocationFilter } from "../invocation-filter.ts";
 import type { Identity } from "../roles.ts";
+import type { InvocationAction, InvocationActionRequest } from "./invocation-actions.ts";
 import type { JournalEntryInfo } from "./invocations.ts";
 
 export type InvocationActionResponse = {

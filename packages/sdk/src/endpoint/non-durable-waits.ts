@@ -5,8 +5,8 @@
 
 import type { Environment } from "../replay/environment.ts";
 import { logWarning } from "../replay/error-conversion.ts";
-import { InterceptedAttempt } from "../replay/interceptors/intercepted-attempt.ts";
 import { Session } from "../replay/session.ts";
+import { InterceptedAttempt } from "./intercepted-attempt.ts";
 
 const CHECK_MS = 2_000;
 /** The number of further checks that must find the same wait. */

@@ -159,7 +159,9 @@ for (const request of SAMPLES) {
     const theme = request.action === "abandon-calls" ? calleesHistory : undefined;
     for (const numbers of fc.sample(histories, { seed: 1, numRuns: 100 }))
       if ((await crashDuring(historyOf(numbers, 0.6, theme), order, 0.6)).length > 1) return;
-    assert.fail("it changed nothing: see to `sample` and `appliesTo` in protocol/src/invocation-actions.ts");
+    assert.fail(
+      "it changed nothing: see to `sample` and `appliesTo` in protocol/src/admin/invocation-actions.ts",
+    );
   });
 }
 

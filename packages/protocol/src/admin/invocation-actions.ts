@@ -3,10 +3,10 @@
  * all derive from this table. docs/internals/extending.md explains how to add an action.
  */
 
-import type { InvocationDetail } from "./admin/invocations.ts";
-import { OPEN_STATUSES, type InvocationStatus } from "./invocation-filter.ts";
-import type { Role } from "./roles.ts";
-import type { KnownOutcome } from "./step-outcome.ts";
+import { OPEN_STATUSES, type InvocationStatus } from "../invocation-filter.ts";
+import type { Role } from "../roles.ts";
+import type { KnownOutcome } from "../step-outcome.ts";
+import type { InvocationDetail } from "./invocations.ts";
 
 export type ActionInfo = {
   /** The label that precedes "3 invocations" in the console's job list, such as "Cancel". */

@@ -3,11 +3,11 @@ import { it } from "node:test";
 
 import { MessageType, type Interceptor, type StartMessage } from "@holdfast/protocol";
 
-import type { Context } from "../../context.ts";
-import { inProcessEndpoint } from "../../endpoint/in-process.ts";
-import { service } from "../../services/service.ts";
-import { drive, valueOf } from "../../testing/drive-handler.ts";
-import { OrphanedExecutions } from "../step-executions.ts";
+import type { Context } from "../context.ts";
+import { OrphanedExecutions } from "../replay/step-executions.ts";
+import { service } from "../services/service.ts";
+import { drive, valueOf } from "../testing/drive-handler.ts";
+import { inProcessEndpoint } from "./in-process.ts";
 
 const never = (): Promise<never> => new Promise(() => {});
 

@@ -23,21 +23,21 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { retryAfterMs } from "../../definition/retry-policy.ts";
-import { toReadableError } from "../../errors.ts";
-import type { Environment } from "../environment.ts";
+import { retryAfterMs } from "../definition/retry-policy.ts";
+import { toReadableError } from "../errors.ts";
+import type { Environment } from "../replay/environment.ts";
 import {
   failureToError,
   handlerError,
   logFailedAttempt,
   logUnhandled,
   logWarning,
-} from "../error-conversion.ts";
-import { queueMicrotask } from "../microtask-drain.ts";
-import { Session, type HandlerProgram } from "../session.ts";
-import { InterceptorChain } from "./chain.ts";
-import type { InterceptorHooks } from "./interceptor-options.ts";
-import { StepInterceptors } from "./step-interceptors.ts";
+} from "../replay/error-conversion.ts";
+import { InterceptorChain } from "../replay/interceptors/chain.ts";
+import type { InterceptorHooks } from "../replay/interceptors/interceptor-options.ts";
+import { StepInterceptors } from "../replay/interceptors/step-interceptors.ts";
+import { queueMicrotask } from "../replay/microtask-drain.ts";
+import { Session, type HandlerProgram } from "../replay/session.ts";
 
 // Describes an attempt to its interceptors.
 
