@@ -133,15 +133,18 @@ export class HttpServer {
       options.tls === undefined ? undefined : createTlsTerminator(options, options.tls, serveSocket);
     this.#tls = tls;
     this.#server.on("connection", tls === undefined ? serveSocket : (socket) => tls.take(socket));
-    this.#sweeper = setInterval(() => {
-      this.#sweep();
-    }, TIMEOUT_CHECK_MS).unref();
+    this.#sweeper = setInterval(() => this.#sweep(), TIMEOUT_CHECK_MS).unref();
+    this.#rejectInvalidRequests();
+  }
+
+  /** Sends a problem document in the cases in which Node would otherwise respond itself. */
+  #rejectInvalidRequests(): void {
     this.#server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
       this.#handleClientError(error, socket);
     });
     this.#server.on("checkExpectation", (req: IncomingMessage, res: ServerResponse) => {
       const error = new HoldfastError("expectation-failed", { expect: req.headers.expect ?? "" });
-      sendError(res, error, options.source, options.onInternalError);
+      sendError(res, error, this.#options.source, this.#options.onInternalError);
     });
     this.#server.on("connect", (_req: IncomingMessage, socket: Socket) => {
       const error = new HoldfastError("method-not-allowed", { method: "CONNECT" });
