@@ -160,7 +160,12 @@ export const AREAS: readonly Area[] = [
   {
     name: "interop-typescript",
     minutes: 4,
-    paths: ["interop/", `${SERVER}runtime/invoker/restate/`, `${SERVER}admin/restate/`],
+    paths: [
+      "interop/",
+      `${SERVER}runtime/invoker/restate/`,
+      `${SERVER}admin/restate/`,
+      `${SERVER}admin/operations/restate-views/`,
+    ],
     dependsOn: [],
   },
   {
@@ -213,7 +218,12 @@ export const AREAS: readonly Area[] = [
   {
     name: "slipway-containers",
     minutes: 5,
-    paths: [`${SLIPWAY}runtimes/containers/`, `${SLIPWAY}images/`, `${SLIPWAY}platform/images.`],
+    paths: [
+      `${SLIPWAY}runtimes/containers/`,
+      `${SLIPWAY}runtimes/container-engine/`,
+      `${SLIPWAY}images/`,
+      `${SLIPWAY}platform/images.`,
+    ],
     dependsOn: [
       `${SLIPWAY}runtimes/local/`,
       `${SLIPWAY}runtimes/files/`,

@@ -78,7 +78,7 @@ export class Load {
   }
 
   /**
-   * Waits for `ms`, and then until `isUnderWay` is true and `succeededMin` requests have succeeded. An experiment that needs a
+   * Waits for `ms`, and then until `isInFlight` is true and `succeededMin` requests have succeeded. An experiment that needs a
    * minimum amount of work must ask for it here, because the work done in a fixed time depends on the machine.
    */
   async waitInFlight(ms: number, succeededMin = 1): Promise<void> {

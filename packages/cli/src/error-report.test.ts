@@ -61,7 +61,7 @@ test("with --admin-url, the hint for a 401 response says that HOLDFAST_ADMIN_TOK
 });
 
 test("only a bug in the CLI shows a stack trace", () => {
-  assert.match(toErrorReport(new TypeError("x is not a function")).message, /at .*failure\.test/);
+  assert.match(toErrorReport(new TypeError("x is not a function")).message, /at .*error-report\.test/);
   const enoent = Object.assign(new Error("ENOENT: no such file"), { code: "ENOENT", syscall: "open" });
   assert.deepEqual(toErrorReport(enoent), { error: "ENOENT", message: "ENOENT: no such file", exitCode: 1 });
   assert.equal(toErrorReport("a text").message, "a text");

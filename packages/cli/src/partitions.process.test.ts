@@ -140,7 +140,7 @@ test("the serve command does not load the supervisor in advance", () => {
     registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) });
     await import(${JSON.stringify(import.meta.resolve("./commands/serve.ts"))});`;
   const loaded = execFileSync(process.execPath, ["--input-type=module", "-e", script], { encoding: "utf8" });
-  assert.deepEqual(loaded.match(/(?<=\/server\/src\/supervisor\/).*/g), ["partition-start-error.ts"]);
+  assert.deepEqual(loaded.match(/(?<=\/server\/src\/hosts\/supervisor\/).*/g), ["partition-start-error.ts"]);
 });
 
 test("a server does not start on data with another layout", async (t) => {

@@ -188,7 +188,7 @@ describe("operating", () => {
       ["completed", "success", "Input"],
     );
     const { items } = await client.admin.invocations.journal(sent.invocationId, { from: 1 });
-    assert.match(items[0]?.callSite ?? "", /^whole\.test\.ts:\d+:\d+$/);
+    assert.match(items[0]?.callSite ?? "", /^end-to-end\.test\.ts:\d+:\d+$/);
     const tree = await client.admin.invocations.tree(sent.invocationId, { root: true, limit: 10 });
     assert.deepEqual([tree.root, tree.nodes.length], [sent.invocationId, 1]);
     const purged = await client.admin.invocations.purge(sent.invocationId);

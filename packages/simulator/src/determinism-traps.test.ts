@@ -48,12 +48,12 @@ describe("while a simulation runs", () => {
     let unread;
     try {
       assert.equal(new TypeError("no").stack, "TypeError: no\n    at handler (program.ts:1:1)");
-      assert.throws(Date.now, ({ stack }) => stack.includes("traps.test.ts"));
+      assert.throws(Date.now, ({ stack }) => stack.includes("determinism-traps.test.ts"));
       unread = new Error("a violation");
     } finally {
       release();
     }
-    assert.match(unread.stack, /traps\.test\.ts/);
+    assert.match(unread.stack, /determinism-traps\.test\.ts/);
   });
 
   it("a date can be constructed from an explicit time", () => {

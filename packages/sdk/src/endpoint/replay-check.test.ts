@@ -182,7 +182,7 @@ it("detects code that needs a field missing from a recorded result, and reports 
   const first = DONE.slice(0, 2);
   const lacks = await verdict(async (ctx) => (await ctx.run("a", never)).owner.name, first);
   assert.deepEqual([lacks.kind, lacks.reason], ["stops", "the new code throws TypeError"]);
-  assert.match(lacks.place, /^trial\.test\.ts:\d+$/);
+  assert.match(lacks.place, /^replay-check\.test\.ts:\d+$/);
   const retries = async (ctx) => {
     await ctx.run("a", never);
     throw new Error("not yet");

@@ -8,7 +8,7 @@ import { vqueueViews } from "./views/vqueue-views.ts";
 
 const HEADER = `# SQL reference
 
-<!-- Generated from packages/server/src/query. Edit the source, then run its tests with UPDATE=1. -->
+<!-- Generated from packages/server/src/sql. Edit the source, then run its tests with UPDATE=1. -->
 
 You can query invocations, journals, state and other engine data with a SQL \`SELECT\` statement:
 

@@ -17,12 +17,12 @@ import { ROOT } from "./runtimes.ts";
 /** The uses that need no polyfill, as patterns for "FILE NAME". */
 const ALLOWED = [
   // This code runs only with a server, which requires Node 24.
-  /^packages\/(server\/src\/(query|http)|log-postgres)\//,
+  /^packages\/(server\/src\/(sql|base\/http)|log-postgres)\//,
   /\/lambda-envelope\.ts node:zlib\.zstd/,
   // sqlite.mjs adds these properties.
   / DatabaseSync\.is(Open|Transaction)$/,
   // This code tests whether the API exists.
-  /\/stored-value\.ts node:zlib\.zstd/,
+  /\/value-compression\.ts node:zlib\.zstd/,
   /\/(exact-json|state-admin)\.ts JSON\.(is)?[rR]awJSON$/,
 ];
 /** Without this module, sqlite.mjs rejects the features that use it. */

@@ -177,7 +177,7 @@ function positionInLines(
     place += Math.min(from - head, line === own.line ? length - 1 : length);
     isExact &&= from === head || tail - head === length;
   }
-  // New calls and resuming invocations interleave: see `firstOf`.
+  // New calls and resuming invocations interleave: see `nextQueued`.
   const streak = Math.min(bucket.resumeStreak, RESUME_STREAK_MAX);
   const between = isResuming
     ? Math.floor((place - 1 + streak) / RESUME_STREAK_MAX)

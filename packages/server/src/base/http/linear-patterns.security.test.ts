@@ -5,23 +5,24 @@
  */
 
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
-import { basename } from "node:path";
+import { globSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 
 import { parseSync } from "oxc-parser";
 
 import { AdminHarness } from "../../admin/testing/admin-harness.ts";
 
-const FOLDERS = [
-  "../http",
-  "../../ingress",
-  "../../ingress/auth",
-  "../../admin",
-  "../../admin/routes",
-  "../../runtime/invoker",
-  "../../../../protocol/src",
+const PACKAGES = join(import.meta.dirname, "../../../..");
+const SOURCES = [
+  "server/src/base/http/*.ts",
+  "server/src/ingress/*.ts",
+  "server/src/ingress/auth/*.ts",
+  "server/src/runtime/invoker/*.ts",
+  "server/src/admin/*.ts",
+  "server/src/admin/routes/**/*.ts",
+  "server/src/admin/operations/!(backup)/**/*.ts",
+  "protocol/src/*.ts",
 ];
 const LENGTH = 100_000;
 /** A generous limit. A linear expression takes less than a millisecond. */
@@ -52,11 +53,12 @@ function patternsOf(path: string): { readonly literals: Pattern[]; readonly made
   return { literals, made };
 }
 
-const files = FOLDERS.flatMap((folder) => {
-  const directory = new URL(`${folder}/`, import.meta.url);
-  return readdirSync(directory)
-    .filter((name) => name.endsWith(".ts") && !/\.(test|contract)\.ts$/.test(name))
-    .map((name) => fileURLToPath(new URL(name, directory)));
+const files = SOURCES.flatMap((pattern) => {
+  const paths = globSync(pattern, { cwd: PACKAGES }).filter(
+    (path) => !/\.(test|contract)\.ts$|\btesting\b/.test(path),
+  );
+  assert.ok(paths.length > 0, `${pattern} matches no files`);
+  return paths.map((path) => join(PACKAGES, path));
 });
 const found = files.map(patternsOf);
 const patterns = found.flatMap(({ literals }) => literals);

@@ -25,7 +25,7 @@ export type TextSetting = Common & { readonly type: "text"; readonly default: st
 export type ListSetting = Common & {
   readonly type: "list";
   readonly default: readonly string[];
-  /** The kind of each item, if items can be written in more than one way. See `written-names.ts`. */
+  /** The kind of each item, if items can be written in more than one way. See `config.ts`. */
   readonly of?: "host" | "origin";
 };
 export type ChoiceSetting = Common & {

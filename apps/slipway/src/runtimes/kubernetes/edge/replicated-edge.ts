@@ -31,7 +31,7 @@ export interface ReplicatedEdgeOptions {
   readonly isExclusive: boolean;
   /** Returns the programs that the region must run. */
   readonly programs: () => readonly Workload[];
-  /** Called when the result of `status` or `notesOf` changes. */
+  /** Called when the result of `status` or `listNotes` changes. */
   readonly onChange: () => void;
 }
 
