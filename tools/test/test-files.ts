@@ -15,6 +15,7 @@ import { listSourceFiles, ROOT } from "../source-files.ts";
 import type { FinishedTest, TestLine } from "./event-reporter.ts";
 import type { PhaseReport, ProcessTime } from "./phase.ts";
 import { type CommandOutcome, runNode } from "./run-command.ts";
+import { buildWorkerBundles } from "./worker-bundles.ts";
 
 /** The timeout for a test file. On a busy machine, the slowest file takes ten minutes. */
 const FILE_TIMEOUT_MS = 3_600_000;
@@ -38,10 +39,10 @@ const CONCURRENCY: Readonly<Record<TestFileKind, number>> = { unit: 3, process: 
 /** A workspace with more unit test files than this is split, so that no single process determines the duration of the phase. */
 const UNIT_FILES_MAX = 80;
 /**
- * node:test tracks every promise, which makes garbage collection expensive. A larger young generation needs fewer collections, and
- * helper threads only add overhead while all cores are busy.
+ * A larger young generation needs fewer collections, and helper threads only add overhead while all cores are busy. The memory
+ * reducer would run full collections while tests wait. Unlike most V8 flags, these do not invalidate the compile cache.
  */
-const UNIT_V8_FLAGS = ["--min-semi-space-size=32", "--single-threaded-gc"];
+const UNIT_V8_FLAGS = ["--min-semi-space-size=32", "--single-threaded-gc", "--no-memory-reducer"];
 /** The prefix of output lines that are shown even if nothing failed. */
 const NOT_TRIED = "NOT TRIED: ";
 
@@ -56,6 +57,7 @@ export async function runTestFiles(
   const files = listSourceFiles().filter((path) => kindOf(path) === kind && isChosen(path));
   const runs = kind === "unit" ? groupUnitFiles(files) : files.map((path) => [path]);
   const results: RunResult[] = [];
+  if (files.some(isQuick)) await buildWorkerBundles();
 
   const queue = [...runs];
   const work = async (): Promise<void> => {
@@ -81,6 +83,10 @@ export async function runTestFiles(
 function kindOf(path: string): TestFileKind | undefined {
   if (!path.endsWith(".test.ts")) return undefined;
   return OWN_PROCESS.find((kind) => path.endsWith(`.${kind}.test.ts`)) ?? "unit";
+}
+
+function isQuick(path: string): boolean {
+  return kindOf(path) === "unit" || kindOf(path) === "process";
 }
 
 /** Returns the files of each process. The largest workspace comes first, so that it does not run alone at the end. */
@@ -126,9 +132,8 @@ async function runTogether(files: readonly string[]): Promise<RunResult> {
   const started = performance.now();
   try {
     const isUnit = files.every((path) => kindOf(path) === "unit");
-    const isQuick = isUnit || files.every((path) => kindOf(path) === "process");
     const outcome = await runNode(
-      testArguments(files, events, isQuick ? QUICK_TEST_TIMEOUT_MS : FILE_TIMEOUT_MS),
+      testArguments(files, events, files.every(isQuick) ? QUICK_TEST_TIMEOUT_MS : FILE_TIMEOUT_MS),
       FILE_TIMEOUT_MS,
       () => isUnit && hangs(events),
     );
@@ -149,8 +154,11 @@ export function testArguments(files: readonly string[], events: string, testTime
   // Preload fast-check only where it is used. Loading it takes longer than starting most of the other test processes.
   if (files.every((path) => kindOf(path) === "unit" || kindOf(path) === "long"))
     preloaded.push("tools/test/seeded-properties.ts");
+  if (files.every(isQuick)) preloaded.push("tools/test/use-worker-bundles.ts");
+  const isUnit = files.every((path) => kindOf(path) === "unit");
+  if (isUnit) preloaded.push("tools/test/promise-tracking.ts");
   return [
-    ...(files.every((path) => kindOf(path) === "unit") ? UNIT_V8_FLAGS : []),
+    ...(isUnit ? UNIT_V8_FLAGS : []),
     "--test",
     "--test-isolation=none",
     `--test-timeout=${testTimeoutMs}`,
