@@ -121,6 +121,7 @@ test("the scan leaves documents with too many keys to the parser", () => {
 test("a body that was checked does not stay in memory", async () => {
   v8.setFlagsFromString("--expose-gc");
   const collect = vm.runInNewContext("gc") as () => void;
+  v8.setFlagsFromString("--no-expose-gc"); // A changed flag would invalidate the compile cache for later tests.
   const check = (): WeakRef<ArrayBuffer> => {
     const { buffer } = new TextEncoder().encode(JSON.stringify("x".repeat(1_000)));
     assert.equal(isCertainlyJson(new Uint8Array(buffer), DEPTH_MAX), true);

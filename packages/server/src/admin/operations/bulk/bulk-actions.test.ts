@@ -153,12 +153,23 @@ async function crashDuring(
   return actsIn(log.slice(history.length));
 }
 
+const SAMPLE_NUMBERS = fc.sample(histories, { seed: 1, numRuns: 100 });
+const playedSamples = new Map<HistoryTheme | undefined, LogRecord[][]>();
+
+/** Yields the same histories for every action. Each is played only once, because that takes longer than the action. */
+function* sampleHistories(theme: HistoryTheme | undefined): Generator<readonly LogRecord[]> {
+  const played = playedSamples.get(theme) ?? [];
+  playedSamples.set(theme, played);
+  for (const [index, numbers] of SAMPLE_NUMBERS.entries())
+    yield (played[index] ??= historyOf(numbers, 0.6, theme));
+}
+
 for (const request of SAMPLES) {
   test(`${request.action} changes each of many invocations once, even with a crash partway through`, async () => {
     const order = { request, filter: { status: actionInfo(request.action).appliesTo } };
     const theme = request.action === "abandon-calls" ? calleesHistory : undefined;
-    for (const numbers of fc.sample(histories, { seed: 1, numRuns: 100 }))
-      if ((await crashDuring(historyOf(numbers, 0.6, theme), order, 0.6)).length > 1) return;
+    for (const history of sampleHistories(theme))
+      if ((await crashDuring(history, order, 0.6)).length > 1) return;
     assert.fail(
       "it changed nothing: see to `sample` and `appliesTo` in protocol/src/admin/invocation-actions.ts",
     );
