@@ -1,88 +1,7 @@
 /** The table of all commands. Each command is loaded on demand, so that the CLI does not load commands that it will not run. */
 import { ACTION_HELP, ACTION_NAMES } from "@holdfast/protocol";
 
-import type { Command, Subcommand } from "./command.ts";
-
-// The subcommands for lists, streams and events. See `command-table.ts`.
-
-const listCommands: readonly Subcommand[] = [
-  {
-    name: "list",
-    summary: "list the lists and their sizes",
-    load: async () => (await import("./commands/lists/list.ts")).list,
-  },
-  {
-    name: "read",
-    summary: "print the items of a list",
-    load: async () => (await import("./commands/lists/read.ts")).read,
-  },
-  {
-    name: "delete",
-    summary: "delete a list",
-    load: async () => (await import("./commands/lists/delete.ts")).remove,
-  },
-];
-
-const streamCommands: readonly Subcommand[] = [
-  {
-    name: "list",
-    summary: "list streams and their sizes",
-    load: async () => (await import("./commands/streams/list.ts")).list,
-  },
-  {
-    name: "delete",
-    summary: "delete the items of streams",
-    load: async () => (await import("./commands/streams/delete.ts")).remove,
-  },
-  {
-    name: "read",
-    summary: "print the items of a stream as they are written",
-    load: async () => (await import("./commands/streams/read.ts")).read,
-  },
-];
-
-const eventCommands: readonly Subcommand[] = [
-  {
-    name: "send",
-    summary: "send an event to its subscribers and to the invocations that are waiting for it",
-    load: async () => (await import("./commands/events/send.ts")).send,
-  },
-  {
-    name: "list",
-    summary: "list retained events and the handlers that received them",
-    load: async () => (await import("./commands/events/list.ts")).list,
-  },
-  {
-    name: "redeliver",
-    summary: "deliver retained events to one subscriber",
-    load: async () => (await import("./commands/events/redeliver.ts")).redeliver,
-  },
-  {
-    name: "delete",
-    summary: "delete retained events, also from batches that have not started",
-    load: async () => (await import("./commands/events/delete.ts")).remove,
-  },
-];
-
-// The subcommands for the webhook queue. See `command-table.ts`.
-
-const webhookQueue: readonly Subcommand[] = [
-  {
-    name: "list",
-    summary: "list the deliveries that are waiting for verification or were rejected",
-    load: async () => (await import("./commands/webhook-queue.ts")).list,
-  },
-  {
-    name: "retry",
-    summary: "verify rejected deliveries again",
-    load: async () => (await import("./commands/webhook-queue.ts")).retry,
-  },
-  {
-    name: "delete",
-    summary: "delete queued deliveries",
-    load: async () => (await import("./commands/webhook-queue.ts")).remove,
-  },
-];
+import type { Command } from "./command.ts";
 
 export type CommandEntry = {
   readonly name: string;
@@ -95,47 +14,113 @@ export type CommandEntry = {
 
 export type CommandGroup = { readonly title: string; readonly entries: readonly CommandEntry[] };
 
+/** Returns the entry of a command that its module exports under the command's name. */
+function command<Name extends string>(
+  name: Name,
+  summary: string,
+  loadModule: () => Promise<Record<NoInfer<Name>, Command>>,
+): CommandEntry {
+  return { name, summary, load: async () => (await loadModule())[name] };
+}
+
+const listCommands: readonly CommandEntry[] = [
+  command("list", "list the lists and their sizes", () => import("./commands/lists/list.ts")),
+  command("read", "print the items of a list", () => import("./commands/lists/read.ts")),
+  {
+    name: "delete",
+    summary: "delete a list",
+    load: async () => (await import("./commands/lists/delete.ts")).remove,
+  },
+];
+
+const streamCommands: readonly CommandEntry[] = [
+  command("list", "list streams and their sizes", () => import("./commands/streams/list.ts")),
+  {
+    name: "delete",
+    summary: "delete the items of streams",
+    load: async () => (await import("./commands/streams/delete.ts")).remove,
+  },
+  command(
+    "read",
+    "print the items of a stream as they are written",
+    () => import("./commands/streams/read.ts"),
+  ),
+];
+
+const eventCommands: readonly CommandEntry[] = [
+  command(
+    "send",
+    "send an event to its subscribers and to the invocations that are waiting for it",
+    () => import("./commands/events/send.ts"),
+  ),
+  command(
+    "list",
+    "list retained events and the handlers that received them",
+    () => import("./commands/events/list.ts"),
+  ),
+  command(
+    "redeliver",
+    "deliver retained events to one subscriber",
+    () => import("./commands/events/redeliver.ts"),
+  ),
+  {
+    name: "delete",
+    summary: "delete retained events, also from batches that have not started",
+    load: async () => (await import("./commands/events/delete.ts")).remove,
+  },
+];
+
+const webhookQueue: readonly CommandEntry[] = [
+  command(
+    "list",
+    "list the deliveries that are waiting for verification or were rejected",
+    () => import("./commands/webhook-queue.ts"),
+  ),
+  command("retry", "verify rejected deliveries again", () => import("./commands/webhook-queue.ts")),
+  {
+    name: "delete",
+    summary: "delete queued deliveries",
+    load: async () => (await import("./commands/webhook-queue.ts")).remove,
+  },
+];
+
 const deployments: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list deployments, newest first, and whether invocations still use them",
-    load: async () => (await import("./commands/deployments/list.ts")).list,
-  },
-  {
-    name: "register",
-    summary: "register the services at a URL so that they can be called",
-    load: async () => (await import("./commands/deployments/register.ts")).register,
-  },
-  {
-    name: "describe",
-    summary: "show a deployment and its services",
-    load: async () => (await import("./commands/deployments/describe.ts")).describe,
-  },
-  {
-    name: "activate",
-    summary: "route new calls to an earlier deployment",
-    load: async () => (await import("./commands/deployments/activate.ts")).activate,
-  },
-  {
-    name: "unserved",
-    summary: "list invocations that are waiting for an unavailable code version",
-    load: async () => (await import("./commands/deployments/unserved.ts")).unserved,
-  },
-  {
-    name: "since",
-    summary: "list the ctx.since names and show which can be deleted",
-    load: async () => (await import("./commands/deployments/since.ts")).since,
-  },
-  {
-    name: "move",
-    summary: "change the URL of a deployment",
-    load: async () => (await import("./commands/deployments/move.ts")).move,
-  },
-  {
-    name: "remove",
-    summary: "remove a deployment that is no longer in use",
-    load: async () => (await import("./commands/deployments/remove.ts")).remove,
-  },
+  command(
+    "list",
+    "list deployments, newest first, and whether invocations still use them",
+    () => import("./commands/deployments/list.ts"),
+  ),
+  command(
+    "register",
+    "register the services at a URL so that they can be called",
+    () => import("./commands/deployments/register.ts"),
+  ),
+  command(
+    "describe",
+    "show a deployment and its services",
+    () => import("./commands/deployments/describe.ts"),
+  ),
+  command(
+    "activate",
+    "route new calls to an earlier deployment",
+    () => import("./commands/deployments/activate.ts"),
+  ),
+  command(
+    "unserved",
+    "list invocations that are waiting for an unavailable code version",
+    () => import("./commands/deployments/unserved.ts"),
+  ),
+  command(
+    "since",
+    "list the ctx.since names and show which can be deleted",
+    () => import("./commands/deployments/since.ts"),
+  ),
+  command("move", "change the URL of a deployment", () => import("./commands/deployments/move.ts")),
+  command(
+    "remove",
+    "remove a deployment that is no longer in use",
+    () => import("./commands/deployments/remove.ts"),
+  ),
 ];
 
 const incidents: readonly CommandEntry[] = [
@@ -145,39 +130,31 @@ const incidents: readonly CommandEntry[] = [
     isDefault: true,
     load: async () => (await import("./commands/incidents/list.ts")).list,
   },
-  {
-    name: "describe",
-    summary: "show the details of an incident",
-    load: async () => (await import("./commands/incidents/describe.ts")).describe,
-  },
-  {
-    name: "acknowledge",
-    summary: "record that you are handling an incident",
-    load: async () => (await import("./commands/incidents/acknowledge.ts")).acknowledge,
-  },
-  {
-    name: "unacknowledge",
-    summary: "remove the acknowledgement of an incident",
-    load: async () => (await import("./commands/incidents/acknowledge.ts")).unacknowledge,
-  },
+  command("describe", "show the details of an incident", () => import("./commands/incidents/describe.ts")),
+  command(
+    "acknowledge",
+    "record that you are handling an incident",
+    () => import("./commands/incidents/acknowledge.ts"),
+  ),
+  command(
+    "unacknowledge",
+    "remove the acknowledgement of an incident",
+    () => import("./commands/incidents/acknowledge.ts"),
+  ),
 ];
 
 const services: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list registered services",
-    load: async () => (await import("./commands/services/list.ts")).list,
-  },
-  {
-    name: "describe",
-    summary: "show a service, its handlers and options, and example calls",
-    load: async () => (await import("./commands/services/describe.ts")).describe,
-  },
-  {
-    name: "releases",
-    summary: "list the releases of a service and their health",
-    load: async () => (await import("./commands/services/releases.ts")).releases,
-  },
+  command("list", "list registered services", () => import("./commands/services/list.ts")),
+  command(
+    "describe",
+    "show a service, its handlers and options, and example calls",
+    () => import("./commands/services/describe.ts"),
+  ),
+  command(
+    "releases",
+    "list the releases of a service and their health",
+    () => import("./commands/services/releases.ts"),
+  ),
   {
     name: "rollback",
     summary: "move new calls and in-flight invocations to the last healthy release",
@@ -189,49 +166,41 @@ const services: readonly CommandEntry[] = [
     isHidden: true,
     load: async () => (await import("./commands/services/rollback.ts")).rollBack,
   },
-  {
-    name: "pause",
-    summary: "pause a service, handler, key or scope",
-    load: async () => (await import("./commands/services/pause.ts")).pause,
-  },
-  {
-    name: "resume",
-    summary: "resume a paused service, handler, key or scope",
-    load: async () => (await import("./commands/services/resume.ts")).resume,
-  },
+  command("pause", "pause a service, handler, key or scope", () => import("./commands/services/pause.ts")),
+  command(
+    "resume",
+    "resume a paused service, handler, key or scope",
+    () => import("./commands/services/resume.ts"),
+  ),
 ];
 
 const invocations: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list invocations, newest first",
-    load: async () => (await import("./commands/invocations/list.ts")).list,
-  },
-  {
-    name: "count",
-    summary: "count invocations by status, service, handler or deployment",
-    load: async () => (await import("./commands/invocations/count.ts")).count,
-  },
-  {
-    name: "failures",
-    summary: "group failures by cause, and show which started with a deployment",
-    load: async () => (await import("./commands/invocations/failures.ts")).failures,
-  },
-  {
-    name: "describe",
-    summary: "show the status, journal and last failure of an invocation",
-    load: async () => (await import("./commands/invocations/describe.ts")).describe,
-  },
-  {
-    name: "compare",
-    summary: "compare the steps of two invocations side by side",
-    load: async () => (await import("./commands/invocations/compare.ts")).compare,
-  },
-  {
-    name: "attach",
-    summary: "wait for the outcome of an invocation",
-    load: async () => (await import("./commands/invocations/attach.ts")).attach,
-  },
+  command("list", "list invocations, newest first", () => import("./commands/invocations/list.ts")),
+  command(
+    "count",
+    "count invocations by status, service, handler or deployment",
+    () => import("./commands/invocations/count.ts"),
+  ),
+  command(
+    "failures",
+    "group failures by cause, and show which started with a deployment",
+    () => import("./commands/invocations/failures.ts"),
+  ),
+  command(
+    "describe",
+    "show the status, journal and last failure of an invocation",
+    () => import("./commands/invocations/describe.ts"),
+  ),
+  command(
+    "compare",
+    "compare the steps of two invocations side by side",
+    () => import("./commands/invocations/compare.ts"),
+  ),
+  command(
+    "attach",
+    "wait for the outcome of an invocation",
+    () => import("./commands/invocations/attach.ts"),
+  ),
   ...ACTION_NAMES.map((name) => ({
     name,
     summary: ACTION_HELP[name].summary,
@@ -240,21 +209,13 @@ const invocations: readonly CommandEntry[] = [
 ];
 
 const jobs: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list bulk jobs, newest first",
-    load: async () => (await import("./commands/jobs/list.ts")).list,
-  },
-  {
-    name: "describe",
-    summary: "show the progress and failures of a bulk job",
-    load: async () => (await import("./commands/jobs/describe.ts")).describe,
-  },
-  {
-    name: "stop",
-    summary: "stop a bulk job",
-    load: async () => (await import("./commands/jobs/stop.ts")).stop,
-  },
+  command("list", "list bulk jobs, newest first", () => import("./commands/jobs/list.ts")),
+  command(
+    "describe",
+    "show the progress and failures of a bulk job",
+    () => import("./commands/jobs/describe.ts"),
+  ),
+  command("stop", "stop a bulk job", () => import("./commands/jobs/stop.ts")),
 ];
 
 const journals: readonly CommandEntry[] = [
@@ -266,75 +227,51 @@ const journals: readonly CommandEntry[] = [
 ];
 
 const log: readonly CommandEntry[] = [
-  {
-    name: "copy",
-    summary: "move a server's data from a data directory to a shared log, or back",
-    load: async () => (await import("./commands/log/copy.ts")).copy,
-  },
+  command(
+    "copy",
+    "move a server's data from a data directory to a shared log, or back",
+    () => import("./commands/log/copy.ts"),
+  ),
 ];
 
 const partitions: readonly CommandEntry[] = [
-  {
-    name: "grow",
-    summary: "spread the data of a stopped server over more partitions",
-    load: async () => (await import("./commands/partitions/grow.ts")).grow,
-  },
+  command(
+    "grow",
+    "spread the data of a stopped server over more partitions",
+    () => import("./commands/partitions/grow.ts"),
+  ),
 ];
 
 const state: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list the keys with the longest queues, or all keys of a service",
-    load: async () => (await import("./commands/state/list.ts")).list,
-  },
-  {
-    name: "queue",
-    summary: "show the invocation that holds a key's lock, and those waiting for it",
-    load: async () => (await import("./commands/state/queue.ts")).queue,
-  },
-  {
-    name: "get",
-    summary: "show the state of a key, or a single entry",
-    load: async () => (await import("./commands/state/get.ts")).get,
-  },
-  {
-    name: "set",
-    summary: "set individual state entries",
-    load: async () => (await import("./commands/state/set.ts")).set,
-  },
-  {
-    name: "patch",
-    summary: "update state entries from a JSON object",
-    load: async () => (await import("./commands/state/patch.ts")).patch,
-  },
-  {
-    name: "clear",
-    summary: "remove some or all state entries",
-    load: async () => (await import("./commands/state/clear.ts")).clear,
-  },
+  command(
+    "list",
+    "list the keys with the longest queues, or all keys of a service",
+    () => import("./commands/state/list.ts"),
+  ),
+  command(
+    "queue",
+    "show the invocation that holds a key's lock, and those waiting for it",
+    () => import("./commands/state/queue.ts"),
+  ),
+  command("get", "show the state of a key, or a single entry", () => import("./commands/state/get.ts")),
+  command("set", "set individual state entries", () => import("./commands/state/set.ts")),
+  command("patch", "update state entries from a JSON object", () => import("./commands/state/patch.ts")),
+  command("clear", "remove some or all state entries", () => import("./commands/state/clear.ts")),
 ];
 
 const promises: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list pending promises and awakeables, or the promises of a workflow run",
-    load: async () => (await import("./commands/promises/list.ts")).list,
-  },
-  {
-    name: "peek",
-    summary: "show whether a promise is pending, resolved or rejected",
-    load: async () => (await import("./commands/promises/peek.ts")).peek,
-  },
-  {
-    name: "resolve",
-    summary: "resolve a promise with a value",
-    load: async () => (await import("./commands/promises/resolve.ts")).resolve,
-  },
-  {
-    name: "reject",
-    summary: "reject a promise with an error message",
-    load: async () => (await import("./commands/promises/reject.ts")).reject,
-  },
+  command(
+    "list",
+    "list pending promises and awakeables, or the promises of a workflow run",
+    () => import("./commands/promises/list.ts"),
+  ),
+  command(
+    "peek",
+    "show whether a promise is pending, resolved or rejected",
+    () => import("./commands/promises/peek.ts"),
+  ),
+  command("resolve", "resolve a promise with a value", () => import("./commands/promises/resolve.ts")),
+  command("reject", "reject a promise with an error message", () => import("./commands/promises/reject.ts")),
 ];
 
 const cluster: readonly CommandEntry[] = [
@@ -352,54 +289,34 @@ const cluster: readonly CommandEntry[] = [
 ];
 
 const alerts: readonly CommandEntry[] = [
-  {
-    name: "test",
-    summary: "send a test alert to each receiver, and show the responses",
-    load: async () => (await import("./commands/alerts.ts")).test,
-  },
+  command(
+    "test",
+    "send a test alert to each receiver, and show the responses",
+    () => import("./commands/alerts.ts"),
+  ),
 ];
 
 const schedules: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list schedules with their next occurrence and last outcome",
-    load: async () => (await import("./commands/schedules/list.ts")).list,
-  },
-  {
-    name: "describe",
-    summary: "show a schedule, its next occurrences and its history",
-    load: async () => (await import("./commands/schedules/describe.ts")).describe,
-  },
-  {
-    name: "create",
-    summary: "create a schedule from a cron expression or an interval",
-    load: async () => (await import("./commands/schedules/create.ts")).create,
-  },
-  {
-    name: "update",
-    summary: "change the options of a schedule",
-    load: async () => (await import("./commands/schedules/update.ts")).update,
-  },
-  {
-    name: "pause",
-    summary: "pause a schedule",
-    load: async () => (await import("./commands/schedules/controls.ts")).pause,
-  },
-  {
-    name: "resume",
-    summary: "resume a paused schedule",
-    load: async () => (await import("./commands/schedules/controls.ts")).resume,
-  },
-  {
-    name: "run",
-    summary: "run a schedule immediately",
-    load: async () => (await import("./commands/schedules/controls.ts")).run,
-  },
-  {
-    name: "backfill",
-    summary: "run past occurrences of a schedule",
-    load: async () => (await import("./commands/schedules/backfill.ts")).backfill,
-  },
+  command(
+    "list",
+    "list schedules with their next occurrence and last outcome",
+    () => import("./commands/schedules/list.ts"),
+  ),
+  command(
+    "describe",
+    "show a schedule, its next occurrences and its history",
+    () => import("./commands/schedules/describe.ts"),
+  ),
+  command(
+    "create",
+    "create a schedule from a cron expression or an interval",
+    () => import("./commands/schedules/create.ts"),
+  ),
+  command("update", "change the options of a schedule", () => import("./commands/schedules/update.ts")),
+  command("pause", "pause a schedule", () => import("./commands/schedules/controls.ts")),
+  command("resume", "resume a paused schedule", () => import("./commands/schedules/controls.ts")),
+  command("run", "run a schedule immediately", () => import("./commands/schedules/controls.ts")),
+  command("backfill", "run past occurrences of a schedule", () => import("./commands/schedules/backfill.ts")),
   {
     name: "delete",
     summary: "delete a schedule",
@@ -408,16 +325,12 @@ const schedules: readonly CommandEntry[] = [
 ];
 
 const rules: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list limit rules and their current usage",
-    load: async () => (await import("./commands/rules/list.ts")).list,
-  },
-  {
-    name: "set",
-    summary: "set a concurrency or rate limit for a scope or handler",
-    load: async () => (await import("./commands/rules/set.ts")).set,
-  },
+  command("list", "list limit rules and their current usage", () => import("./commands/rules/list.ts")),
+  command(
+    "set",
+    "set a concurrency or rate limit for a scope or handler",
+    () => import("./commands/rules/set.ts"),
+  ),
   {
     name: "delete",
     summary: "delete a limit rule",
@@ -426,16 +339,8 @@ const rules: readonly CommandEntry[] = [
 ];
 
 const tags: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list the tags that are added to new invocations",
-    load: async () => (await import("./commands/tags/list.ts")).list,
-  },
-  {
-    name: "set",
-    summary: "define a tag from a field in a service's input",
-    load: async () => (await import("./commands/tags/set.ts")).set,
-  },
+  command("list", "list the tags that are added to new invocations", () => import("./commands/tags/list.ts")),
+  command("set", "define a tag from a field in a service's input", () => import("./commands/tags/set.ts")),
   {
     name: "delete",
     summary: "stop adding a tag to new invocations",
@@ -444,26 +349,26 @@ const tags: readonly CommandEntry[] = [
 ];
 
 const subscriptions: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list subscriptions with their lag and last error",
-    load: async () => (await import("./commands/kafka/subscriptions.ts")).list,
-  },
-  {
-    name: "create",
-    summary: "call a handler for each record of a Kafka topic",
-    load: async () => (await import("./commands/kafka/subscriptions.ts")).create,
-  },
-  {
-    name: "describe",
-    summary: "show the offsets and failed records of a subscription",
-    load: async () => (await import("./commands/kafka/subscriptions.ts")).describe,
-  },
-  {
-    name: "update",
-    summary: "change the handler or the options of a subscription",
-    load: async () => (await import("./commands/kafka/subscriptions.ts")).update,
-  },
+  command(
+    "list",
+    "list subscriptions with their lag and last error",
+    () => import("./commands/kafka/subscriptions.ts"),
+  ),
+  command(
+    "create",
+    "call a handler for each record of a Kafka topic",
+    () => import("./commands/kafka/subscriptions.ts"),
+  ),
+  command(
+    "describe",
+    "show the offsets and failed records of a subscription",
+    () => import("./commands/kafka/subscriptions.ts"),
+  ),
+  command(
+    "update",
+    "change the handler or the options of a subscription",
+    () => import("./commands/kafka/subscriptions.ts"),
+  ),
   {
     name: "delete",
     summary: "stop reading a topic",
@@ -472,21 +377,17 @@ const subscriptions: readonly CommandEntry[] = [
 ];
 
 const kafkaClusters: readonly CommandEntry[] = [
-  {
-    name: "list",
-    summary: "list the Kafka clusters",
-    load: async () => (await import("./commands/kafka/clusters.ts")).list,
-  },
-  {
-    name: "create",
-    summary: "define the brokers and credentials of a Kafka cluster",
-    load: async () => (await import("./commands/kafka/clusters.ts")).create,
-  },
-  {
-    name: "update",
-    summary: "replace the properties of a Kafka cluster",
-    load: async () => (await import("./commands/kafka/clusters.ts")).update,
-  },
+  command("list", "list the Kafka clusters", () => import("./commands/kafka/clusters.ts")),
+  command(
+    "create",
+    "define the brokers and credentials of a Kafka cluster",
+    () => import("./commands/kafka/clusters.ts"),
+  ),
+  command(
+    "update",
+    "replace the properties of a Kafka cluster",
+    () => import("./commands/kafka/clusters.ts"),
+  ),
   {
     name: "delete",
     summary: "delete a Kafka cluster",
@@ -498,27 +399,23 @@ export const commandGroups: readonly CommandGroup[] = [
   {
     title: "Run",
     entries: [
-      {
-        name: "init",
-        summary: "create a starter project",
-        load: async () => (await import("./commands/init.ts")).init,
-      },
-      {
-        name: "dev",
-        summary: "run a development server that reloads your services file on save",
-        load: async () => (await import("./commands/dev.ts")).dev,
-      },
+      command("init", "create a starter project", () => import("./commands/init.ts")),
+      command(
+        "dev",
+        "run a development server that reloads your services file on save",
+        () => import("./commands/dev.ts"),
+      ),
       {
         name: "dev-services",
         summary: "run the services file for holdfast dev",
         isHidden: true,
         load: async () => (await import("./commands/dev-services.ts")).devServices,
       },
-      {
-        name: "check",
-        summary: "check that your services file is compatible with in-flight invocations",
-        load: async () => (await import("./commands/check.ts")).check,
-      },
+      command(
+        "check",
+        "check that your services file is compatible with in-flight invocations",
+        () => import("./commands/check.ts"),
+      ),
       {
         name: "check-services",
         summary: "run the services file for holdfast check",
@@ -537,26 +434,18 @@ export const commandGroups: readonly CommandGroup[] = [
         isHidden: true,
         load: async () => (await import("./commands/partition-process.ts")).partitionProcess,
       },
-      {
-        name: "serve",
-        summary: "run the server",
-        load: async () => (await import("./commands/serve.ts")).serve,
-      },
-      {
-        name: "doctor",
-        summary: "check a data directory for lost or corrupt data",
-        load: async () => (await import("./commands/doctor.ts")).doctor,
-      },
-      {
-        name: "backup",
-        summary: "back up a running server to a file or S3-compatible storage",
-        load: async () => (await import("./commands/backup.ts")).backup,
-      },
-      {
-        name: "restore",
-        summary: "create a data directory from a backup",
-        load: async () => (await import("./commands/restore.ts")).restore,
-      },
+      command("serve", "run the server", () => import("./commands/serve.ts")),
+      command(
+        "doctor",
+        "check a data directory for lost or corrupt data",
+        () => import("./commands/doctor.ts"),
+      ),
+      command(
+        "backup",
+        "back up a running server to a file or S3-compatible storage",
+        () => import("./commands/backup.ts"),
+      ),
+      command("restore", "create a data directory from a backup", () => import("./commands/restore.ts")),
       { name: "log", summary: "move data to or from a shared log", subcommands: log },
       { name: "partitions", summary: "add partitions to existing data", subcommands: partitions },
     ],
@@ -564,16 +453,12 @@ export const commandGroups: readonly CommandGroup[] = [
   {
     title: "Call",
     entries: [
-      {
-        name: "call",
-        summary: "call a handler and print its result",
-        load: async () => (await import("./commands/call.ts")).call,
-      },
-      {
-        name: "send",
-        summary: "send a call without waiting for the result, and print the invocation ID",
-        load: async () => (await import("./commands/send.ts")).send,
-      },
+      command("call", "call a handler and print its result", () => import("./commands/call.ts")),
+      command(
+        "send",
+        "send a call without waiting for the result, and print the invocation ID",
+        () => import("./commands/send.ts"),
+      ),
     ],
   },
   {
@@ -604,57 +489,29 @@ export const commandGroups: readonly CommandGroup[] = [
       { name: "webhook-queue", summary: "unverified webhook deliveries", subcommands: webhookQueue },
       { name: "tags", summary: "searchable fields of invocation inputs", subcommands: tags },
       { name: "cluster", summary: "servers that share a log", subcommands: cluster },
-      {
-        name: "sql",
-        summary: "query invocations, state and journals with SQL",
-        load: async () => (await import("./commands/sql.ts")).sql,
-      },
+      command("sql", "query invocations, state and journals with SQL", () => import("./commands/sql.ts")),
       {
         name: "incidents",
         summary: "open incidents, their impact and suggested fixes",
         subcommands: incidents,
       },
       { name: "alerts", summary: "notifications about incidents", subcommands: alerts },
-      {
-        name: "health",
-        summary: "show the health and activity of a server",
-        load: async () => (await import("./commands/health.ts")).health,
-      },
-      {
-        name: "audit",
-        summary: "show the audit log",
-        load: async () => (await import("./commands/audit.ts")).audit,
-      },
-      {
-        name: "whoami",
-        summary: "show the name and role of the admin token",
-        load: async () => (await import("./commands/whoami.ts")).whoami,
-      },
-      {
-        name: "limits",
-        summary: "list the server's size and capacity limits",
-        load: async () => (await import("./commands/limits.ts")).limits,
-      },
-      {
-        name: "config",
-        summary: "list the server's settings and their sources",
-        load: async () => (await import("./commands/config.ts")).config,
-      },
+      command("health", "show the health and activity of a server", () => import("./commands/health.ts")),
+      command("audit", "show the audit log", () => import("./commands/audit.ts")),
+      command("whoami", "show the name and role of the admin token", () => import("./commands/whoami.ts")),
+      command("limits", "list the server's size and capacity limits", () => import("./commands/limits.ts")),
+      command("config", "list the server's settings and their sources", () => import("./commands/config.ts")),
     ],
   },
   {
     title: "Other",
     entries: [
-      {
-        name: "version",
-        summary: "print the CLI version, and with --server the server version",
-        load: async () => (await import("./commands/version.ts")).version,
-      },
-      {
-        name: "help",
-        summary: "show help for a command",
-        load: async () => (await import("./commands/help.ts")).help,
-      },
+      command(
+        "version",
+        "print the CLI version, and with --server the server version",
+        () => import("./commands/version.ts"),
+      ),
+      command("help", "show help for a command", () => import("./commands/help.ts")),
     ],
   },
 ];

@@ -19,6 +19,11 @@ export type OptionSpec =
 
 export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
 
+/** Defines an option that takes one value. `value` is its placeholder in the help. */
+export function stringOption(value: string, help: string): Extract<OptionSpec, { readonly type: "string" }> {
+  return { type: "string", value, help };
+}
+
 /** Returns the alias that applies to the option among `specs`, if any. */
 export function optionAlias(spec: OptionSpec, specs: OptionSpecs): string | undefined {
   const alias = spec.type === "string" ? spec.alias : undefined;
@@ -81,16 +86,8 @@ export const globalOptions = {
 
 /** Options for commands that connect to a server. */
 export const connectionOptions = {
-  "admin-url": {
-    type: "string",
-    value: "URL",
-    help: "admin API URL; default HOLDFAST_ADMIN_URL or http://localhost:9070",
-  },
-  "ingress-url": {
-    type: "string",
-    value: "URL",
-    help: "ingress URL; default HOLDFAST_INGRESS_URL or http://localhost:8080",
-  },
+  "admin-url": stringOption("URL", "admin API URL; default HOLDFAST_ADMIN_URL or http://localhost:9070"),
+  "ingress-url": stringOption("URL", "ingress URL; default HOLDFAST_INGRESS_URL or http://localhost:8080"),
 } as const satisfies OptionSpecs;
 
 /** Options for commands that change something on a server. */
@@ -110,10 +107,3 @@ export type ConnectionValues = OptionValues<typeof connectionOptions>;
 export const confirmOption = {
   yes: { type: "boolean", short: "y", help: "skip the confirmation prompt" },
 } as const satisfies OptionSpecs;
-
-/** A row of the command table that has no subcommands of its own. */
-export type Subcommand = {
-  readonly name: string;
-  readonly summary: string;
-  readonly load: () => Promise<Command>;
-};

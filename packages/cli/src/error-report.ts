@@ -39,7 +39,7 @@ type TokenSources = {
 };
 
 /**
- * Converts an error to a `ErrorReport` and redacts any URLs in it. Many messages quote an argument, which may be a URL that
+ * Converts an error to an `ErrorReport` and redacts any URLs in it. Many messages quote an argument, which may be a URL that
  * contains a password.
  */
 export function toErrorReport(error: unknown, tokens: TokenSources = { variables: {} }): ErrorReport {
@@ -158,7 +158,7 @@ function formatCause(cause: unknown): string {
   return reason === "" ? "" : `: ${reason}`;
 }
 
-/** Converts an operating system error or a CLI bug to a `ErrorReport`. The stack trace is included only for a bug. */
+/** Converts an operating system error or a CLI bug to an `ErrorReport`. The stack trace is included only for a bug. */
 function fromSystemError(error: unknown): ErrorReport {
   if (!(error instanceof Error)) {
     return { error: "unexpected", message: String(error), exitCode: ExitCode.failed };

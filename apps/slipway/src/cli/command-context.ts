@@ -62,7 +62,7 @@ export class CommandContext {
   }
 
   /** Prints a result as JSON with --json, and as text otherwise. */
-  answer(value: unknown, text: () => string): void {
+  result(value: unknown, text: () => string): void {
     this.print(this.options.json === true ? JSON.stringify(value, null, 2) : text());
   }
 }

@@ -3,8 +3,8 @@ import { it } from "node:test";
 import { assertGenerated } from "@holdfast/testkit";
 
 import { createStyle } from "../text/style.ts";
-import { commandReference } from "./command-reference.ts";
 import { createProgram } from "./program.ts";
+import { commandReference } from "./testing/command-reference.ts";
 
 it("the command reference lists all commands and their options", () => {
   const terminal = {

@@ -16,7 +16,7 @@ import { SlipwayClient, SlipwayError, type ClientOptions } from "../web/api/clie
  * The HTTP status that a Slipway server returns if the request was meant for a different process that previously used the
  * port.
  */
-const STATUS_SOMEBODY_ELSE = 421;
+const STATUS_MISDIRECTED = 421;
 
 /** A frozen server still accepts connections, so a read request needs a timeout. */
 const READ_TIMEOUT_MS = 30_000;
@@ -161,7 +161,7 @@ export function isConnectionLost(error: unknown): boolean {
  */
 export function isNotRunning(error: unknown): boolean {
   if (error instanceof NotRunningError || isGatewayError(error)) return true;
-  if (error instanceof SlipwayError) return error.status === STATUS_SOMEBODY_ELSE;
+  if (error instanceof SlipwayError) return error.status === STATUS_MISDIRECTED;
   // `fetch` throws this when it cannot connect.
   return error instanceof TypeError && error.cause !== undefined;
 }

@@ -69,7 +69,7 @@ export class ForegroundServer {
   /** The target of the `d` (deploy) and `r` (roll back) keys. */
   #latest: { readonly directory: string | undefined; readonly project: string } | undefined = undefined;
   readonly #shown = new Map<string, Promise<boolean>>();
-  #isWelcome = false;
+  #hasWelcomed = false;
 
   private constructor(parts: ForegroundDeps) {
     this.#parts = parts;
@@ -273,8 +273,8 @@ export class ForegroundServer {
   #welcome(project: string): void {
     const { command, config, view, terminal, address } = this.#parts;
     // With --once, Slipway exits immediately, so suggestions would be useless.
-    if (this.#isWelcome || command.once) return;
-    this.#isWelcome = true;
+    if (this.#hasWelcomed || command.once) return;
+    this.#hasWelcomed = true;
     const dashboard = address.replace("127.0.0.1", "localhost");
     const hasKeys = terminal.keys !== undefined;
     const isImagesOnly = config.applications === "images";

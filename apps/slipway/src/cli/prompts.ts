@@ -1,14 +1,15 @@
 import { createInterface } from "node:readline/promises";
+import { buffer } from "node:stream/consumers";
 
 import { decodeText, normalizeNewlines } from "../model/text-decoding.ts";
 import { UsageError } from "../platform/config.ts";
 import { printable } from "../text/printable.ts";
 import type { CliProcess } from "./cli-process.ts";
 
-/** Asks a yes/no question. Without a terminal, throws an error that tells the user to pass `flag`. */
-export async function confirm(caller: CliProcess, question: string, flag = "--yes"): Promise<boolean> {
+/** Asks a yes/no question. Without a terminal, throws an error that tells the user to pass --yes. */
+export async function confirm(caller: CliProcess, question: string): Promise<boolean> {
   if (caller.terminal.keys === undefined)
-    throw new UsageError(`${question}\nCannot prompt without a terminal. To confirm, add ${flag}.`);
+    throw new UsageError(`${question}\nCannot prompt without a terminal. To confirm, add --yes.`);
   const lines = createInterface({ input: caller.input, output: process.stdout });
   try {
     return /^y(es)?$/i.test((await lines.question(`${printable(question)} [y/N] `)).trim());
@@ -39,9 +40,7 @@ export async function readSecret(caller: CliProcess, name: string): Promise<stri
   const { terminal, input, printError } = caller;
   const { keys } = terminal;
   if (keys === undefined || !input.isTTY) {
-    const chunks: Uint8Array[] = [];
-    for await (const chunk of input as AsyncIterable<Uint8Array>) chunks.push(chunk);
-    return decodeInput(caller, Buffer.concat(chunks)).replace(/^([^\r\n]*)[\r\n]+$/, "$1");
+    return decodeInput(caller, await buffer(input)).replace(/^([^\r\n]*)[\r\n]+$/, "$1");
   }
   printError(`Enter the value of ${name} (input is hidden):`);
   keys.setRawMode(true);

@@ -9,7 +9,7 @@ import { ExitCode } from "./exit-code.ts";
 
 export async function reportRehearsal(context: CommandContext, config: Config): Promise<ExitCode> {
   const report = await rehearsePlatform(config);
-  context.answer(report, () => format(report));
+  context.result(report, () => format(report));
   return report.problems.length === 0 ? ExitCode.ok : ExitCode.failed;
 }
 

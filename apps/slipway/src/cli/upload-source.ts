@@ -15,9 +15,9 @@ import {
   type UploadedSource,
 } from "../web/api/client.ts";
 
-const TRIES_MAX = 3;
+const ATTEMPTS_MAX = 3;
 /** The maximum number of attempts while the store is unavailable. With backoff, they take about half an hour. */
-const TRIES_WHILE_AWAY_MAX = 65;
+const OUTAGE_ATTEMPTS_MAX = 65;
 const PAUSE_S_MAX = 30;
 
 /**
@@ -53,12 +53,12 @@ export async function uploadSource<Result>(
 }
 
 async function sendToSlipway(client: SlipwayClient, upload: NewUpload, file: string): Promise<void> {
-  for (let tries = 1; ; tries++) {
+  for (let attempts = 1; ; attempts++) {
     try {
       return await client.upload(upload, await openAsBlob(file));
     } catch (error) {
       // `fetch` throws a TypeError when the connection breaks. Retrying the upload is safe.
-      if (!(error instanceof TypeError) || tries === TRIES_MAX) throw error;
+      if (!(error instanceof TypeError) || attempts === ATTEMPTS_MAX) throw error;
     }
   }
 }
@@ -73,7 +73,7 @@ async function sendToBucket(
   file: string,
   onNotice: (message: string) => void,
 ): Promise<void> {
-  for (let upload = first, tries = 1, rejections = 0; ; tries++) {
+  for (let upload = first, attempts = 1, rejections = 0; ; attempts++) {
     try {
       await client.upload(upload, await openAsBlob(file));
       // If this request fails, Slipway still detects the upload through the object store's event or by polling.
@@ -81,8 +81,8 @@ async function sendToBucket(
     } catch (error) {
       if (!(error instanceof SlipwayError)) throw error;
       if (error.status < 500 && error.status !== 429) rejections += 1;
-      if (rejections === TRIES_MAX || tries === TRIES_WHILE_AWAY_MAX) throw error;
-      const seconds = Math.min(2 ** (tries - 1), PAUSE_S_MAX);
+      if (rejections === ATTEMPTS_MAX || attempts === OUTAGE_ATTEMPTS_MAX) throw error;
+      const seconds = Math.min(2 ** (attempts - 1), PAUSE_S_MAX);
       onNotice(`${error.message} Retrying in ${seconds} s.`);
       await sleep(seconds * 1_000);
       upload = await client.renewUpload(first.upload).catch(() => first);

@@ -14,7 +14,7 @@ import { promptOnInterrupt } from "./interrupt-prompt.ts";
 
 const RECONNECT_MS = 500;
 /** How long to wait for a local Slipway. A restart takes seconds, and scripts should not hang if Slipway stays down. */
-const PATIENCE_MS = 30_000;
+const LOCAL_RESTART_MS = 30_000;
 /**
  * The number of existing build log lines to show when watching starts. The limit is high enough to cover everything that a
  * build has written by then.
@@ -23,7 +23,7 @@ const BUILD_LINES = 500;
 
 /** Prints how to check on a deployment that continues in the background. */
 export function printStarted(context: CommandContext, started: WithPlan<DeploymentDetail>): void {
-  context.answer(started, () =>
+  context.result(started, () =>
     [
       deploymentTitle(started, "deploying", context.caller.terminal.style),
       `  ${context.command(`status ${started.id}`)}`,
@@ -44,7 +44,7 @@ export function printStarted(context: CommandContext, started: WithPlan<Deployme
 export async function watchDeployment(
   context: CommandContext,
   started: WithPlan<DeploymentDetail>,
-  patienceMs = context.slipway.isHere ? PATIENCE_MS : REMOTE_RESTART_MS,
+  timeoutMs = context.slipway.isHere ? LOCAL_RESTART_MS : REMOTE_RESTART_MS,
 ): Promise<ExitCode> {
   const { terminal } = context.caller;
   const isShown = context.options.json !== true;
@@ -60,7 +60,7 @@ export async function watchDeployment(
   const interrupts = promptOnInterrupt({ context, view, deployment: started.id, leave: () => stop.abort() });
   try {
     const ended = await followDeployment({
-      read: () => readWithRetry(context, started.id, { view, signal, patienceMs }),
+      read: () => readWithRetry(context, started.id, { view, signal, timeoutMs }),
       onChange: (detail) => isShown && view.show(detail),
       signal,
     });
@@ -105,7 +105,7 @@ async function printOutcome(
     throw error;
   });
   const info = { words: context.words, url, logs: undefined, above };
-  context.answer({ ...ended, url }, () => `\n${outcomeReport(ended, info, context.caller.terminal.style)}`);
+  context.result({ ...ended, url }, () => `\n${outcomeReport(ended, info, context.caller.terminal.style)}`);
 }
 
 function reportDetached(context: CommandContext, id: string, signal: AbortSignal): ExitCode {
@@ -128,23 +128,23 @@ function toExitCode(detail: DeploymentDetail): ExitCode {
 interface RetryOptions {
   readonly view: ProgressView;
   readonly signal: AbortSignal;
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
 }
 
-/** Reads the deployment, retrying during outages. Waits up to `patienceMs` for Slipway, and indefinitely for its database. */
+/** Reads the deployment, retrying during outages. Waits up to `timeoutMs` for Slipway, and indefinitely for its database. */
 async function readWithRetry(
   context: CommandContext,
   id: string,
-  { view, signal, patienceMs }: RetryOptions,
+  { view, signal, timeoutMs }: RetryOptions,
 ): Promise<DeploymentDetail | undefined> {
-  let awaySince: number | undefined = undefined;
+  let stoppedAt: number | undefined = undefined;
   let reason: string | undefined = undefined;
   let isSlow = false;
   const say = (text: string): void => void (context.options.json !== true && view.print(`  ${text}`));
   for (;;) {
     try {
       const detail = await context.client.withoutRetries().deployment(id);
-      if (awaySince !== undefined) say("Reconnected to Slipway.");
+      if (stoppedAt !== undefined) say("Reconnected to Slipway.");
       if (reason !== undefined) say("The database is available again.");
       return detail;
     } catch (error) {
@@ -160,12 +160,12 @@ async function readWithRetry(
       if (outage === undefined && !isNotRunning(error) && !isUnrouted(error)) throw error;
       if (signal.aborted) return undefined;
       if (outage !== undefined && outage !== reason) say(`${outage} ${id} is waiting for the database.`);
-      if (outage === undefined && awaySince === undefined)
+      if (outage === undefined && stoppedAt === undefined)
         say("Slipway has stopped. Waiting for it to restart.");
       reason = outage;
-      awaySince = outage === undefined ? (awaySince ?? Date.now()) : undefined;
+      stoppedAt = outage === undefined ? (stoppedAt ?? Date.now()) : undefined;
     }
-    if (awaySince !== undefined && Date.now() - awaySince >= patienceMs)
+    if (stoppedAt !== undefined && Date.now() - stoppedAt >= timeoutMs)
       throw new NotRunningError(`Slipway has stopped. ${id} will resume when Slipway restarts.`);
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
     // After a restart, Slipway has a new PID and possibly a new port.

@@ -1,14 +1,14 @@
 import { auditActionText, type AuditEntry } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../command.ts";
 import { readInstant } from "../invocations/filter-options.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
 import { readCount } from "../shared/read-option.ts";
+import { fetchPages } from "../shared/show-rows.ts";
 
 const LIMIT_DEFAULT = 50;
-const PAGE_MAX = 1_000;
 
 export const audit: Command = defineCommand({
   description:
@@ -21,18 +21,10 @@ export const audit: Command = defineCommand({
     },
   ],
   options: {
-    name: { type: "string", value: "NAME", help: "filter by token name" },
-    action: { type: "string", value: "ACTION", help: "filter by action as shown by --json, e.g. kill" },
-    after: {
-      type: "string",
-      value: "TIME",
-      help: "only entries after this time, or newer than a duration such as 2h",
-    },
-    before: {
-      type: "string",
-      value: "TIME",
-      help: "only entries before this time, or older than a duration such as 2h",
-    },
+    name: stringOption("NAME", "filter by token name"),
+    action: stringOption("ACTION", "filter by action as shown by --json, e.g. kill"),
+    after: stringOption("TIME", "only entries after this time, or newer than a duration such as 2h"),
+    before: stringOption("TIME", "only entries before this time, or older than a duration such as 2h"),
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
     ...connectionOptions,
   },
@@ -52,21 +44,10 @@ export const audit: Command = defineCommand({
       ...(after === undefined ? {} : { after: readInstant(after, "--after", out.now) }),
       ...(before === undefined ? {} : { before: readInstant(before, "--before", out.now) }),
     };
-    const items: AuditEntry[] = [];
-    let cursor: string | undefined;
-    do {
-      const page = await admin.audit({
-        ...filter,
-        limit: Math.min(limit - items.length, PAGE_MAX),
-        ...(cursor === undefined ? {} : { cursor }),
-      });
-      items.push(...page.items);
-      cursor = page.nextCursor;
-    } while (cursor !== undefined && items.length < limit);
+    const { items, hasMore } = await fetchPages(limit, (page) => admin.audit({ ...filter, ...page }));
     if (out.isJson) for (const entry of items) out.jsonLine(entry);
     else show(items, Object.keys(filter).length > 0, out);
-    if (!out.isJson && cursor !== undefined)
-      out.note("More entries are available. Use --limit N to show more.");
+    if (hasMore) out.note("More entries are available. Use --limit N to show more.");
   },
 });
 

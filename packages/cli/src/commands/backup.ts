@@ -14,7 +14,13 @@ import {
 } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { changeOptions, defineCommand, type Command, type ConnectionValues } from "../command.ts";
+import {
+  changeOptions,
+  type Command,
+  type ConnectionValues,
+  defineCommand,
+  stringOption,
+} from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
@@ -37,7 +43,7 @@ export const backup: Command = defineCommand({
     },
   ],
   options: {
-    data: { type: "string", value: "DIR", help: "back up the data directory of a stopped server" },
+    data: stringOption("DIR", "back up the data directory of a stopped server"),
     ...changeOptions,
   },
   examples: [

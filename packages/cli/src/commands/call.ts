@@ -1,7 +1,7 @@
 import { parseDuration } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
-import { connectionOptions, defineCommand, type Command } from "../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { callArgs, callOptions, readCall } from "../handler-calls/call-options.ts";
 import { printValue } from "../output/print-value.ts";
@@ -15,7 +15,7 @@ export const call: Command = defineCommand({
   args: callArgs,
   options: {
     ...callOptions("call"),
-    timeout: { type: "string", value: "DURATION", help: "stop waiting after this duration" },
+    timeout: stringOption("DURATION", "stop waiting after this duration"),
     ...connectionOptions,
   },
   examples: [
@@ -29,10 +29,10 @@ export const call: Command = defineCommand({
   async run(context) {
     const { options, out, environment } = context;
     const client = connectClient(options, environment);
-    const { target, input, given } = await readCall(context, client);
+    const { target, input, provided } = await readCall(context, client);
     const timeout = readDuration(options.timeout, "--timeout");
     const signal = timeout === undefined ? undefined : AbortSignal.timeout(parseDuration(timeout) ?? 0);
-    const waiting = signal === undefined ? given : { ...given, signal };
+    const waiting = signal === undefined ? provided : { ...provided, signal };
     try {
       printValue(out, await client.call(target.ref, ...target.keyArgs, input, waiting));
     } catch (error) {

@@ -11,7 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { defineCommand, type Command } from "../command.ts";
+import { type Command, defineCommand, stringOption } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readFilter, filterOptions, type FilterValues } from "../invocations/filter-options.ts";
@@ -36,12 +36,11 @@ export const check: Command = defineCommand({
     "The exit code is 1 if anything is incompatible, or if every verdict is unknown. If values are encrypted, export the codec from the file as `codec`.",
   args: [{ name: "file", help: "the services file with the new code" }],
   options: {
-    against: {
-      type: "string",
-      value: "URL|FILE",
-      help: "an admin API URL, or a file written by holdfast journals export; default HOLDFAST_ADMIN_URL or http://localhost:9070",
-    },
-    "admin-url": { type: "string", value: "URL", help: "same as --against URL" },
+    against: stringOption(
+      "URL|FILE",
+      "an admin API URL, or a file written by holdfast journals export; default HOLDFAST_ADMIN_URL or http://localhost:9070",
+    ),
+    "admin-url": stringOption("URL", "same as --against URL"),
     strict: {
       type: "boolean",
       help: "also exit with 1 if a verdict is unknown, if a trigger is doubled, or if the file lacks the service of an invocation or schedule",

@@ -14,13 +14,11 @@ export const config: Command = defineCommand({
   async run({ options, out, environment }) {
     const all = await connectClient(options, environment).admin.config();
     const items = options.changed ? all.filter(({ source }) => source !== "default") : all;
-    out.result(items, () =>
-      out.list(items, [
-        ["SETTING", ({ key }) => key],
-        ["VALUE", ({ value, unit }) => formatSetting(value, unit), "shrinks"],
-        ["SOURCE", ({ source }) => source],
-        ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
-      ]),
-    );
+    out.listResult(items, [
+      ["SETTING", ({ key }) => key],
+      ["VALUE", ({ value, unit }) => formatSetting(value, unit), "shrinks"],
+      ["SOURCE", ({ source }) => source],
+      ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
+    ]);
   },
 });

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { DEV_MODE_OPTION, type Servable } from "@holdfast/protocol";
 import type { Interceptor, ServedEndpoint } from "@holdfast/sdk";
 
-import { defineCommand, type Command } from "../command.ts";
+import { type Command, defineCommand, stringOption } from "../command.ts";
 import { toFileError } from "../dev/file-error.ts";
 import { fileStamp } from "../dev/file-stamp.ts";
 import { DRAIN_MS, type FromServicesMessage, type ToServicesMessage } from "../dev/ipc-messages.ts";
@@ -17,7 +17,7 @@ import { readPort } from "../shared/read-option.ts";
  */
 export const devServices: Command = defineCommand({
   args: [{ name: "file", help: "the services file" }],
-  options: { port: { type: "string", value: "PORT", help: "port to listen on, if it is free" } },
+  options: { port: stringOption("PORT", "port to listen on, if it is free") },
   examples: [],
   async run({ args, options, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");

@@ -5,7 +5,7 @@ import { connect } from "@holdfast/client";
 import { startServer, type RunningServer } from "@holdfast/server";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { defineCommand, type Command } from "../command.ts";
+import { type Command, defineCommand, stringOption } from "../command.ts";
 import { DEV_DIRECTORY, wipeDevDirectory } from "../dev/dev-directory.ts";
 import { DevReporter } from "../dev/dev-reporter.ts";
 import { DevSession } from "../dev/dev-session.ts";
@@ -32,12 +32,8 @@ export const dev: Command = defineCommand({
   args: [{ name: "file", help: "TypeScript or JavaScript file that exports services" }],
   options: {
     ...serverOptions,
-    data: { type: "string", value: "DIR", help: `data directory; default ${DEV_DIRECTORY}` },
-    "service-port": {
-      type: "string",
-      value: "PORT",
-      help: "port for your services; default: the port of the previous run",
-    },
+    data: stringOption("DIR", `data directory; default ${DEV_DIRECTORY}`),
+    "service-port": stringOption("PORT", "port for your services; default: the port of the previous run"),
     fresh: { type: "boolean", help: "delete all data before starting" },
   },
   examples: [

@@ -14,15 +14,13 @@ export const limits: Command = defineCommand({
   ],
   async run({ options, out, environment }) {
     const items = await connectClient(options, environment).admin.limits();
-    out.result(items, () =>
-      out.list(items, [
-        ["SETTING", ({ configKey }) => configKey],
-        ["VALUE", ({ value, unit }) => formatAmount(value, unit), "right"],
-        ["SOURCE", ({ source }) => source],
-        ["ERROR", ({ code }) => code],
-        ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
-      ]),
-    );
+    out.listResult(items, [
+      ["SETTING", ({ configKey }) => configKey],
+      ["VALUE", ({ value, unit }) => formatAmount(value, unit), "right"],
+      ["SOURCE", ({ source }) => source],
+      ["ERROR", ({ code }) => code],
+      ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
+    ]);
   },
 });
 

@@ -1,4 +1,4 @@
-import { connectionOptions, defineCommand, type Command } from "../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../command.ts";
 import { callArgs, callOptions, readCall } from "../handler-calls/call-options.ts";
 import { fullTime } from "../output/format-time.ts";
 import { connectClient } from "../shared/connect-client.ts";
@@ -8,7 +8,7 @@ export const send: Command = defineCommand({
   description: "Prints the invocation ID as soon as the invocation is durably stored.",
   args: callArgs,
   options: {
-    delay: { type: "string", value: "DURATION", help: "start after this delay, e.g. 90s, 1h30m or 3d" },
+    delay: stringOption("DURATION", "start after this delay, e.g. 90s, 1h30m or 3d"),
     ...callOptions("send"),
     ...connectionOptions,
   },
@@ -26,9 +26,9 @@ export const send: Command = defineCommand({
   async run(context) {
     const { options, out, environment } = context;
     const client = connectClient(options, environment);
-    const { target, input, given } = await readCall(context, client);
+    const { target, input, provided } = await readCall(context, client);
     const delay = readDuration(options.delay, "--delay");
-    const later = delay === undefined ? given : { ...given, delay };
+    const later = delay === undefined ? provided : { ...provided, delay };
     const { invocationId, status, executionTime } = await client.send(
       target.ref,
       ...target.keyArgs,

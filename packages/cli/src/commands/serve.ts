@@ -7,7 +7,7 @@ import { startServer, type ClusterPart, type LoadedConfig, type ServerOptions } 
 import { hasPartitions } from "@holdfast/server/partitions";
 import type { RunningSupervisor } from "@holdfast/server/supervisor";
 
-import { defineCommand, type Command } from "../command.ts";
+import { type Command, defineCommand, stringOption } from "../command.ts";
 import { errorReportLines, toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
@@ -28,11 +28,7 @@ export const serve: Command = defineCommand({
   args: [],
   options: {
     ...serverOptions,
-    partitions: {
-      type: "string",
-      value: "N",
-      help: "number of partitions (preview: docs/operations/partitions.md)",
-    },
+    partitions: stringOption("N", "number of partitions (preview: docs/operations/partitions.md)"),
     rehearse: { type: "boolean", help: "load restored or copied data, show what a start would do, and exit" },
     "service-url": {
       type: "string",
@@ -40,7 +36,7 @@ export const serve: Command = defineCommand({
       multiple: true,
       help: "register the services at this URL as soon as it is reachable",
     },
-    release: { type: "string", value: "NAME", help: "release name for these URLs" },
+    release: stringOption("NAME", "release name for these URLs"),
     force: { type: "boolean", short: "f", help: "replace the existing registrations for these URLs" },
     breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
   },

@@ -7,7 +7,14 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { changeOptions, confirmOption, connectionOptions, defineCommand, type Command } from "../command.ts";
+import {
+  changeOptions,
+  type Command,
+  confirmOption,
+  connectionOptions,
+  defineCommand,
+  stringOption,
+} from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn } from "../output/output.ts";
@@ -17,12 +24,12 @@ import { limitOptions, showRows } from "../shared/show-rows.ts";
 const TARGET = { name: "target", help: "SERVICE or SERVICE/HANDLER; default all", optional: true } as const;
 
 const filterOptions = {
-  id: { type: "string", value: "ID", help: "only the delivery with this ID" },
-  key: { type: "string", value: "KEY", help: "only deliveries to this object or workflow key" },
+  id: stringOption("ID", "only the delivery with this ID"),
+  key: stringOption("KEY", "only deliveries to this object or workflow key"),
 } as const;
 
 const statusOption = {
-  status: { type: "string", value: "STATUS", help: "only deliveries that are waiting, or rejected" },
+  status: stringOption("STATUS", "only deliveries that are waiting, or rejected"),
 } as const;
 
 function readFilter(

@@ -27,8 +27,8 @@ export type DevSessionOptions = {
   readonly stop: AbortSignal;
 } & Pick<ServicesProcessOptions, "directory" | "variables">;
 
-const AGAIN_MS_MIN = 250;
-const AGAIN_MS_MAX = 5_000;
+const RETRY_MS_MIN = 250;
+const RETRY_MS_MAX = 5_000;
 /** The restart backoff is reset after a process has run for this long. */
 const HEALTHY_MS = 10_000;
 
@@ -45,7 +45,7 @@ export class DevSession {
   readonly #files: WatchedFiles;
   #port: number;
   #hasBeenReady = false;
-  #againMs = AGAIN_MS_MIN;
+  #retryMs = RETRY_MS_MIN;
 
   constructor(options: DevSessionOptions) {
     this.#options = options;
@@ -62,8 +62,8 @@ export class DevSession {
         const began = performance.now();
         const ended = await this.#runOnce(began);
         if (ended.why !== "exited") continue;
-        if (performance.now() - began > HEALTHY_MS) this.#againMs = AGAIN_MS_MIN;
-        reporter.exited(ended.how, this.#againMs);
+        if (performance.now() - began > HEALTHY_MS) this.#retryMs = RETRY_MS_MIN;
+        reporter.exited(ended.how, this.#retryMs);
         await this.#pause();
       }
     } finally {
@@ -100,7 +100,7 @@ export class DevSession {
     const files = await this.#files.change(signal);
     if (files === undefined) return { why: "stopped" };
     this.#options.reporter.changed(files);
-    this.#againMs = AGAIN_MS_MIN;
+    this.#retryMs = RETRY_MS_MIN;
     return { why: "changed" };
   }
 
@@ -156,10 +156,10 @@ export class DevSession {
   /** Waits before a restart, so that a file that crashes immediately does not saturate the CPU. A file change ends the wait. */
   async #pause(): Promise<void> {
     using interrupted = new Interruption(this.#options.stop);
-    const pause = wait(this.#againMs, undefined, { signal: interrupted.signal }).catch(() => {
+    const pause = wait(this.#retryMs, undefined, { signal: interrupted.signal }).catch(() => {
       // Stopped, or the file has changed.
     });
-    this.#againMs = Math.min(AGAIN_MS_MAX, this.#againMs * 2);
+    this.#retryMs = Math.min(RETRY_MS_MAX, this.#retryMs * 2);
     await Promise.race([pause, this.#untilChanged(interrupted.signal)]);
   }
 }

@@ -10,7 +10,7 @@ import { findFailedImport } from "../loader/module-hooks.ts";
 import type { FileError } from "./ipc-messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
-const PLACES_SHOWN = 8;
+const FRAMES_SHOWN = 8;
 
 export function toFileError(error: unknown, directory: string): FileError {
   if (!(error instanceof Error)) return { message: `The file threw ${String(error)}`, places: [] };
@@ -25,7 +25,7 @@ export function toFileError(error: unknown, directory: string): FileError {
       .filter(
         (line) => !/\(?node:/.test(line) && !line.includes(OWN_SOURCES) && !line.includes(GENERATED_SOURCE),
       )
-      .slice(0, PLACES_SHOWN)
+      .slice(0, FRAMES_SHOWN)
       .map((line) => withoutUrls(line, directory).trim()),
     ...(hint === undefined ? {} : { hint }),
   };

@@ -8,7 +8,7 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { ArgumentSpec, CommandContext, OptionSpecs } from "../command.ts";
+import { type ArgumentSpec, type CommandContext, type OptionSpecs, stringOption } from "../command.ts";
 import { JSON_HELP, readBytes, readJson } from "../shared/json-input.ts";
 import { checkLargeIntegers } from "../shared/large-numbers.ts";
 import { queueOptions, toQueueOptions } from "../shared/queue-options.ts";
@@ -23,27 +23,15 @@ export const callArgs: readonly ArgumentSpec[] = [
 export function callOptions(verb: "call" | "send") {
   const help = `${verb}s with the same key share one invocation, so a ${verb} is safe to retry`;
   return {
-    key: {
-      type: "string",
-      value: "KEY",
-      help: "key of the object or workflow, if the target does not include it",
-    },
+    key: stringOption("KEY", "key of the object or workflow, if the target does not include it"),
     "idempotency-key": { type: "string", value: "KEY", help },
     header: { type: "string", value: "NAME:VALUE", multiple: true, help: "add a request header" },
     raw: { type: "boolean", help: "send the input's bytes unchanged instead of parsing it as JSON" },
-    scope: { type: "string", value: "SCOPE", help: "scope of the call, e.g. a tenant" },
-    "limit-key": { type: "string", value: "KEY", help: "limit key within the scope: a or a/b" },
+    scope: stringOption("SCOPE", "scope of the call, e.g. a tenant"),
+    "limit-key": stringOption("KEY", "limit key within the scope: a or a/b"),
     ...queueOptions,
-    "cancel-after": {
-      type: "string",
-      value: "DURATION",
-      help: "cancel the invocation this long after it was due",
-    },
-    group: {
-      type: "string",
-      value: "NAME",
-      help: "group name for debounce and singleton, which apply only within a group",
-    },
+    "cancel-after": stringOption("DURATION", "cancel the invocation this long after it was due"),
+    group: stringOption("NAME", "group name for debounce and singleton, which apply only within a group"),
   } as const satisfies OptionSpecs;
 }
 
@@ -73,7 +61,7 @@ export async function readCall(
     const kind = known?.handlers.find(({ name }) => name === handler)?.kind ?? "";
     warnOfWorkflowReplace({ service, kind }, provided, (message) => out.note(message));
   }
-  return { target, input, given: provided };
+  return { target, input, provided };
 }
 
 export function readFlowControl(options: {

@@ -96,13 +96,13 @@ export class Output {
 
   /** Prints the error that terminates a command. Unlike a note, it is also printed with --json. */
   error(lines: readonly string[]): void {
-    this.#clearProgress();
+    this.endProgress();
     this.#environment.stderr.write(`${lines.map(safeLine).join("\n")}\n`);
   }
 
   /** Clears the terminal, so that the next result replaces the previous one. */
   clear(): void {
-    this.#clearProgress();
+    this.endProgress();
     if (!this.isJson && this.#environment.stdout.isTTY === true)
       this.#environment.stdout.write("\u001b[H\u001b[J");
   }
@@ -110,7 +110,7 @@ export class Output {
   /** Prints a note about the result. */
   note(line: string): void {
     if (this.isJson) return;
-    this.#clearProgress();
+    this.endProgress();
     this.#environment.stderr.write(`${safeLine(line)}\n`);
   }
 
@@ -124,10 +124,6 @@ export class Output {
     if (this.isJson || this.#environment.stderr.isTTY !== true) return;
     this.#environment.stderr.write(`\r\u001b[2K${safeLine(line)}`);
     this.#hasProgress = true;
-  }
-
-  endProgress(): void {
-    this.#clearProgress();
   }
 
   /** Prints a command's single JSON document: indented on a terminal, otherwise on one line. */
@@ -167,6 +163,15 @@ export class Output {
     );
   }
 
+  /** Prints the items as one JSON document, or as `list` does. */
+  listResult<Item>(
+    items: readonly Item[],
+    columns: ReadonlyArray<ItemColumn<Item>>,
+    whenEmpty?: string,
+  ): void {
+    this.result(items, () => this.list(items, columns, whenEmpty));
+  }
+
   fields(fields: ReadonlyArray<readonly [name: string, value: Cell | undefined]>): void {
     for (const line of formatFields(fields, { paint: this.paint })) this.print(line);
   }
@@ -195,7 +200,7 @@ export class Output {
     return /^y(es)?$/i.test(answer.trim());
   }
 
-  #clearProgress(): void {
+  endProgress(): void {
     if (!this.#hasProgress) return;
     this.#environment.stderr.write("\r\u001b[2K");
     this.#hasProgress = false;

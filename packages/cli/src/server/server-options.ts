@@ -1,28 +1,25 @@
 /** Options of the commands that start a server, and their conversion to settings. */
 import { loadConfig, settings, type LoadedConfig } from "@holdfast/server";
 
-import type { OptionSpecs, OptionValues } from "../command.ts";
+import { type OptionSpecs, type OptionValues, stringOption } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { readPairs, readPort } from "../shared/read-option.ts";
 
 export const serverOptions = {
-  data: { type: "string", value: "DIR", help: "data directory; created if it does not exist" },
-  log: {
-    type: "string",
-    value: "URL",
-    help: "URL of a log shared with other servers: postgres://…, mysql://… or nats://… (docs/operations/high-availability.md)",
-  },
-  "ingress-port": {
-    type: "string",
-    value: "PORT",
-    help: `ingress port; default ${settings["ingress.port"].default}; 0 picks a free port`,
-  },
-  "admin-port": {
-    type: "string",
-    value: "PORT",
-    help: `admin API port; default ${settings["admin.port"].default}; 0 picks a free port`,
-  },
-  config: { type: "string", value: "FILE", help: "JSON settings file; default HOLDFAST_CONFIG" },
+  data: stringOption("DIR", "data directory; created if it does not exist"),
+  log: stringOption(
+    "URL",
+    "URL of a log shared with other servers: postgres://…, mysql://… or nats://… (docs/operations/high-availability.md)",
+  ),
+  "ingress-port": stringOption(
+    "PORT",
+    `ingress port; default ${settings["ingress.port"].default}; 0 picks a free port`,
+  ),
+  "admin-port": stringOption(
+    "PORT",
+    `admin API port; default ${settings["admin.port"].default}; 0 picks a free port`,
+  ),
+  config: stringOption("FILE", "JSON settings file; default HOLDFAST_CONFIG"),
   set: {
     type: "string",
     value: "KEY=VALUE",

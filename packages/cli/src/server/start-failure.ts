@@ -18,12 +18,12 @@ import { PartitionStartError } from "@holdfast/server/partitions";
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 
-const OF_ANOTHER_VERSION = [LogVersionError, RecordVersionError, StoreFormatError];
+const VERSION_ERRORS = [LogVersionError, RecordVersionError, StoreFormatError];
 
 const DOCTOR_HINT =
   "Nothing was changed. Copy the directory before you do anything else, then run holdfast doctor DIR for details. " +
   "If the files were copied from a running server, use holdfast backup instead.";
-const IN_THE_WAY = ["EISDIR", "ENOTDIR", "ELOOP"];
+const WRONG_FILE_TYPE = ["EISDIR", "ENOTDIR", "ELOOP"];
 const SQLITE_READ_ONLY = 8;
 const SQLITE_IO_ERROR = 10;
 const SQLITE_CORRUPT = 11;
@@ -54,7 +54,7 @@ export function startFailure(cause: unknown, directory: string): unknown {
       cause,
     });
   }
-  if (OF_ANOTHER_VERSION.some((kind) => cause instanceof kind)) {
+  if (VERSION_ERRORS.some((kind) => cause instanceof kind)) {
     return new CliError("data-unsupported", cause.message, {
       exitCode: ExitCode.dataUnsupported,
       hint:
@@ -91,7 +91,7 @@ export function startFailure(cause: unknown, directory: string): unknown {
       cause,
     });
   }
-  if (IN_THE_WAY.includes((cause as NodeJS.ErrnoException).code ?? "")) {
+  if (WRONG_FILE_TYPE.includes((cause as NodeJS.ErrnoException).code ?? "")) {
     return new CliError("data-not-accessible", `Cannot use the data in ${directory}: ${cause.message}`, {
       exitCode: ExitCode.engineFailed,
       hint: "A directory exists where a file is expected, or vice versa. Move anything that Holdfast did not create out of the data directory.",

@@ -2,8 +2,7 @@
 
 import { readManifest, type BackupLocation } from "@holdfast/server/backup";
 
-import { CliError } from "../cli-error.ts";
-import { ExitCode } from "../exit-code.ts";
+import { usageError } from "../cli-error.ts";
 
 /** The number of recent backups that are compared. Each one costs a request. */
 const BACKUPS_MAX = 50;
@@ -33,8 +32,7 @@ export async function checkInstallations(
   const message = `Different installations wrote the backups ${recent.at(-1)} and ${recent[other]}`;
   if (other < installations.indexOf(selected))
     return `${message}. This is expected after a restore or a move. If a copy, such as a staging server, wrote the newer one, restore the older one instead.`;
-  throw new CliError("usage", `${message}, and they ran concurrently`, {
-    exitCode: ExitCode.usage,
+  throw usageError(`${message}, and they ran concurrently`, {
     hint: "Specify the full path of the backup to restore, and give each installation its own backup.to.",
   });
 }

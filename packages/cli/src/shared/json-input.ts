@@ -1,6 +1,7 @@
 /** Reads JSON from the command line, from a file, or from stdin. */
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
+import { buffer } from "node:stream/consumers";
 
 import { decodeTextFile, errorMessage, parseExactJson } from "@holdfast/protocol";
 
@@ -56,17 +57,11 @@ export async function readBytes(
   what: string,
   environment: Environment,
 ): Promise<Uint8Array> {
-  if (provided === "-") return await readAll(environment);
+  if (provided === "-") return await buffer(environment.stdin);
   if (provided?.startsWith("@") !== true) return Buffer.from(provided ?? "");
   return await readFile(resolve(environment.directory, provided.slice(1))).catch((error: unknown) => {
     throw usageError(`The ${what} cannot be read: ${errorMessage(error)}`);
   });
-}
-
-async function readAll({ stdin }: Environment): Promise<Uint8Array> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of stdin) chunks.push(Buffer.from(chunk));
-  return Buffer.concat(chunks);
 }
 
 function requireText(bytes: Uint8Array, what: string): string {

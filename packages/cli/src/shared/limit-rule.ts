@@ -2,7 +2,7 @@
 import { HANDLER_RULE_PREFIX, formatLimitRule, type LimitRuleInfo } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { ArgumentSpec, OptionSpecs } from "../command.ts";
+import { type ArgumentSpec, type OptionSpecs, stringOption } from "../command.ts";
 
 export const patternArg: ArgumentSpec = {
   name: "pattern",
@@ -11,11 +11,10 @@ export const patternArg: ArgumentSpec = {
 };
 
 export const handlerOption = {
-  handler: {
-    type: "string",
-    value: "NAME",
-    help: "limit a service (mail/*), handler (mail/send) or key (cart/ada/*) across all callers, instead of a scope",
-  },
+  handler: stringOption(
+    "NAME",
+    "limit a service (mail/*), handler (mail/send) or key (cart/ada/*) across all callers, instead of a scope",
+  ),
 } as const satisfies OptionSpecs;
 
 export function readRulePattern(scope: string | undefined, handler: string | undefined): string {
@@ -33,7 +32,7 @@ export const pauseTargetArg: ArgumentSpec = {
 };
 
 export const pauseScopeOption = {
-  scope: { type: "string", value: "SCOPE", help: "select a scope or scope/limit-key instead of a name" },
+  scope: stringOption("SCOPE", "select a scope or scope/limit-key instead of a name"),
 } as const satisfies OptionSpecs;
 
 export function readPauseTarget(name: string | undefined, scope: string | undefined): string {

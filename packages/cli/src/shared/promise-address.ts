@@ -12,7 +12,7 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { connectionOptions, type ArgumentSpec, type OptionSpecs } from "../command.ts";
+import { type ArgumentSpec, connectionOptions, type OptionSpecs, stringOption } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import type { Cell } from "../output/table.ts";
@@ -62,7 +62,7 @@ export function reportAwakeable(id: string, isFirst: boolean, out: Output): Exit
 
 /** The options shared by all promise commands. */
 export const promiseOptions = {
-  scope: { type: "string", value: "SCOPE", help: "scope that the workflow was started in" },
+  scope: stringOption("SCOPE", "scope that the workflow was started in"),
   ...connectionOptions,
 } as const satisfies OptionSpecs;
 

@@ -2,30 +2,23 @@
 import { queueingToOptions, readQueueOptions, type QueueOptions } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { OptionSpecs, OptionValues } from "../command.ts";
+import { type OptionSpecs, type OptionValues, stringOption } from "../command.ts";
 
 export const queueOptions = {
-  priority: {
-    type: "string",
-    value: "N",
-    help: "from -10 to 10; a call is queued as if it had arrived N minutes earlier",
-  },
-  "expire-after": {
-    type: "string",
-    value: "DURATION",
-    help: "fail a call that has not started this long after it was due; 0 fails it unless it can start immediately",
-  },
-  debounce: {
-    type: "string",
-    value: "DURATION",
-    help: "delay a call by this duration; a newer call in the same group replaces it",
-  },
-  "debounce-max": { type: "string", value: "DURATION", help: "maximum total delay that debounce can add" },
-  singleton: {
-    type: "string",
-    value: "drop|replace",
-    help: "allow one call per group at a time: drop the new call, or cancel and replace the existing one",
-  },
+  priority: stringOption("N", "from -10 to 10; a call is queued as if it had arrived N minutes earlier"),
+  "expire-after": stringOption(
+    "DURATION",
+    "fail a call that has not started this long after it was due; 0 fails it unless it can start immediately",
+  ),
+  debounce: stringOption(
+    "DURATION",
+    "delay a call by this duration; a newer call in the same group replaces it",
+  ),
+  "debounce-max": stringOption("DURATION", "maximum total delay that debounce can add"),
+  singleton: stringOption(
+    "drop|replace",
+    "allow one call per group at a time: drop the new call, or cancel and replace the existing one",
+  ),
 } as const satisfies OptionSpecs;
 
 export function toQueueOptions(

@@ -1,9 +1,12 @@
+import type { Page } from "@holdfast/client";
+
 /** Prints the rows of a listing that the server returns page by page. */
 import type { OptionSpecs } from "../command.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { readCount } from "./read-option.ts";
 
 const LIMIT_DEFAULT = 100;
+const PAGE_MAX = 1_000;
 
 export const limitOptions = {
   limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
@@ -27,4 +30,20 @@ export async function showRows<Row>(
   if (out.isJson) return;
   out.list(table, columns, empty);
   if (count > limit) out.note("More are available. Use --limit N or --all to show them.");
+}
+
+/** Fetches pages until the listing ends or has `limit` items. */
+export async function fetchPages<Item>(
+  limit: number,
+  fetchPage: (page: { readonly limit: number; readonly cursor?: string }) => Promise<Page<Item>>,
+): Promise<{ readonly items: readonly Item[]; readonly hasMore: boolean }> {
+  const items: Item[] = [];
+  let cursor: string | undefined;
+  do {
+    const size = Math.min(limit - items.length, PAGE_MAX);
+    const page = await fetchPage({ limit: size, ...(cursor !== undefined && { cursor }) });
+    items.push(...page.items);
+    cursor = page.nextCursor;
+  } while (cursor !== undefined && items.length < limit);
+  return { items, hasMore: cursor !== undefined };
 }

@@ -1,18 +1,17 @@
 /** Helpers shared by the commands that change state. */
 import { formatLine, type StateChangeRequest, type StateChangeResponse } from "@holdfast/protocol";
 
-import type { OptionSpecs } from "../command.ts";
+import { type OptionSpecs, stringOption } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import type { ObjectAddress } from "./object-address.ts";
 import { readIndex } from "./read-option.ts";
 
 export const versionOption = {
-  "expect-version": {
-    type: "string",
-    value: "N",
-    help: "fail with exit code 4 unless the state has this version (see state get)",
-  },
+  "expect-version": stringOption(
+    "N",
+    "fail with exit code 4 unless the state has this version (see state get)",
+  ),
 } as const satisfies OptionSpecs;
 
 export function expectedVersion(text: string | undefined): Pick<StateChangeRequest, "expectedVersion"> {

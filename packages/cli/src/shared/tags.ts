@@ -29,16 +29,14 @@ export function parseTagTarget(address: string): { readonly service: string; rea
 }
 
 export function showTagInfos(infos: readonly TagInfo[], out: Output): void {
-  out.result(infos, () =>
-    out.list(
-      infos,
-      [
-        ["TARGET", ({ service, handler }) => (handler === undefined ? service : `${service}/${handler}`)],
-        ["TAG", ({ name }) => name],
-        ["SOURCE", ({ path }) => path ?? "computed in the first attempt", "shrinks"],
-        ["SET BY", ({ setBy }) => setBy],
-      ],
-      "No tags found. Set the tags option on a handler, or see holdfast help tags set.",
-    ),
+  out.listResult(
+    infos,
+    [
+      ["TARGET", ({ service, handler }) => (handler === undefined ? service : `${service}/${handler}`)],
+      ["TAG", ({ name }) => name],
+      ["SOURCE", ({ path }) => path ?? "computed in the first attempt", "shrinks"],
+      ["SET BY", ({ setBy }) => setBy],
+    ],
+    "No tags found. Set the tags option on a handler, or see holdfast help tags set.",
   );
 }

@@ -10,7 +10,7 @@ export const watchOption = {
   watch: { type: "boolean", short: "w", help: "refresh the output on every change, until Ctrl-C" },
 } as const satisfies OptionSpecs;
 
-const AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 
 export type WatchContext = {
   readonly client: Client;
@@ -37,10 +37,10 @@ export async function showOrWatch(
         hasShown = true;
       }
     } catch (error) {
-      const isAway = error instanceof HoldfastClientError && error.code === "unreachable";
-      if (!isAway || !hasShown) throw error;
+      const isUnreachable = error instanceof HoldfastClientError && error.code === "unreachable";
+      if (!isUnreachable || !hasShown) throw error;
       out.progress(`${error.message}. Retrying`);
-      await wait(AGAIN_MS);
+      await wait(RETRY_MS);
     }
   }
 }

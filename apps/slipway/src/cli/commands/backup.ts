@@ -70,7 +70,7 @@ async function backUp(context: CommandContext, input: string): Promise<ExitCode>
   });
   const { size: bytes } = statSync(file);
   const { time, projects, lacks } = manifest;
-  context.answer({ file, bytes, time, projects, lacks }, () =>
+  context.result({ file, bytes, time, projects, lacks }, () =>
     [
       `Backed up ${projectsText(manifest)} to ${file} (${(bytes / BYTES_PER_MB).toFixed(1)} MB).`,
       "The backup contains unencrypted secrets: variables, private keys and application files.",
@@ -161,7 +161,7 @@ async function checkFile(context: CommandContext, given: string | undefined): Pr
     checkBackup(input),
   );
   const { time, projects, lacks } = manifest;
-  context.answer({ file, time, projects, lacks }, () =>
+  context.result({ file, time, projects, lacks }, () =>
     [`${file} is intact. It contains ${projectsText(manifest)} as of ${time}.`, ...lacksText(manifest)].join(
       "\n",
     ),
@@ -202,7 +202,7 @@ export async function restoreFile(context: CommandContext, given: string): Promi
       ? []
       : `${name} is scheduled for deletion on ${new Date(dueAt).toISOString()}. If Slipway starts after that time, the deletion is postponed by three days. To keep the project, start Slipway and run: ${context.command(`restore ${name}`)}`,
   );
-  context.answer({ restored: input.name, directory, time, projects, lacks }, () =>
+  context.result({ restored: input.name, directory, time, projects, lacks }, () =>
     [
       `Restored ${projectsText(manifest)} as of ${time} to ${directory}.`,
       ...lacksText(manifest),

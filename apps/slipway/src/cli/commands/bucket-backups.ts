@@ -42,7 +42,7 @@ export async function listBackups(context: CommandContext, input: string | undef
   ]);
   // Never truncate the URLs, because users copy them.
   const terminal = { ...caller.terminal, screen: { isTerminal: false, columns: 0 } };
-  context.answer(backups, () =>
+  context.result(backups, () =>
     rows.length === 0
       ? `${address} contains no backups.`
       : formatTable(["CREATED", "SIZE", "URL"], rows, terminal),

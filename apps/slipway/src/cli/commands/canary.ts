@@ -35,7 +35,7 @@ export function addCanaryCommands(program: Command, run: CommandRunner): void {
             action,
             reason === undefined ? {} : { reason },
           );
-          context.answer(result, () => resultText(action, result));
+          context.result(result, () => resultText(action, result));
         }),
       );
   }

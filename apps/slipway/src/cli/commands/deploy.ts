@@ -11,7 +11,7 @@ import type { CommandRunner } from "../runner.ts";
 import { printStarted, watchDeployment } from "../watch-deployment.ts";
 import { SKIP_CANARY_OPTION } from "./canary.ts";
 
-const ASK_AGAIN_MS = 500;
+const RETRY_MS = 500;
 
 interface DeployOptions {
   readonly project?: string;
@@ -92,6 +92,6 @@ async function send(
       if (!hasBegun && context.options.json !== true)
         context.print(`${error.message} The deployment is waiting for the database.`);
     }
-    await sleep(ASK_AGAIN_MS);
+    await sleep(RETRY_MS);
   }
 }

@@ -62,7 +62,7 @@ export function addDoctorCommand(program: Command, run: CommandRunner): void {
           if (isSkipped === true) return "-";
           return isFine ? green("✓") : red("✗");
         };
-        context.answer(findings, () =>
+        context.result(findings, () =>
           findings
             .map(
               (each) => `${markOf(each)} ${(LABELS[each.subject] ?? each.subject).padEnd(13)} ${each.text}`,

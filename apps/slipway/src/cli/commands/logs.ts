@@ -59,14 +59,14 @@ export function addLogCommands(program: Command, run: CommandRunner): void {
     .description("Show the audit log, newest first.")
     .action(
       run(async (context, { limit }: { readonly limit: string }) => {
-        const deeds = await context.client.audit({ limit: parseNumber("--limit", limit) });
-        const rows = deeds.map(({ at, actor, action, target, detail }) => [
+        const entries = await context.client.audit({ limit: parseNumber("--limit", limit) });
+        const rows = entries.map(({ at, actor, action, target, detail }) => [
           formatRelative(at, Date.now()),
           actor,
           action,
           action === "run" ? `${target}: ${formatLine(String(detail["command"]))}` : target,
         ]);
-        context.answer(deeds, () =>
+        context.result(entries, () =>
           formatTable(["TIME", "ACTOR", "ACTION", "TARGET"], rows, context.caller.terminal),
         );
       }),
@@ -99,7 +99,7 @@ async function showLog(
   const needsEntries = timestamps || source === ALL_INSTANCES_LOG;
   if (options.follow !== true) {
     const log = await (needsEntries ? client.logEntries(id, query) : client.log(id, query));
-    context.answer(log, () =>
+    context.result(log, () =>
       ("entries" in log ? log.entries.map(format) : log.lines.map(formatLine)).join("\n"),
     );
     return;

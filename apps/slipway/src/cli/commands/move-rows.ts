@@ -36,7 +36,7 @@ async function move(context: CommandContext, to: "mysql" | "sqlite"): Promise<vo
   });
   const { database, dataDirectory } = config;
   const place = to === "mysql" && database !== undefined ? formatMysqlAddress(database) : dataDirectory;
-  context.answer({ to, place, rows: rows ?? 0 }, () =>
+  context.result({ to, place, rows: rows ?? 0 }, () =>
     [
       rows === undefined
         ? `The rows are already in ${place}.`

@@ -43,7 +43,7 @@ export function addProjectCommands(program: Command, run: CommandRunner): void {
           after: `${delay}ms`,
           ...(reason === undefined ? {} : { reason }),
         });
-        context.answer(planned, () =>
+        context.result(planned, () =>
           planned.dueAt <= Date.now()
             ? `${project} is offline and is being deleted.`
             : `${project} is offline and will be deleted ${formatRelative(planned.dueAt, Date.now())}, on ${dateText(planned.dueAt)}.${
@@ -64,7 +64,7 @@ export function addProjectCommands(program: Command, run: CommandRunner): void {
       run(async (context, what: string) => {
         if (await isBackupArgument(context, what)) return restoreFile(context, what);
         await context.client.restoreProject(what);
-        context.answer({ restored: what }, () => `${what} was restored. Its live deployments are starting.`);
+        context.result({ restored: what }, () => `${what} was restored. Its live deployments are starting.`);
       }),
     );
 }
@@ -72,13 +72,16 @@ export function addProjectCommands(program: Command, run: CommandRunner): void {
 async function removePreview(
   context: CommandContext,
   place: Required<EnvironmentName>,
-  isSure: boolean,
+  isConfirmed: boolean,
 ): Promise<ExitCode> {
   const name = `${place.project} (${place.environment})`;
-  if (!isSure && !(await confirm(context.caller, `${name} will be deleted with all its files. Continue?`)))
+  if (
+    !isConfirmed &&
+    !(await confirm(context.caller, `${name} will be deleted with all its files. Continue?`))
+  )
     return ExitCode.overtaken;
   await context.client.removePreview(place);
-  context.answer({ removed: place }, () => `${name} is being removed.`);
+  context.result({ removed: place }, () => `${name} is being removed.`);
   return ExitCode.ok;
 }
 

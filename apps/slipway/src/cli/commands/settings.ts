@@ -29,6 +29,8 @@ interface OwnerOptions extends TargetOptions {
 
 const SECRET = "(secret)";
 
+type SetOptions = OwnerOptions & { readonly plain?: boolean };
+
 /** Adds the commands for an environment's variables and domains. */
 export function addSettingsCommands(program: Command, run: CommandRunner): void {
   addVariables(program, run);
@@ -40,7 +42,7 @@ export function addSettingsCommands(program: Command, run: CommandRunner): void 
     .action(
       run(async (context, host: string, options: TargetOptions) => {
         const added = await context.client.addDomain(await resolveTarget(context, options), host);
-        context.answer(added, () => `Added ${added.host}.${httpsNote(added)}`);
+        context.result(added, () => `Added ${added.host}.${httpsNote(added)}`);
       }),
     );
   withTarget(domain.command("list"))
@@ -48,7 +50,7 @@ export function addSettingsCommands(program: Command, run: CommandRunner): void 
     .action(
       run(async (context, options: TargetOptions) => {
         const domains = await context.client.domains(await resolveTarget(context, options));
-        context.answer(domains, () => domainTable(context, domains));
+        context.result(domains, () => domainTable(context, domains));
       }),
     );
   withTarget(domain.command("remove").argument("<host>"))
@@ -56,7 +58,7 @@ export function addSettingsCommands(program: Command, run: CommandRunner): void 
     .action(
       run(async (context, host: string, options: TargetOptions) => {
         await context.client.removeDomain(await resolveTarget(context, options), host);
-        context.answer({ removed: host }, () => `Removed ${host}.`);
+        context.result({ removed: host }, () => `Removed ${host}.`);
       }),
     );
 }
@@ -97,18 +99,16 @@ function addVariables(program: Command, run: CommandRunner): void {
       "Set a variable. You can do this before the first deployment. To keep the value out of your shell history, enter it at the prompt or pipe it in.",
     )
     .action(
-      run(
-        async (context, word: string, { plain, ...options }: OwnerOptions & { readonly plain?: boolean }) => {
-          const end = word.indexOf("=");
-          const name = end === -1 ? word : word.slice(0, end);
-          const target = await resolveOwner(context, options);
-          const value = end === -1 ? await readSecret(context.caller, name) : word.slice(end + 1);
-          printChange(
-            context,
-            await context.client.setVariable(target, name, { value, isSecret: plain !== true }),
-          );
-        },
-      ),
+      run(async (context, word: string, { plain, ...options }: SetOptions) => {
+        const end = word.indexOf("=");
+        const name = end === -1 ? word : word.slice(0, end);
+        const target = await resolveOwner(context, options);
+        const value = end === -1 ? await readSecret(context.caller, name) : word.slice(end + 1);
+        printChange(
+          context,
+          await context.client.setVariable(target, name, { value, isSecret: plain !== true }),
+        );
+      }),
     );
   withOwner(env.command("list"))
     .description("List variables and their values. Secret values are hidden.")
@@ -120,7 +120,7 @@ function addVariables(program: Command, run: CommandRunner): void {
           each.value ?? SECRET,
           formatRelative(each.changedAt, Date.now()),
         ]);
-        context.answer(variables, () =>
+        context.result(variables, () =>
           rows.length === 0
             ? "No variables."
             : formatTable(["NAME", "VALUE", "CHANGED"], rows, context.caller.terminal),
@@ -144,23 +144,17 @@ function addImport(env: Command, run: CommandRunner): void {
       "Import all variables from a file atomically. Variables that Slipway sets, such as PORT, are skipped.",
     )
     .action(
-      run(
-        async (
+      run(async (context, path: string | undefined, { plain, ...options }: SetOptions) => {
+        const file =
+          path === undefined
+            ? await readSecret(context.caller, "the file")
+            : decodeInput(context.caller, readFile(context, path));
+        const target = await resolveOwner(context, options);
+        printChange(
           context,
-          path: string | undefined,
-          { plain, ...options }: OwnerOptions & { readonly plain?: boolean },
-        ) => {
-          const file =
-            path === undefined
-              ? await readSecret(context.caller, "the file")
-              : decodeInput(context.caller, readFile(context, path));
-          const target = await resolveOwner(context, options);
-          printChange(
-            context,
-            await context.client.importVariables(target, { file, isSecret: plain !== true }),
-          );
-        },
-      ),
+          await context.client.importVariables(target, { file, isSecret: plain !== true }),
+        );
+      }),
     );
 }
 
@@ -206,5 +200,5 @@ function readFile({ caller }: CommandContext, path: string): Uint8Array {
 
 function printChange(context: CommandContext, change: VariableChange): void {
   const names = change.changed.length === 0 ? "" : `${change.changed.join(", ")}. `;
-  context.answer(change, () => `${names}${change.note}`);
+  context.result(change, () => `${names}${change.note}`);
 }

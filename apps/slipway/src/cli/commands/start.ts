@@ -79,7 +79,7 @@ async function stopApps(context: CommandContext): Promise<ExitCode> {
       ...(edge ? ["the edge proxy"] : []),
       ...(instances === 0 ? [] : [`${instances} instance${instances === 1 ? "" : "s"}`]),
     ];
-    context.answer(ended, () =>
+    context.result(ended, () =>
       parts.length === 0 ? `Nothing is running on ${directory}.` : `Stopped ${parts.join(" and ")}.`,
     );
     return ExitCode.ok;

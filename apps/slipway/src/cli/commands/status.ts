@@ -21,6 +21,8 @@ import { ExitCode } from "../exit-code.ts";
 import type { CommandRunner } from "../runner.ts";
 import { resolveEnvironment, findTarget } from "../target.ts";
 
+type ListOptions = { readonly env?: string; readonly limit: string };
+
 /** Adds the read-only commands. */
 export function addStatusCommands(program: Command, run: CommandRunner): void {
   program
@@ -43,20 +45,14 @@ export function addStatusCommands(program: Command, run: CommandRunner): void {
     .option("--limit <n>", "maximum number of deployments", "20")
     .description("List deployments, newest first.")
     .action(
-      run(
-        async (
-          context,
-          project: string | undefined,
-          options: { readonly env?: string; readonly limit: string },
-        ) => {
-          const deployments = await context.client.deployments({
-            limit: Number(options.limit),
-            ...(project === undefined ? {} : { project }),
-            ...(options.env === undefined ? {} : { environment: options.env }),
-          });
-          context.answer(deployments, () => deploymentTable(context, deployments));
-        },
-      ),
+      run(async (context, project: string | undefined, options: ListOptions) => {
+        const deployments = await context.client.deployments({
+          limit: Number(options.limit),
+          ...(project === undefined ? {} : { project }),
+          ...(options.env === undefined ? {} : { environment: options.env }),
+        });
+        context.result(deployments, () => deploymentTable(context, deployments));
+      }),
     );
   program
     .command("open")
@@ -67,7 +63,7 @@ export function addStatusCommands(program: Command, run: CommandRunner): void {
       run(async (context, word: string | undefined, { env }: { readonly env?: string }) => {
         const { place } = await resolveEnvironment(context, word, env);
         const url = await environmentUrl(context, place);
-        context.answer({ url }, () => url);
+        context.result({ url }, () => url);
         if (context.caller.terminal.screen.isTerminal) openBrowser(url);
       }),
     );
@@ -170,7 +166,7 @@ async function showOne(context: CommandContext, word: string, env: string | unde
     rollout: target.kind === "environment" ? target.canary : undefined,
     plan: target.kind === "environment" ? target.plan : undefined,
   };
-  context.answer({ ...detail, url, plan: info.plan }, () =>
+  context.result({ ...detail, url, plan: info.plan }, () =>
     describeDeployment(detail, info, context.caller.terminal.style),
   );
   return ExitCode.ok;

@@ -6,6 +6,8 @@ import { formatRelative } from "../../text/format-time.ts";
 import { formatTable } from "../../text/table.ts";
 import type { CommandRunner } from "../runner.ts";
 
+type CreateOptions = { readonly role: string; readonly project?: readonly string[] };
+
 /** Adds the commands that manage access tokens. */
 export function addTokenCommands(program: Command, run: CommandRunner): void {
   const tokens = program.command("tokens").description("Manage access tokens.");
@@ -20,23 +22,17 @@ export function addTokenCommands(program: Command, run: CommandRunner): void {
     )
     .description("Create a token and print it. The token is shown only once.")
     .action(
-      run(
-        async (
-          context,
-          name: string,
-          options: { readonly role: string; readonly project?: readonly string[] },
-        ) => {
-          const role = ROLES.find((each) => each === options.role);
-          if (role === undefined)
-            throw new UsageError(`--role must be one of ${ROLES.join(", ")}, but is "${options.role}".`);
-          const made = await context.client.createToken({
-            name,
-            role,
-            ...(options.project && { projects: options.project }),
-          });
-          context.answer(made, () => made.token);
-        },
-      ),
+      run(async (context, name: string, options: CreateOptions) => {
+        const role = ROLES.find((each) => each === options.role);
+        if (role === undefined)
+          throw new UsageError(`--role must be one of ${ROLES.join(", ")}, but is "${options.role}".`);
+        const made = await context.client.createToken({
+          name,
+          role,
+          ...(options.project && { projects: options.project }),
+        });
+        context.result(made, () => made.token);
+      }),
     );
   tokens
     .command("list")
@@ -52,7 +48,7 @@ export function addTokenCommands(program: Command, run: CommandRunner): void {
           usedAt === undefined ? "never" : formatRelative(usedAt, now),
           projects?.join(", ") ?? "(all)",
         ]);
-        context.answer(found, () =>
+        context.result(found, () =>
           formatTable(["ID", "NAME", "ROLE", "USED", "PROJECTS"], rows, context.caller.terminal),
         );
       }),
@@ -64,7 +60,7 @@ export function addTokenCommands(program: Command, run: CommandRunner): void {
     .action(
       run(async (context, id: string) => {
         await context.client.removeToken(id);
-        context.answer({ removed: id }, () => `Revoked token ${id}.`);
+        context.result({ removed: id }, () => `Revoked token ${id}.`);
       }),
     );
 }

@@ -26,6 +26,10 @@ interface ReasonOptions {
 const ENV = ["--env <name>", "environment; default: production"] as const;
 const REASON = ["--reason <text>", "reason to record in the history"] as const;
 
+type RedeployOptions = TargetOptions & { readonly detach?: boolean; readonly skipCanary?: true };
+
+type RollbackOptions = TargetOptions & ReasonOptions & { readonly to?: string };
+
 /** Adds the commands that switch traffic to another deployment, and that stop or start a deployment. */
 export function addSwitchCommands(program: Command, run: CommandRunner): void {
   program
@@ -56,7 +60,7 @@ export function addSwitchCommands(program: Command, run: CommandRunner): void {
           context.client.cancel(deployment),
         );
         const text = request === undefined ? deployment : `The ${requestText(request)}`;
-        context.answer({ deployment, status: "cancelled", plan }, () =>
+        context.result({ deployment, status: "cancelled", plan }, () =>
           [`${text} was cancelled.`, ...planLines(plan)].join("\n"),
         );
       }),
@@ -72,20 +76,14 @@ export function addSwitchCommands(program: Command, run: CommandRunner): void {
     .option("--detach", "do not wait for the deployment to finish")
     .description("Redeploy the source of an earlier deployment with the current variables.")
     .action(
-      run(
-        async (
-          context,
-          word: string | undefined,
-          options: TargetOptions & { readonly detach?: boolean; readonly skipCanary?: true },
-        ) => {
-          const target = await findTarget(context, word, options.env);
-          const started = await context.client.redeploy(sourceToRedeploy(context, target), {
-            key: crypto.randomUUID(),
-            ...(options.skipCanary && { skipCanary: true }),
-          });
-          return options.detach === true ? printStarted(context, started) : watchDeployment(context, started);
-        },
-      ),
+      run(async (context, word: string | undefined, options: RedeployOptions) => {
+        const target = await findTarget(context, word, options.env);
+        const started = await context.client.redeploy(sourceToRedeploy(context, target), {
+          key: crypto.randomUUID(),
+          ...(options.skipCanary && { skipCanary: true }),
+        });
+        return options.detach === true ? printStarted(context, started) : watchDeployment(context, started);
+      }),
     );
   addStopAndWake(program, run);
 }
@@ -116,25 +114,19 @@ function addRollback(program: Command, run: CommandRunner): void {
     .option("--to <deployment>", "roll back to this deployment instead")
     .option(...REASON)
     .action(
-      run(
-        async (
-          context,
-          word: string | undefined,
-          options: TargetOptions & ReasonOptions & { readonly to?: string },
-        ) => {
-          const { place, live, plan } = await resolveEnvironment(context, word, options.env);
-          await printBlocker(context, { kind: "environment", place, live });
-          const { to, reason } = options;
-          const made = await context.client.rollBack(place, {
-            ...(live === undefined ? {} : { seen: live }),
-            // An older server has no plan, and rejects the field.
-            ...(plan === undefined ? {} : { seenCanary: plan.canary ?? null }),
-            ...(to === undefined ? {} : { to }),
-            ...(reason === undefined ? {} : { reason }),
-          });
-          return printSwitch(context, made);
-        },
-      ),
+      run(async (context, word: string | undefined, options: RollbackOptions) => {
+        const { place, live, plan } = await resolveEnvironment(context, word, options.env);
+        await printBlocker(context, { kind: "environment", place, live });
+        const { to, reason } = options;
+        const made = await context.client.rollBack(place, {
+          ...(live === undefined ? {} : { seen: live }),
+          // An older server has no plan, and rejects the field.
+          ...(plan === undefined ? {} : { seenCanary: plan.canary ?? null }),
+          ...(to === undefined ? {} : { to }),
+          ...(reason === undefined ? {} : { reason }),
+        });
+        return printSwitch(context, made);
+      }),
     );
 }
 
@@ -161,7 +153,7 @@ function addStopAndWake(program: Command, run: CommandRunner): void {
         const text = isEmpty
           ? `${subject} has no live deployment.`
           : `${subject} has stopped. To start it again: ${context.command(`wake ${name}${flag}`)}`;
-        context.answer({ stopped: name, plan }, () => [text, ...planLines(plan)].join("\n"));
+        context.result({ stopped: name, plan }, () => [text, ...planLines(plan)].join("\n"));
       }),
     );
   program
@@ -178,7 +170,7 @@ function addStopAndWake(program: Command, run: CommandRunner): void {
             ? await context.client.wakeDeployment(target.id)
             : await context.client.wake(target.place);
         if (made.outcome === "superseded") return printSwitch(context, made);
-        context.answer(made, () => [`${made.to} is running.`, ...planLines(made.plan)].join("\n"));
+        context.result(made, () => [`${made.to} is running.`, ...planLines(made.plan)].join("\n"));
         return ExitCode.ok;
       }),
     );
@@ -208,7 +200,7 @@ async function printSwitch(context: CommandContext, made: WithPlan<Activation>):
   };
   const unchanged =
     (plan?.abandoned.length ?? 0) > 0 ? `${to} stays live.` : `Nothing was changed: ${to} is already live.`;
-  context.answer(made, () => [text[outcome] ?? unchanged, ...planLines(plan)].join("\n"));
+  context.result(made, () => [text[outcome] ?? unchanged, ...planLines(plan)].join("\n"));
   return outcome === "superseded" ? ExitCode.overtaken : ExitCode.ok;
 }
 

@@ -37,7 +37,7 @@ export interface Principal {
 }
 
 const LOCAL: Principal = { actor: "local", role: "admin", scope: undefined, isImagesOnly: false };
-const NOBODY: Principal = { actor: "nobody", role: "read", scope: [], isImagesOnly: true };
+const ANONYMOUS: Principal = { actor: "nobody", role: "read", scope: [], isImagesOnly: true };
 
 /** Authenticates and authorizes requests. */
 export class AccessControl {
@@ -53,7 +53,7 @@ export class AccessControl {
   async require({ headers }: Request, port: number, role: Role | "none"): Promise<Principal> {
     if (role === "none") {
       rejectCrossOrigin(headers, this.#options.needsToken ? undefined : port);
-      return NOBODY;
+      return ANONYMOUS;
     }
     const principal = await this.#identify(headers, port);
     if (includesRole(principal.role, role))

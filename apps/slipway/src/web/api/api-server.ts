@@ -109,9 +109,9 @@ export class ApiServer {
   }
 
   /** Listens on the requested port, or on one of the following ports. Returns the URL. */
-  async listen(wantedPort: number): Promise<string> {
+  async listen(requestedPort: number): Promise<string> {
     const { host = LOOPBACK } = this.#options;
-    this.#port = await listenOnFreePort(this.#server, wantedPort, host);
+    this.#port = await listenOnFreePort(this.#server, requestedPort, host);
     const isEverywhere = host === "0.0.0.0" || host === "::";
     return `http://${isEverywhere ? LOOPBACK : host.includes(":") ? `[${host}]` : host}:${this.#port}`;
   }

@@ -476,18 +476,18 @@ export class SlipwayClient {
     return this.#send("POST", "/v1/backups", {});
   }
 
-  #call<Answer>(method: string, to: string, request: Request = {}): Promise<Answer> {
+  #call<Result>(method: string, to: string, request: Request = {}): Promise<Result> {
     const { isRepeatable = method === "GET" || request.key !== undefined } = request;
-    const send = (): Promise<Answer> => this.#callOnce(method, to, request);
+    const send = (): Promise<Result> => this.#callOnce(method, to, request);
     return isRepeatable && this.#options.retry !== undefined ? this.#options.retry(send) : send();
   }
 
-  async #callOnce<Answer>(method: string, to: string, request: Request): Promise<Answer> {
+  async #callOnce<Result>(method: string, to: string, request: Request): Promise<Result> {
     const ms = method === "GET" ? this.#options.readTimeoutMs : undefined;
     const timeout = ms === undefined ? undefined : AbortSignal.timeout(ms);
     try {
       const response = await this.#send(method, to, request, {}, timeout);
-      return (response.status === 204 ? undefined : await response.json()) as Answer;
+      return (response.status === 204 ? undefined : await response.json()) as Result;
     } catch (error) {
       if (ms === undefined || timeout?.aborted !== true) throw error;
       throw new SlipwayError({
@@ -546,7 +546,7 @@ export function isBucketUploadUrl(url: string): boolean {
  * credential.
  */
 async function putIntoBucket(send: typeof fetch, url: string, body: Blob): Promise<void> {
-  const refused = (status: number, what: string): SlipwayError =>
+  const storeError = (status: number, what: string): SlipwayError =>
     new SlipwayError({
       detail: `The store ${new URL(url).origin} ${what}.`,
       status,
@@ -555,11 +555,11 @@ async function putIntoBucket(send: typeof fetch, url: string, body: Blob): Promi
     });
   const response = await send(url, { method: "PUT", body }).catch((error: unknown) => {
     const cause = error instanceof Error && error.cause instanceof Error ? `: ${error.cause.message}` : "";
-    throw refused(503, `is unreachable${cause}`);
+    throw storeError(503, `is unreachable${cause}`);
   });
   const code = /<Code>(\w+)<\/Code>/.exec(await response.text().catch(() => ""))?.[1];
   if (!response.ok)
-    throw refused(response.status, `rejected the source upload: ${code ?? `status ${response.status}`}`);
+    throw storeError(response.status, `rejected the source upload: ${code ?? `status ${response.status}`}`);
 }
 
 async function readError(response: Response): Promise<SlipwayError> {

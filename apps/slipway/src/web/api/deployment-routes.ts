@@ -58,7 +58,7 @@ const newDeployment = z.union([
   }),
 ]);
 
-const NOT_YOUR_FOLDERS =
+const DIRECTORY_NEEDS_ADMIN =
   "Only an administrator can deploy a directory on the Slipway server. Upload the source, or push it with Git.";
 
 const intent = z.strictObject({ ifRevision, reason: reasonSchema.exactOptional() });
@@ -132,7 +132,7 @@ async function deploy(
     return respondStarted(product, scope, await deployments.create({ ...requested, ...by, source }));
   }
   // Deploying a local directory could publish any file that Slipway can read, so it requires the admin role.
-  if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", NOT_YOUR_FOLDERS);
+  if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", DIRECTORY_NEEDS_ADMIN);
   requireUnscoped(request, "Deploying a directory on the Slipway server can expose any project");
   return respondStarted(product, scope, await product.deploy({ ...body, ...by }));
 }

@@ -20,10 +20,10 @@ export const move: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const { deployments } = connectClient(options, environment).admin;
-    const isTrial = options["dry-run"];
-    const moved = await deployments.move(args[0] ?? "", args[1] ?? "", isTrial ? { dryRun: true } : {});
+    const isDryRun = options["dry-run"];
+    const moved = await deployments.move(args[0] ?? "", args[1] ?? "", isDryRun ? { dryRun: true } : {});
     out.result(moved, () =>
-      out.print(`${moved.id} ${isTrial ? "can be moved" : "moved"} to ${formatLine(moved.url ?? "")}`),
+      out.print(`${moved.id} ${isDryRun ? "can be moved" : "moved"} to ${formatLine(moved.url ?? "")}`),
     );
   },
 });

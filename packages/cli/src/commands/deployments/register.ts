@@ -1,6 +1,6 @@
 import { formatLine, type RegisterDeploymentResponse } from "@holdfast/protocol";
 
-import { changeOptions, defineCommand, type Command } from "../../command.ts";
+import { changeOptions, type Command, defineCommand, stringOption } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { showServiceChanges } from "../../shared/deployment-view.ts";
@@ -18,7 +18,7 @@ export const register: Command = defineCommand({
     "URL again has no effect, so it is safe in a startup script. To return to an older deployment, use deployments activate.",
   args: [{ name: "url", help: "URL on which the SDK's serve() listens, e.g. http://localhost:9080" }],
   options: {
-    release: { type: "string", value: "NAME", help: "name of the release, such as a version or Git commit" },
+    release: stringOption("NAME", "name of the release, such as a version or Git commit"),
     force: { type: "boolean", short: "f", help: "replace the existing registration for this URL" },
     breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
     "dry-run": { type: "boolean", help: "show the changes without applying them" },

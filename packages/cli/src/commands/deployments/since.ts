@@ -19,17 +19,15 @@ export const since: Command = defineCommand({
   ],
   async run({ options, out, environment }) {
     const names = await connectClient(options, environment).admin.deployments.since();
-    out.result(names, () =>
-      out.list(
-        names,
-        [
-          ["NAME", ({ name }) => name],
-          ["STATE", stateCell],
-          ["HANDLERS", ({ handlers }) => handlers.join(", "), "shrinks"],
-          ["EXAMPLE", ({ examples }) => examples[0]],
-        ],
-        "No in-flight invocation has reached a ctx.since call.",
-      ),
+    out.listResult(
+      names,
+      [
+        ["NAME", ({ name }) => name],
+        ["STATE", stateCell],
+        ["HANDLERS", ({ handlers }) => handlers.join(", "), "shrinks"],
+        ["EXAMPLE", ({ examples }) => examples[0]],
+      ],
+      "No in-flight invocation has reached a ctx.since call.",
     );
   },
 });

@@ -1,27 +1,19 @@
 /** The options with which the commands select retained events. */
 import type { EventFilter, EventSelection } from "@holdfast/protocol";
 
-import type { OptionSpecs } from "../../command.ts";
+import { type OptionSpecs, stringOption } from "../../command.ts";
 import { readInstant } from "../../invocations/filter-options.ts";
 
 export const eventSelectionOptions = {
-  key: { type: "string", value: "KEY", help: "only events with this key" },
-  scope: { type: "string", value: "SCOPE", help: "only events in this scope; default all scopes" },
-  id: { type: "string", value: "ID", help: "only the event with this ID" },
-  before: {
-    type: "string",
-    value: "TIME",
-    help: "only events before this time, or older than a duration such as 2h",
-  },
+  key: stringOption("KEY", "only events with this key"),
+  scope: stringOption("SCOPE", "only events in this scope; default all scopes"),
+  id: stringOption("ID", "only the event with this ID"),
+  before: stringOption("TIME", "only events before this time, or older than a duration such as 2h"),
 } as const satisfies OptionSpecs;
 
 export const eventFilterOptions = {
   ...eventSelectionOptions,
-  after: {
-    type: "string",
-    value: "TIME",
-    help: "only events after this time, or newer than a duration such as 2h",
-  },
+  after: stringOption("TIME", "only events after this time, or newer than a duration such as 2h"),
   missed: { type: "boolean", help: "only events that arrived after their name had lost its subscribers" },
 } as const satisfies OptionSpecs;
 

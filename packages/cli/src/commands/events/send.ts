@@ -1,4 +1,4 @@
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { readFlowControl } from "../../handler-calls/call-options.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { JSON_HELP, readJson } from "../../shared/json-input.ts";
@@ -11,17 +11,9 @@ export const send: Command = defineCommand({
     { name: "payload", help: JSON_HELP, optional: true },
   ],
   options: {
-    key: {
-      type: "string",
-      value: "KEY",
-      help: "key of the event; the CLI cannot derive it from the payload",
-    },
-    id: {
-      type: "string",
-      value: "ID",
-      help: "events with the same ID are sent once, so the command is safe to retry",
-    },
-    scope: { type: "string", value: "SCOPE", help: "scope of the event, e.g. a tenant" },
+    key: stringOption("KEY", "key of the event; the CLI cannot derive it from the payload"),
+    id: stringOption("ID", "events with the same ID are sent once, so the command is safe to retry"),
+    scope: stringOption("SCOPE", "scope of the event, e.g. a tenant"),
     ...connectionOptions,
   },
   examples: [

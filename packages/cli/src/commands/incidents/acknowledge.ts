@@ -1,4 +1,4 @@
-import { changeOptions, defineCommand, type Command } from "../../command.ts";
+import { changeOptions, type Command, defineCommand, stringOption } from "../../command.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { readCount } from "../../shared/read-option.ts";
 import { ID_ARGUMENT, showIncident } from "./incident-view.ts";
@@ -9,12 +9,8 @@ export const acknowledge: Command = defineCommand({
     "automatically, such as a failed undo step, is closed.",
   args: [ID_ARGUMENT],
   options: {
-    note: {
-      type: "string",
-      value: "TEXT",
-      help: "note to show with the incident and record in the audit log",
-    },
-    calls: { type: "string", value: "N", help: "do not close the incident if it now has more than N calls" },
+    note: stringOption("TEXT", "note to show with the incident and record in the audit log"),
+    calls: stringOption("N", "do not close the incident if it now has more than N calls"),
     ...changeOptions,
   },
   examples: [

@@ -67,19 +67,12 @@ export const compare: Command = defineCommand({
       if (visible.length === 0)
         out.print(`No differences in ${steps.length} ${steps.length === 1 ? "step" : "steps"}.`);
       else {
-        const columns = [
-          { title: "STEP", shrinks: true },
-          { title: "FIRST", shrinks: true },
-          { title: "SECOND", shrinks: true },
-          { title: "DIFFERENCE" },
-        ];
-        out.table(
-          columns,
-          visible.map((step) => {
-            const [one, two] = step.sides;
-            return [`${step.type} ${step.name}`.trimEnd(), toCell(one), toCell(two), differenceText(step)];
-          }),
-        );
+        out.list(visible, [
+          ["STEP", ({ type, name }) => `${type} ${name}`.trimEnd(), "shrinks"],
+          ["FIRST", ({ sides }) => toCell(sides[0]), "shrinks"],
+          ["SECOND", ({ sides }) => toCell(sides[1]), "shrinks"],
+          ["DIFFERENCE", differenceText],
+        ]);
       }
     });
   },

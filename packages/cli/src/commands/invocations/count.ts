@@ -6,7 +6,7 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
 import { ADDRESS_HELP, selectInvocations } from "../../invocations/selection.ts";
 import { connectClient } from "../../shared/connect-client.ts";
@@ -15,11 +15,7 @@ import { showOrWatch, watchOption } from "../../shared/watch.ts";
 export const count: Command = defineCommand({
   args: [{ name: "address", help: ADDRESS_HELP, optional: true }],
   options: {
-    by: {
-      type: "string",
-      value: "GROUP",
-      help: `${COUNT_GROUP_FIELDS.join(", ")}, or ${TAG_GROUP_PREFIX}NAME; default status`,
-    },
+    by: stringOption("GROUP", `${COUNT_GROUP_FIELDS.join(", ")}, or ${TAG_GROUP_PREFIX}NAME; default status`),
     ...filterOptions,
     ...watchOption,
     ...connectionOptions,

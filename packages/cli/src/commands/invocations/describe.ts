@@ -21,7 +21,7 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
 import { fullTime, relativeTime, retentionEnd } from "../../output/format-time.ts";
@@ -35,7 +35,7 @@ import { showOrWatch, watchOption } from "../../shared/watch.ts";
 const ENTRIES_AT_END = 30;
 /** The largest journal that is read in full just to compute the time breakdown. */
 const TIMED_BYTES_MAX = 16 * 1024 * 1024;
-const DEEDS_SHOWN = 10;
+const AUDIT_ENTRIES_SHOWN = 10;
 const EVENTS_SHOWN = 20;
 /** The maximum number of waits that the `reason` text mentions. */
 const NAMED_IN_REASON = 2;
@@ -44,11 +44,7 @@ export const describe: Command = defineCommand({
   args: [{ name: "invocation", help: INVOCATION_HELP }],
   options: {
     "full-journal": { type: "boolean", help: "show every entry of a long journal" },
-    entry: {
-      type: "string",
-      value: "N",
-      help: "print only the full value or failure of this journal entry",
-    },
+    entry: stringOption("N", "print only the full value or failure of this journal entry"),
     ...watchOption,
     ...connectionOptions,
   },
@@ -110,7 +106,7 @@ async function fetchJournalEnds(
 /** Returns the operator actions on the invocation, oldest first. */
 async function fetchAudit({ admin }: Client, id: string): Promise<readonly AuditEntry[]> {
   try {
-    return (await admin.audit({ contains: id, limit: DEEDS_SHOWN })).items.toReversed();
+    return (await admin.audit({ contains: id, limit: AUDIT_ENTRIES_SHOWN })).items.toReversed();
   } catch (error) {
     // Older servers have no audit log.
     if (error instanceof HoldfastClientError && error.code === "not-found") return [];
@@ -324,26 +320,16 @@ function showSteps(
   out: Output,
 ): void {
   const hasOutcomes = entries.some(({ outcome }) => outcome !== undefined);
-  const rows = entries.flatMap((entry) => {
-    const { index, name = "", idempotencyKey = "", outcome } = entry;
-    const times = formatExecutionCount(entry);
-    if (times === undefined && outcome === undefined) return [];
-    return [
-      [String(index), name, times ?? "", idempotencyKey, ...(hasOutcomes ? [formatStepOutcome(entry)] : [])],
-    ];
-  });
-  if (rows.length === 0) return;
+  const steps = entries.filter((entry) => (formatExecutionCount(entry) ?? entry.outcome) !== undefined);
+  if (steps.length === 0) return;
   out.heading("Steps");
-  out.table(
-    [
-      { title: "#", align: "right" },
-      { title: "STEP", shrinks: true },
-      { title: "EXECUTED" },
-      { title: "IDEMPOTENCY KEY" },
-      ...(hasOutcomes ? [{ title: "OUTCOME" }] : []),
-    ],
-    rows,
-  );
+  out.list(steps, [
+    ["#", ({ index }) => index, "right"],
+    ["STEP", ({ name }) => name, "shrinks"],
+    ["EXECUTED", formatExecutionCount],
+    ["IDEMPOTENCY KEY", ({ idempotencyKey }) => idempotencyKey],
+    ...(hasOutcomes ? [["OUTCOME", formatStepOutcome] as const] : []),
+  ]);
   const unknown = entries.find(({ outcome }) => outcome === "unknown");
   if (unknown === undefined || restartedAs !== undefined) return;
   const command = `holdfast invocations record-outcome ${id} ${unknown.commandIndex} OUTCOME`;

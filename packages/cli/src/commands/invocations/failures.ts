@@ -1,9 +1,9 @@
 import { toSingleLine, tagColumns, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { filterOptions, readInstant } from "../../invocations/filter-options.ts";
 import { relativeTime } from "../../output/format-time.ts";
-import type { Output } from "../../output/output.ts";
+import type { ItemColumn, Output } from "../../output/output.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { readTags } from "../../shared/tags.ts";
 import { showOrWatch, watchOption } from "../../shared/watch.ts";
@@ -19,11 +19,10 @@ export const failures: Command = defineCommand({
     "Each tag column shows the number of affected values and the most frequent ones.",
   args: [{ name: "address", help: "service, or service/handler", optional: true }],
   options: {
-    after: {
-      type: "string",
-      value: "TIME",
-      help: `only failures after this time, or newer than a duration such as 2h; default ${DAY}`,
-    },
+    after: stringOption(
+      "TIME",
+      `only failures after this time, or newer than a duration such as 2h; default ${DAY}`,
+    ),
     tag: filterOptions.tag,
     ...watchOption,
     ...connectionOptions,
@@ -52,34 +51,22 @@ export const failures: Command = defineCommand({
 });
 
 function show({ items, completeSince, isOld }: FailureReport, out: Output): void {
-  if (items.length === 0) out.note("No failures in this period.");
-  else {
-    const tags = tagColumns(items);
-    out.table(
-      [
-        { title: "COUNT", align: "right" },
-        { title: "IN FLIGHT", align: "right" },
-        { title: "LOCATION", shrinks: true },
-        { title: "MESSAGE", shrinks: true },
-        ...tags.map((name) => ({ title: name.toUpperCase(), shrinks: true })),
-        { title: "FIRST" },
-        { title: "LATEST" },
-        { title: "INTRODUCED BY" },
-        { title: "GROUP" },
-      ],
-      items.map((group) => [
-        String(group.count),
-        String(group.open),
-        locationText(group),
-        toSingleLine(group.message),
-        ...tags.map((name) => valuesText(group, name)),
-        relativeTime(group.since, out.now) ?? "",
-        relativeTime(group.newest, out.now) ?? "",
-        group.newWith === undefined ? "" : { text: group.newWith.id, style: "red" },
-        group.id,
-      ]),
-    );
-  }
+  const columns: ReadonlyArray<ItemColumn<FailureGroupInfo>> = [
+    ["COUNT", ({ count }) => count, "right"],
+    ["IN FLIGHT", ({ open }) => open, "right"],
+    ["LOCATION", locationText, "shrinks"],
+    ["MESSAGE", ({ message }) => toSingleLine(message), "shrinks"],
+    ...tagColumns(items).map((name): ItemColumn<FailureGroupInfo> => [
+      name.toUpperCase(),
+      (group) => valuesText(group, name),
+      "shrinks",
+    ]),
+    ["FIRST", ({ since }) => relativeTime(since, out.now)],
+    ["LATEST", ({ newest }) => relativeTime(newest, out.now)],
+    ["INTRODUCED BY", ({ newWith }) => newWith && { text: newWith.id, style: "red" }],
+    ["GROUP", ({ id }) => id],
+  ];
+  out.list(items, columns, "No failures in this period.");
   if (completeSince !== undefined)
     out.note(
       `Too many failures to count. Completed invocations are included only if they failed after ${completeSince}.`,

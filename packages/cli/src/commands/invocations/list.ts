@@ -9,7 +9,7 @@ import {
   type SortDirection,
 } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
 import { ADDRESS_HELP, selectInvocations, type InvocationSelection } from "../../invocations/selection.ts";
 import { showSummaries, type ExtraColumn } from "../../invocations/summary-table.ts";
@@ -23,12 +23,8 @@ export const list: Command = defineCommand({
   args: [{ name: "address", help: ADDRESS_HELP, optional: true, many: true }],
   options: {
     ...filterOptions,
-    sort: { type: "string", value: "COLUMN", help: `${INVOCATION_SORTS.join(", ")}; default created` },
-    order: {
-      type: "string",
-      value: "ORDER",
-      help: "asc or desc; default: desc for times and durations, asc for text",
-    },
+    sort: stringOption("COLUMN", `${INVOCATION_SORTS.join(", ")}; default created`),
+    order: stringOption("ORDER", "asc or desc; default: desc for times and durations, asc for text"),
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
     all: { type: "boolean", short: "a", help: "show all matching invocations" },
     ...connectionOptions,

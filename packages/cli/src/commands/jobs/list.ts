@@ -10,15 +10,13 @@ export const list: Command = defineCommand({
   async run({ options, out, environment }) {
     const jobs = await connectClient(options, environment).admin.invocations.bulkActions();
     const done = jobs.filter(({ dryRun }) => !dryRun);
-    out.result(done, () =>
-      out.list(done, [
-        ["ID", ({ id }) => id],
-        ["STARTED", ({ startedAt }) => relativeTime(startedAt, out.now)],
-        ["BY", ({ by }) => by?.name ?? by?.role],
-        ["ACTION", ({ action }) => action],
-        ["STATE", formatJobProgress, "shrinks"],
-        ["REASON", ({ reason }) => reason, "shrinks"],
-      ]),
-    );
+    out.listResult(done, [
+      ["ID", ({ id }) => id],
+      ["STARTED", ({ startedAt }) => relativeTime(startedAt, out.now)],
+      ["BY", ({ by }) => by?.name ?? by?.role],
+      ["ACTION", ({ action }) => action],
+      ["STATE", formatJobProgress, "shrinks"],
+      ["REASON", ({ reason }) => reason, "shrinks"],
+    ]);
   },
 });

@@ -1,6 +1,12 @@
 import type { SubscriptionDetail, SubscriptionInfo } from "@holdfast/protocol";
 
-import { changeOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
+import {
+  changeOptions,
+  type Command,
+  connectionOptions,
+  defineCommand,
+  stringOption,
+} from "../../command.ts";
 import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
 import { connectClient } from "../../shared/connect-client.ts";
@@ -124,7 +130,7 @@ export const update: Command = defineCommand({
     "The subscription keeps its position, so no record is skipped or repeated. Invocations that have started keep their handler.",
   args: [ID, { name: "options", help: "options to set, as NAME=VALUE", optional: true, many: true }],
   options: {
-    sink: { type: "string", value: "SERVICE/HANDLER", help: "send all further records to this handler" },
+    sink: stringOption("SERVICE/HANDLER", "send all further records to this handler"),
     ...changeOptions,
   },
   examples: [

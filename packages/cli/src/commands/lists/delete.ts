@@ -1,4 +1,4 @@
-import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
+import { changeOptions, type Command, confirmOption, defineCommand, stringOption } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
@@ -12,7 +12,7 @@ export const remove: Command = defineCommand({
     { name: "name", help: "name of the list" },
   ],
   options: {
-    scope: { type: "string", value: "SCOPE", help: "scope of the key" },
+    scope: stringOption("SCOPE", "scope of the key"),
     ...versionOption,
     ...confirmOption,
     ...changeOptions,

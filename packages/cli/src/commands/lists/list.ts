@@ -1,6 +1,6 @@
 import { formatBytes, type ListInfo } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { limitOptions, showRows } from "../../shared/show-rows.ts";
@@ -16,8 +16,8 @@ const COLUMNS: ReadonlyArray<ItemColumn<ListInfo>> = [
 export const list: Command = defineCommand({
   args: [{ name: "service", help: "an object or workflow; omit it to list all lists", optional: true }],
   options: {
-    prefix: { type: "string", value: "TEXT", help: "only keys with this prefix" },
-    scope: { type: "string", value: "SCOPE", help: "only keys in this scope; default all scopes" },
+    prefix: stringOption("TEXT", "only keys with this prefix"),
+    scope: stringOption("SCOPE", "only keys in this scope; default all scopes"),
     ...limitOptions,
     ...connectionOptions,
   },

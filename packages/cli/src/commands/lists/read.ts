@@ -1,6 +1,6 @@
 import { stringifyExactJson, type ListItem, type ValuePreview } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
@@ -19,8 +19,8 @@ export const read: Command = defineCommand({
     { name: "name", help: "name of the list" },
   ],
   options: {
-    from: { type: "string", value: "N", help: "start at this index; default 0" },
-    scope: { type: "string", value: "SCOPE", help: "scope of the key" },
+    from: stringOption("N", "start at this index; default 0"),
+    scope: stringOption("SCOPE", "scope of the key"),
     ...limitOptions,
     ...connectionOptions,
   },

@@ -3,9 +3,8 @@ import { resolve } from "node:path";
 import { redactAddress, formatLine } from "@holdfast/protocol";
 import { copyToDirectory, copyToShared } from "@holdfast/server";
 
-import { CliError } from "../../cli-error.ts";
-import { defineCommand, type Command } from "../../command.ts";
-import { ExitCode } from "../../exit-code.ts";
+import { usageError } from "../../cli-error.ts";
+import { type Command, defineCommand, stringOption } from "../../command.ts";
 import { shellQuote } from "../../handler-calls/curl-command.ts";
 import { startFailure } from "../../server/start-failure.ts";
 
@@ -20,11 +19,10 @@ export const copy: Command = defineCommand({
     { name: "to", help: "destination: a shared log if the source is a directory, otherwise a directory" },
   ],
   options: {
-    checkpoints: {
-      type: "string",
-      value: "URL",
-      help: "the source's cluster.checkpoints: s3://bucket/prefix; uses the AWS_ variables",
-    },
+    checkpoints: stringOption(
+      "URL",
+      "the source's cluster.checkpoints: s3://bucket/prefix; uses the AWS_ variables",
+    ),
     force: {
       type: "boolean",
       help: "copy a shared log again although it has moved; steps since the first copy run again",
@@ -43,20 +41,14 @@ export const copy: Command = defineCommand({
   async run({ args, options: { force, checkpoints }, out, environment }) {
     const [from = "", to = ""] = args;
     if (URL_FORM.test(from) === URL_FORM.test(to)) {
-      throw new CliError(
-        "usage",
-        "One argument must be a directory, and the other must be the URL of a shared log",
-        {
-          exitCode: ExitCode.usage,
-          hint: "Run holdfast log copy --help for examples.",
-        },
-      );
+      throw usageError("One argument must be a directory, and the other must be the URL of a shared log", {
+        hint: "Run holdfast log copy --help for examples.",
+      });
     }
     const isToShared = URL_FORM.test(to);
     const sourceOption = force === true ? "--force" : "--checkpoints";
     if (isToShared && (force === true || checkpoints !== undefined))
-      throw new CliError("usage", `${sourceOption} applies only if the source is a shared log`, {
-        exitCode: ExitCode.usage,
+      throw usageError(`${sourceOption} applies only if the source is a shared log`, {
         hint: `Repeat the command without ${sourceOption}.`,
       });
     const directory = resolve(environment.directory, isToShared ? from : to);

@@ -4,7 +4,7 @@ import { formatDuration, formatBytes, formatLine } from "@holdfast/protocol";
 import { growPartitionCount, GrowthError } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../../cli-error.ts";
-import { defineCommand, type Command } from "../../command.ts";
+import { type Command, defineCommand, stringOption } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { startFailure } from "../../server/start-failure.ts";
 
@@ -13,7 +13,7 @@ export const grow: Command = defineCommand({
     "Stop the server and create a backup first, because only a restore reduces the number of partitions. IDs, state and in-flight " +
     "invocations are kept. If the command is interrupted, repeat it. See docs/operations/partitions.md.",
   args: [{ name: "count", help: "the new number of partitions, a multiple of the current number" }],
-  options: { data: { type: "string", value: "DIR", help: "the data directory of the stopped server" } },
+  options: { data: stringOption("DIR", "the data directory of the stopped server") },
   examples: [
     { line: "holdfast partitions grow 4 --data ./data", help: "spread the data over four partitions" },
   ],

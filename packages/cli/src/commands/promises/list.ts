@@ -68,9 +68,7 @@ async function listDecisions(admin: AdminClient, out: Output): Promise<void> {
     ["TARGET", ({ invocation }) => invocation.target, "shrinks"],
     ["ID", ({ invocation }) => invocation.id],
   ];
-  out.result(decisions, () =>
-    out.list(decisions, columns, "No invocations are waiting for a promise or awakeable."),
-  );
+  out.listResult(decisions, columns, "No invocations are waiting for a promise or awakeable.");
   if (out.isJson || decisions.length > 0) return;
   // Waits for events have the same wait reason.
   if ((await admin.invocations.list({ reason: ["decision"] })).items.length > 0)

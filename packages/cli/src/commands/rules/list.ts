@@ -29,7 +29,7 @@ export const list: Command = defineCommand({
       ["WAITING", ({ waiting }) => waiting, "right"],
       ["DESCRIPTION", ({ description }) => description, "shrinks"],
     ];
-    out.result(rules, () => out.list(rules, columns, none));
+    out.listResult(rules, columns, none);
     for (const { warning } of rules) if (warning !== undefined) out.note(warning);
   },
 });

@@ -1,7 +1,13 @@
 import type { LimitRuleOptions } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { changeOptions, defineCommand, type Command, type OptionValues } from "../../command.ts";
+import {
+  changeOptions,
+  type Command,
+  defineCommand,
+  type OptionValues,
+  stringOption,
+} from "../../command.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import {
   handlerOption,
@@ -15,26 +21,13 @@ import { readCount, readIndex } from "../../shared/read-option.ts";
 import { expectedVersion } from "../../shared/state-change.ts";
 
 const limitOptions = {
-  concurrency: {
-    type: "string",
-    value: "N",
-    help: "maximum number of concurrent invocations; 0 pauses them",
-  },
-  rate: {
-    type: "string",
-    value: "N/TIME",
-    help: "maximum rate at which attempts start, spread evenly, e.g. 100/1s or 5/m",
-  },
-  burst: {
-    type: "string",
-    value: "N",
-    help: "maximum number of attempts that start together; default: the rate per 100 ms, at least 1",
-  },
-  weight: {
-    type: "string",
-    value: "N",
-    help: "number of starts per round of fair scheduling, up to 100; default 1",
-  },
+  concurrency: stringOption("N", "maximum number of concurrent invocations; 0 pauses them"),
+  rate: stringOption("N/TIME", "maximum rate at which attempts start, spread evenly, e.g. 100/1s or 5/m"),
+  burst: stringOption(
+    "N",
+    "maximum number of attempts that start together; default: the rate per 100 ms, at least 1",
+  ),
+  weight: stringOption("N", "number of starts per round of fair scheduling, up to 100; default 1"),
   unlimited: { type: "boolean", help: "override the concurrency and rate limits of less specific rules" },
   refuse: {
     type: "boolean",
@@ -52,13 +45,12 @@ export const set: Command = defineCommand({
   options: {
     ...handlerOption,
     ...limitOptions,
-    description: { type: "string", value: "TEXT", help: "purpose of the rule" },
+    description: stringOption("TEXT", "purpose of the rule"),
     disabled: { type: "boolean", help: "keep the rule without applying it" },
-    "expect-version": {
-      type: "string",
-      value: "N",
-      help: "fail with exit code 4 unless the rule has this version (see list --json); 0 means that the rule must not exist",
-    },
+    "expect-version": stringOption(
+      "N",
+      "fail with exit code 4 unless the rule has this version (see list --json); 0 means that the rule must not exist",
+    ),
     ...changeOptions,
   },
   examples: [

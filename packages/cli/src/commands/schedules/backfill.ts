@@ -1,7 +1,7 @@
 import { countNoun } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { changeOptions, defineCommand, type Command } from "../../command.ts";
+import { changeOptions, type Command, defineCommand, stringOption } from "../../command.ts";
 import { readInstant } from "../../invocations/filter-options.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { NAME_ARGUMENT, readOverlap, scheduleOptions } from "./schedule-options.ts";
@@ -12,16 +12,11 @@ export const backfill: Command = defineCommand({
     "Those that already ran are skipped. If the history does not show whether an occurrence ran, the command fails and starts nothing.",
   args: [NAME_ARGUMENT],
   options: {
-    from: {
-      type: "string",
-      value: "TIME",
-      help: "start of the range: a time, a date in the schedule's time zone, or a duration ago, e.g. 3d",
-    },
-    to: {
-      type: "string",
-      value: "TIME",
-      help: "end of the range; a date includes that whole day; default now",
-    },
+    from: stringOption(
+      "TIME",
+      "start of the range: a time, a date in the schedule's time zone, or a duration ago, e.g. 3d",
+    ),
+    to: stringOption("TIME", "end of the range; a date includes that whole day; default now"),
     again: { type: "boolean", help: "also run occurrences that already ran, except retained workflow runs" },
     "include-unknown": { type: "boolean", help: "also run occurrences that may already have run" },
     overlap: {

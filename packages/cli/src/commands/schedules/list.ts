@@ -7,21 +7,21 @@ import {
   type ScheduleInfo,
 } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn } from "../../output/output.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { readChoice, readCount } from "../../shared/read-option.ts";
+import { fetchPages } from "../../shared/show-rows.ts";
 
 const LIMIT_DEFAULT = 100;
-const PAGE_MAX = 1_000;
 
 export const list: Command = defineCommand({
   description: "Schedules declared in code are listed first. Each group is sorted by name.",
   args: [{ name: "prefix", help: "name prefix", optional: true }],
   options: {
-    service: { type: "string", value: "NAME", help: "filter by target service" },
-    scope: { type: "string", value: "SCOPE", help: "filter by scope" },
+    service: stringOption("NAME", "filter by target service"),
+    scope: stringOption("SCOPE", "filter by scope"),
     status: { type: "string", value: "STATUS", help: SCHEDULE_STATUSES.join(", ") },
     missed: { type: "boolean", help: "only schedules that have missed an occurrence" },
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
@@ -42,18 +42,7 @@ export const list: Command = defineCommand({
       ...(status === undefined ? {} : { status: readChoice(SCHEDULE_STATUSES, status, "--status") }),
       ...(missed ? { missed } : {}),
     };
-    const items: ScheduleInfo[] = [];
-    let cursor: string | undefined;
-    do {
-      const place = cursor === undefined ? {} : { cursor };
-      const page = await schedules.list({
-        ...filter,
-        ...place,
-        limit: Math.min(limit - items.length, PAGE_MAX),
-      });
-      items.push(...page.items);
-      cursor = page.nextCursor;
-    } while (cursor !== undefined && items.length < limit);
+    const { items, hasMore } = await fetchPages(limit, (page) => schedules.list({ ...filter, ...page }));
     if (out.isJson) return items.forEach((info) => out.jsonLine(info));
     const columns: ReadonlyArray<ItemColumn<ScheduleInfo>> = [
       ["NAME", ({ name }) => name],
@@ -78,6 +67,6 @@ export const list: Command = defineCommand({
       out.warnings([
         `Check the timing of ${warned.join(", ")}. For details, run: holdfast schedules describe NAME`,
       ]);
-    if (cursor !== undefined) out.note("More schedules are available. Use --limit N to show more.");
+    if (hasMore) out.note("More schedules are available. Use --limit N to show more.");
   },
 });

@@ -1,7 +1,7 @@
 /** The options that `create` and `update` share. The server checks their values. */
 import { OVERLAP_POLICIES, type Overlap, type ScheduleOptions } from "@holdfast/protocol";
 
-import type { ArgumentSpec, OptionSpecs, OptionValues } from "../../command.ts";
+import { type ArgumentSpec, type OptionSpecs, type OptionValues, stringOption } from "../../command.ts";
 import { readChoice } from "../../shared/read-option.ts";
 
 export const NAME_ARGUMENT: ArgumentSpec = {
@@ -16,30 +16,24 @@ export const scheduleOptions = {
     multiple: true,
     help: 'cron expression with an optional leading seconds field, e.g. "0 2 * * MON-FRI"',
   },
-  every: { type: "string", value: "DURATION", help: "fixed interval instead of --cron, e.g. 90s or 15m" },
-  zone: { type: "string", value: "ZONE", help: "time zone for --cron, e.g. Europe/Berlin; default UTC" },
-  start: { type: "string", value: "TIME", help: "start time of the schedule; intervals are counted from it" },
-  end: { type: "string", value: "TIME", help: "end time of the schedule, e.g. 2030-01-31T08:00:00Z" },
-  jitter: { type: "string", value: "DURATION", help: "delay each run by a random duration up to this value" },
-  overlap: {
-    type: "string",
-    value: "RULE",
-    help: `what to do if an earlier run is still in progress: ${OVERLAP_POLICIES.join(", ")}; default skip`,
-  },
-  "catch-up": {
-    type: "string",
-    value: "DURATION",
-    help: "how late an occurrence may still run; by default one minute, but the most recent occurrence always runs",
-  },
+  every: stringOption("DURATION", "fixed interval instead of --cron, e.g. 90s or 15m"),
+  zone: stringOption("ZONE", "time zone for --cron, e.g. Europe/Berlin; default UTC"),
+  start: stringOption("TIME", "start time of the schedule; intervals are counted from it"),
+  end: stringOption("TIME", "end time of the schedule, e.g. 2030-01-31T08:00:00Z"),
+  jitter: stringOption("DURATION", "delay each run by a random duration up to this value"),
+  overlap: stringOption(
+    "RULE",
+    `what to do if an earlier run is still in progress: ${OVERLAP_POLICIES.join(", ")}; default skip`,
+  ),
+  "catch-up": stringOption(
+    "DURATION",
+    "how late an occurrence may still run; by default one minute, but the most recent occurrence always runs",
+  ),
   "pause-on-failure": { type: "boolean", help: "pause the schedule when a run fails" },
-  key: {
-    type: "string",
-    value: "KEY",
-    help: "object key, or the key prefix for workflow runs",
-  },
-  scope: { type: "string", value: "SCOPE", help: "scope of the runs, e.g. a tenant" },
-  "limit-key": { type: "string", value: "KEY", help: "limit key within the scope: a or a/b" },
-  description: { type: "string", value: "TEXT", help: "purpose of the schedule" },
+  key: stringOption("KEY", "object key, or the key prefix for workflow runs"),
+  scope: stringOption("SCOPE", "scope of the runs, e.g. a tenant"),
+  "limit-key": stringOption("KEY", "limit key within the scope: a or a/b"),
+  description: stringOption("TEXT", "purpose of the schedule"),
 } as const satisfies OptionSpecs;
 
 /** Returns only the options that were given on the command line. */

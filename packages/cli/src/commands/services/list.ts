@@ -20,7 +20,7 @@ export const list: Command = defineCommand({
       ["DEPLOYMENT", ({ deployment }) => deployment],
       ["HANDLERS", ({ handlers }) => handlers.map(({ name }) => name).join(", "), "shrinks"],
     ];
-    out.result(services, () => out.list(services, columns, none));
+    out.listResult(services, columns, none);
     if (out.isJson) return;
     for (const rule of (await admin.health()).pauses ?? []) out.note(formatLine(formatPause(rule)));
   },

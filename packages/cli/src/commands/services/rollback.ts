@@ -11,7 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
+import { changeOptions, type Command, confirmOption, defineCommand, stringOption } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { actionOptions, readActionFields } from "../../invocations/action-options.ts";
 import { showBulkDetails, runBulk, type BulkReport } from "../../invocations/bulk-run.ts";
@@ -36,7 +36,7 @@ export const rollBack: Command = defineCommand({
     "rollback moves only the remaining invocations. To go further back, or forward again, use --to.",
   args: [{ name: "service", help: "name of the service" }],
   options: {
-    to: { type: "string", value: "RELEASE", help: "name or ID of a release, or ID of a deployment" },
+    to: stringOption("RELEASE", "name or ID of a release, or ID of a deployment"),
     breaking: {
       type: "boolean",
       help: "with --yes, allow removing handlers that exist only in the newer deployment",

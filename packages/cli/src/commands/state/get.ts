@@ -1,11 +1,11 @@
-import { formatLine, stringifyExactJson, type StateInfo } from "@holdfast/protocol";
+import { formatLine, type StateInfo, stringifyExactJson, truncateText } from "@holdfast/protocol";
 
 import { CliError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
+import type { Output } from "../../output/output.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts";
-import { showStateEntries } from "../../shared/state-view.ts";
 
 export const get: Command = defineCommand({
   args: [
@@ -64,4 +64,16 @@ function missingEntryError(address: string, name: string, { entries, lists = [] 
     meant: { word: name, candidates: names },
     hint: available.join(" ") || "The key has no state.",
   });
+}
+
+/** The maximum length of a value in the table. `state get OBJECT NAME` and --json print values in full. */
+const VALUE_LENGTH_MAX = 20_000;
+
+/** Prints a table of entries, with each value on one line. */
+function showStateEntries(entries: Readonly<Record<string, unknown>>, out: Output): void {
+  const rows = Object.entries(entries).map(([name, value]) => [
+    name,
+    truncateText(JSON.stringify(value), VALUE_LENGTH_MAX),
+  ]);
+  out.table([{ title: "NAME" }, { title: "VALUE", shrinks: true }], rows);
 }

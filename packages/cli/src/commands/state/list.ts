@@ -1,6 +1,6 @@
 import type { ObjectInfo, ObjectList, StateKeyInfo } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
 import { connectClient } from "../../shared/connect-client.ts";
@@ -28,7 +28,7 @@ export const list: Command = defineCommand({
     },
   ],
   options: {
-    prefix: { type: "string", value: "TEXT", help: "only keys with this prefix, longest queue first" },
+    prefix: stringOption("TEXT", "only keys with this prefix, longest queue first"),
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
     all: { type: "boolean", short: "a", help: "show all keys" },
     ...connectionOptions,

@@ -1,6 +1,6 @@
 import { formatLine } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { relativeTime } from "../../output/format-time.ts";
 import { showBlockers } from "../../shared/blocker-view.ts";
 import { connectClient } from "../../shared/connect-client.ts";
@@ -9,7 +9,7 @@ import { OBJECT_HELP, parseObjectAddress } from "../../shared/object-address.ts"
 export const queue: Command = defineCommand({
   args: [{ name: "object", help: OBJECT_HELP }],
   options: {
-    scope: { type: "string", value: "SCOPE", help: "scope of the key" },
+    scope: stringOption("SCOPE", "scope of the key"),
     ...connectionOptions,
   },
   examples: [

@@ -1,7 +1,7 @@
 import { countNoun, formatBytes, type StreamName } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../../cli-error.ts";
-import { changeOptions, confirmOption, defineCommand, type Command } from "../../command.ts";
+import { changeOptions, type Command, confirmOption, defineCommand, stringOption } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 
@@ -10,8 +10,8 @@ export const remove: Command = defineCommand({
     "Deletes all items of the streams. Items that an in-flight invocation writes afterward are kept.",
   args: [{ name: "name", help: "names of the streams", optional: true, many: true }],
   options: {
-    prefix: { type: "string", value: "TEXT", help: "delete all streams whose name has this prefix" },
-    scope: { type: "string", value: "SCOPE", help: "scope of the streams; default no scope" },
+    prefix: stringOption("TEXT", "delete all streams whose name has this prefix"),
+    scope: stringOption("SCOPE", "scope of the streams; default no scope"),
     "all-scopes": { type: "boolean", help: "with --prefix, delete the matching streams of every scope" },
     ...confirmOption,
     ...changeOptions,

@@ -1,6 +1,6 @@
 import { formatDuration, formatBytes, type StreamInfo } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn } from "../../output/output.ts";
 import { connectClient } from "../../shared/connect-client.ts";
@@ -9,8 +9,8 @@ import { limitOptions, showRows } from "../../shared/show-rows.ts";
 export const list: Command = defineCommand({
   args: [],
   options: {
-    prefix: { type: "string", value: "TEXT", help: "only streams whose name has this prefix" },
-    scope: { type: "string", value: "SCOPE", help: "only streams in this scope; default all scopes" },
+    prefix: stringOption("TEXT", "only streams whose name has this prefix"),
+    scope: stringOption("SCOPE", "only streams in this scope; default all scopes"),
     ...limitOptions,
     ...connectionOptions,
   },

@@ -1,7 +1,7 @@
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import { countNoun, stringifyExactJson, type StreamEvent } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { readFlowControl } from "../../handler-calls/call-options.ts";
 import { resolveInvocationId } from "../../invocations/selection.ts";
 import type { Output } from "../../output/output.ts";
@@ -12,14 +12,10 @@ export const read: Command = defineCommand({
     "Prints the retained items, one per line, and then new items until Ctrl-C. With --json, prints every event of the stream.",
   args: [{ name: "name", help: "name of the stream" }],
   options: {
-    invocation: {
-      type: "string",
-      value: "ID",
-      help: "only the items of this invocation; exit when it completes",
-    },
+    invocation: stringOption("ID", "only the items of this invocation; exit when it completes"),
     new: { type: "boolean", help: "skip the items that were already written" },
-    after: { type: "string", value: "ID", help: "resume after the stream event with this ID" },
-    scope: { type: "string", value: "SCOPE", help: "scope of the stream" },
+    after: stringOption("ID", "resume after the stream event with this ID"),
+    scope: stringOption("SCOPE", "scope of the stream"),
     ...connectionOptions,
   },
   examples: [
