@@ -28,10 +28,10 @@ export { Dialog, DismissButton } from "./components/dialog.tsx";
 export { EmptyState } from "./components/empty-state.tsx";
 export { DetailList, type DetailRow } from "./components/detail-list.tsx";
 export { fieldValue } from "./components/form-field.ts";
-export { Form, VERBATIM_TEXT } from "./components/form.tsx";
+export { Form, TextInput, VERBATIM_TEXT } from "./components/form.tsx";
 export { Icon } from "./components/icon.tsx";
 export { isComposing } from "./components/input-events.ts";
-export { UserText } from "./components/user-text.tsx";
+export { TextLink, UserText } from "./components/user-text.tsx";
 export { ConfirmDialog } from "./components/confirm-dialog.tsx";
 export { REASON_FIELD, ReasonField } from "./components/reason-field.tsx";
 export { Section } from "./components/section.tsx";
@@ -46,7 +46,12 @@ export {
   type TimelineSpan,
 } from "./charts/timeline.tsx";
 export { useConfirmation } from "./components/use-confirmation.tsx";
-export type { NavigationCount, NavigationEntry } from "./layout/navigation.tsx";
+export {
+  renderPage,
+  type NavigationCount,
+  type NavigationEntry,
+  type PageEntry,
+} from "./layout/navigation.tsx";
 export { goTo, linkTo, parseRoute, toQueryString, useRoute, type Route } from "./browser/route.ts";
 export { BASE_URL, defineSession } from "./browser/session.ts";
 export { PageLayout, type PageCommand, type PageLayoutProps } from "./layout/page-layout.tsx";

@@ -7,13 +7,13 @@ import {
   EmptyState,
   linkTo,
   type NavigationCount,
+  renderPage,
   type Route,
   SignIn,
   useRoute,
-  UserText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 
 import { Page } from "../components/page.tsx";
 import { IncidentsChangeContext } from "../incidents/use-incidents.ts";
@@ -24,11 +24,10 @@ import {
   createAdminClient,
   IdentityProvider,
   isUnauthorized,
-  SessionProvider,
-  storedToken,
-  storeToken,
-  useSession,
   type Session,
+  SessionProvider,
+  useSession,
+  useToken,
 } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { PAGES } from "./page-table.tsx";
@@ -38,33 +37,20 @@ const HEALTH_MS = 5_000;
 const IDENTITY_MS = 60_000;
 
 export function ConsoleApp(): JSX.Element {
-  const [token, setToken] = useState(storedToken);
-  const [isRefused, setIsRefused] = useState(false);
+  const { token, isSignedOut, signIn, signOut } = useToken();
   const session = useMemo<Session>(() => {
     const admin = createAdminClient(token);
-    return {
-      admin,
-      live: new LiveUpdates(admin),
-      hasToken: token !== undefined,
-      end: () => {
-        storeToken(undefined);
-        setIsRefused(true);
-      },
-    };
+    return { admin, live: new LiveUpdates(admin), hasToken: token !== undefined, end: signOut };
   }, [token]);
-  if (isRefused) {
-    const enter = (provided: string): void => {
-      storeToken(provided);
-      setToken(provided);
-      setIsRefused(false);
-    };
+  if (isSignedOut) {
     return (
       <SignIn
         logo="anchor"
         heading="Sign in to Holdfast"
         label="Admin token"
-        check={checkToken}
-        onToken={enter}
+        check={(input) => createAdminClient(input).whoami()}
+        isUnauthorized={isUnauthorized}
+        onToken={signIn}
       >
         Enter a token that is configured in the server's <code>admin.token</code> or <code>admin.tokens</code>{" "}
         setting.
@@ -78,16 +64,6 @@ export function ConsoleApp(): JSX.Element {
   );
 }
 
-async function checkToken(token: string): Promise<boolean> {
-  try {
-    await createAdminClient(token).whoami();
-    return true;
-  } catch (error) {
-    if (isUnauthorized(error)) return false;
-    throw error;
-  }
-}
-
 function Frame(): JSX.Element {
   const { admin, hasToken, end } = useSession();
   const route = useRoute();
@@ -95,38 +71,22 @@ function Frame(): JSX.Element {
   const { value: identity } = useFetch(() => admin.whoami(), [], IDENTITY_MS);
   const counts = navigationCounts(useFetch(() => admin.counts(), [], HEALTH_MS).value, health.value);
   const pages = PAGES.map((page) => ({ ...page, count: counts[page.section] }));
-  const account = hasToken && (
-    <>
-      {identity !== undefined && (
-        <span class="who">
-          {identity.name !== undefined && (
-            <>
-              <UserText>{identity.name}</UserText>,{" "}
-            </>
-          )}
-          {identity.role}
-        </span>
-      )}
-      <button class="plain" onClick={end}>
-        Sign out
-      </button>
-    </>
-  );
   return (
     <IdentityProvider value={identity}>
       <AppShell
         name="Holdfast"
-        place={route}
+        route={route}
         logo="anchor"
         pages={pages}
         search={consoleSearch(admin)}
         status={<ServerStatus health={health} />}
-        account={account}
+        user={identity}
+        onSignOut={hasToken ? end : undefined}
       >
         <ServerProblems health={health} />
-        <RemediationProvider onChange={health.askAgain}>
-          <IncidentsChangeContext.Provider value={health.askAgain}>
-            <CurrentPage place={route} key={route.path.join("/")} />
+        <RemediationProvider onChange={health.refetch}>
+          <IncidentsChangeContext.Provider value={health.refetch}>
+            <CurrentPage route={route} key={route.path.join("/")} />
           </IncidentsChangeContext.Provider>
         </RemediationProvider>
       </AppShell>
@@ -134,10 +94,9 @@ function Frame(): JSX.Element {
   );
 }
 
-function CurrentPage({ place: { path, query } }: { readonly place: Route }): JSX.Element {
-  const [section = "", ...rest] = path;
-  const shown = PAGES.find((page) => page.section === section)?.show(rest, query);
-  if (shown !== undefined) return shown;
+function CurrentPage({ route }: { readonly route: Route }): JSX.Element {
+  const page = renderPage(PAGES, route);
+  if (page !== undefined) return page;
   return (
     <Page title="Page not found">
       <EmptyState icon="search" title="The console has no page at this address">

@@ -1,6 +1,5 @@
 /** The pages of the console. Each page has a directory and an entry in this file. */
-import type { NavigationEntry, Route } from "@holdfast/ui";
-import type { JSX } from "preact";
+import type { PageEntry } from "@holdfast/ui";
 
 import { AuditPage } from "../audit/audit-page.tsx";
 import { ComparePage } from "../compare/compare-page.tsx";
@@ -26,37 +25,31 @@ import { ServicePage } from "../services/service-page.tsx";
 import { ServicesPage } from "../services/services-page.tsx";
 import { SqlPage } from "../sql/sql-page.tsx";
 
-type PageInfo = NavigationEntry & {
-  /** Renders the page, or returns undefined if there is no such page. `rest` holds the URL segments after the section. */
-  readonly show: (rest: readonly string[], query: Route["query"]) => JSX.Element | undefined;
-};
-
 /** All pages, in navigation order. */
-export const PAGES: readonly PageInfo[] = [
+export const PAGES: readonly PageEntry[] = [
   {
     name: "Overview",
     icon: "dashboard",
     group: "Monitor",
     section: "",
-    show: (_rest, query) => <Overview query={query} />,
+    show: (query) => <Overview query={query} />,
   },
   {
     name: "Incidents",
     icon: "siren",
     group: "Monitor",
     section: "incidents",
-    show: ([id, ...rest], query) => {
-      if (rest.length > 0) return undefined;
-      return id === undefined ? <IncidentsPage /> : <IncidentPage id={id} query={query} />;
-    },
+    depth: 1,
+    show: (query, id) => (id === undefined ? <IncidentsPage /> : <IncidentPage id={id} query={query} />),
   },
   {
     name: "Invocations",
     icon: "activity",
     group: "Monitor",
     section: "invocations",
-    show: ([id, view, other, ...rest], query) => {
-      if (id !== undefined && view === "compare" && rest.length === 0)
+    depth: 3,
+    show: (query, id, view, other) => {
+      if (id !== undefined && view === "compare")
         return <ComparePage id={id} other={other} isWhole={query["all"] !== undefined} />;
       if (view !== undefined) return undefined;
       return id === undefined ? <InvocationList query={query} /> : <InvocationPage id={id} query={query} />;
@@ -67,32 +60,31 @@ export const PAGES: readonly PageInfo[] = [
     icon: "cross",
     group: "Monitor",
     section: "failures",
-    show: ({ length }, query) => (length === 0 ? <FailuresPage query={query} /> : undefined),
+    show: (query) => <FailuresPage query={query} />,
   },
   {
     name: "Promises",
     icon: "approval",
     group: "Monitor",
     section: "decisions",
-    show: ({ length }) => (length === 0 ? <DecisionsPage /> : undefined),
+    show: () => <DecisionsPage />,
   },
   {
     name: "Services",
     icon: "boxes",
     group: "Application",
     section: "services",
-    show: ([name, ...rest], query) => {
-      if (rest.length > 0) return undefined;
-      return name === undefined ? <ServicesPage query={query} /> : <ServicePage name={name} query={query} />;
-    },
+    depth: 1,
+    show: (query, name) =>
+      name === undefined ? <ServicesPage query={query} /> : <ServicePage name={name} query={query} />,
   },
   {
     name: "Objects",
     icon: "box",
     group: "Application",
     section: "objects",
-    show: ([service, name, ...rest], query) => {
-      if (rest.length > 0) return undefined;
+    depth: 2,
+    show: (query, service, name) => {
       if (service === undefined) return <ObjectsPage query={query} />;
       return name === undefined ? undefined : (
         <ObjectPage service={service} name={name} scope={query["scope"]} query={query} />
@@ -104,68 +96,65 @@ export const PAGES: readonly PageInfo[] = [
     icon: "calendar",
     group: "Application",
     section: "schedules",
-    show: ([name, ...rest], query) => {
-      if (rest.length > 0) return undefined;
-      return name === undefined ? <SchedulesPage query={query} /> : <SchedulePage name={name} />;
-    },
+    depth: 1,
+    show: (query, name) =>
+      name === undefined ? <SchedulesPage query={query} /> : <SchedulePage name={name} />,
   },
   {
     name: "Limits",
     icon: "gauge",
     group: "Application",
     section: "limits",
-    show: ({ length }) => (length === 0 ? <LimitsPage /> : undefined),
+    show: () => <LimitsPage />,
   },
   {
     name: "Events",
     icon: "bell",
     group: "Data",
     section: "events",
-    show: ({ length }, query) => (length === 0 ? <EventsPage query={query} /> : undefined),
+    show: (query) => <EventsPage query={query} />,
   },
   {
     name: "Streams",
     icon: "logs",
     group: "Data",
     section: "streams",
-    show: ({ length }, query) => (length === 0 ? <StreamsPage query={query} /> : undefined),
+    show: (query) => <StreamsPage query={query} />,
   },
   {
     name: "Lists",
     icon: "queue",
     group: "Data",
     section: "lists",
-    show: ({ length }, query) => (length === 0 ? <ListsPage query={query} /> : undefined),
+    show: (query) => <ListsPage query={query} />,
   },
   {
     name: "SQL",
     icon: "database",
     group: "Server",
     section: "sql",
-    show: ({ length }, query) => (length === 0 ? <SqlPage query={query} /> : undefined),
+    show: (query) => <SqlPage query={query} />,
   },
   {
     name: "Bulk actions",
     icon: "checklist",
     group: "Server",
     section: "jobs",
-    show: ([id, ...rest]) => {
-      if (rest.length > 0) return undefined;
-      return id === undefined ? <JobsPage /> : <JobPage id={id} />;
-    },
+    depth: 1,
+    show: (_query, id) => (id === undefined ? <JobsPage /> : <JobPage id={id} />),
   },
   {
     name: "Audit log",
     icon: "audit",
     group: "Server",
     section: "audit",
-    show: ({ length }, query) => (length === 0 ? <AuditPage query={query} /> : undefined),
+    show: (query) => <AuditPage query={query} />,
   },
   {
     name: "Health",
     icon: "heart",
     group: "Server",
     section: "health",
-    show: ({ length }, query) => (length === 0 ? <HealthPage query={query} /> : undefined),
+    show: (query) => <HealthPage query={query} />,
   },
 ];

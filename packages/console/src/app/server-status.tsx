@@ -35,7 +35,7 @@ function mainStatus({ status, problems, incidents }: HealthInfo): BadgeState & {
 }
 
 export function ServerProblems({ health }: HealthProps): JSX.Element {
-  const { value, error, at, askAgain } = health;
+  const { value, error, at, refetch } = health;
   return (
     <div class="problems" role="status">
       {error !== undefined && (
@@ -46,7 +46,7 @@ export function ServerProblems({ health }: HealthProps): JSX.Element {
               ? `The server has been unreachable since ${formatTime(at, Date.now())}. This page may be out of date.`
               : errorText(error)}
           </span>
-          <button onClick={askAgain}>Reconnect</button>
+          <button onClick={refetch}>Reconnect</button>
         </p>
       )}
       {value?.pauses?.map((rule) => (
@@ -54,7 +54,7 @@ export function ServerProblems({ health }: HealthProps): JSX.Element {
           <StatusIcon mark="pause" />
           <span>{formatLine(formatPause(rule))}</span>
           <a href={linkTo(["limits"])}>View limits</a>
-          <ResumeButton rule={rule} onDone={askAgain} />
+          <ResumeButton rule={rule} onDone={refetch} />
         </p>
       ))}
       {value?.problems.map(({ code, message, deployment }) => (

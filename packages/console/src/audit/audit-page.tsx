@@ -7,11 +7,13 @@ import {
   errorText,
   fieldValue,
   Form,
+  formatCount,
   goTo,
   linkTo,
-  UserText,
+  type Route,
+  TextLink,
   toQueryString,
-  formatCount,
+  UserText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -19,8 +21,6 @@ import { Timestamp } from "../components/inline-labels.tsx";
 import { Page } from "../components/page.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-
-// The filters of the audit page, as stored in the URL.
 
 type AuditQuery = {
   readonly name?: string;
@@ -37,20 +37,11 @@ const AUDIT_PERIODS = [
   { value: "7d", text: "Last 7 days", ms: 7 * DAY },
 ] as const;
 
-function readAuditQuery({
-  name,
-  action,
-  contains,
-  since,
-  cursor,
-}: Readonly<Record<string, string>>): AuditQuery & { readonly cursor?: string } {
-  return {
-    ...(name === undefined ? {} : { name }),
-    ...(action === undefined ? {} : { action }),
-    ...(contains === undefined ? {} : { contains }),
-    ...(AUDIT_PERIODS.some(({ value }) => value === since) && since !== undefined ? { since } : {}),
-    ...(cursor === undefined ? {} : { cursor }),
-  };
+function readAuditQuery(query: Route["query"]): AuditQuery & { readonly cursor?: string } {
+  const { name, action, contains, cursor } = query;
+  const since = AUDIT_PERIODS.find(({ value }) => value === query["since"])?.value;
+  const entries = Object.entries({ name, action, contains, since, cursor });
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
 /** Returns the arguments of the equivalent `holdfast` command. */
@@ -72,22 +63,19 @@ export function AuditPage({ query }: { readonly query: Readonly<Record<string, s
   const requested = readAuditQuery(query);
   const { cursor, ...chosen } = requested;
   const filter = (now: number): AuditFilter => toFilter(chosen, now);
-  const {
-    value,
-    error,
-    at = 0,
-  } = useFetch(
+  const response = useFetch(
     () => admin.audit({ ...filter(Date.now()), ...(cursor === undefined ? {} : { cursor }) }),
     [JSON.stringify(requested)],
     EVERY_MS,
   );
+  const { value, error, at = 0 } = response;
   const isFiltered = Object.keys(chosen).length > 0;
-  const same = {
+  const commands = {
     cli: auditCliArgs(chosen),
     path: `/audit${toQueryString({ ...filter(at) })}`,
   };
   return (
-    <Page title="Audit log" summary={summarize(value, isFiltered, cursor)} same={same}>
+    <Page title="Audit log" summary={summarize(value, isFiltered, cursor)} commands={commands}>
       <Filters key={JSON.stringify(chosen)} chosen={chosen} />
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       {value?.items.length === 0 && (
@@ -170,6 +158,7 @@ export function AuditEntries({ entries, now }: EntriesProps): JSX.Element {
 
 function Entry({ entry, now }: { readonly entry: AuditEntry; readonly now: number }): JSX.Element {
   const { at, name, role, from, action, target, detail, value, invocationId, jobId, outcome, reason } = entry;
+  const unnamedActor = from === undefined ? "The server" : "An anonymous user";
   const link =
     invocationId !== undefined
       ? ["invocations", invocationId]
@@ -182,23 +171,9 @@ function Entry({ entry, now }: { readonly entry: AuditEntry; readonly now: numbe
         <Timestamp at={at} now={now} />
       </span>
       <span>
-        <strong>
-          {name === undefined ? (
-            from === undefined ? (
-              "The server"
-            ) : (
-              "An anonymous user"
-            )
-          ) : (
-            <UserText>{name}</UserText>
-          )}
-        </strong>{" "}
+        <strong>{name === undefined ? unnamedActor : <UserText>{name}</UserText>}</strong>{" "}
         {auditActionText(action)}{" "}
-        {link === undefined ? (
-          <UserText>{target}</UserText>
-        ) : (
-          <a href={linkTo(link)}>{<UserText>{target}</UserText>}</a>
-        )}
+        {link === undefined ? <UserText>{target}</UserText> : <TextLink href={linkTo(link)} text={target} />}
         {(detail ?? value) !== undefined && (
           <UserText>{`: ${[detail, value].filter((text) => text !== undefined).join(": ")}`}</UserText>
         )}

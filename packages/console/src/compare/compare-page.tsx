@@ -22,7 +22,7 @@ import { useState } from "preact/hooks";
 
 import { DeploymentName } from "../components/deployment-name.tsx";
 import { FailureText } from "../components/failure-text.tsx";
-import { Timestamp, TargetLabel } from "../components/inline-labels.tsx";
+import { InvocationLink, TargetLabel, Timestamp } from "../components/inline-labels.tsx";
 import { invocationState } from "../components/invocation-state.ts";
 import { Page, placeholderPage } from "../components/page.tsx";
 import { statusText } from "../components/status-text.ts";
@@ -44,6 +44,7 @@ export function ComparePage({ id, other, isWhole }: ComparePageProps): JSX.Eleme
 }
 
 const CRUMBS = [{ name: "Invocations", href: linkTo(["invocations"]) }];
+const PLACEHOLDER = { title: "Compare runs", crumbs: CRUMBS, failed: "Could not load the invocation" };
 const OFFERED = 20;
 
 /**
@@ -62,19 +63,14 @@ function RunPicker({ id }: { readonly id: string }): JSX.Element {
     return { own, offered: [...related.filter((each) => each !== undefined), ...others] };
   }, [id]);
   const { value, at = 0 } = response;
-  if (value === undefined)
-    return placeholderPage(response, {
-      title: "Compare runs",
-      crumbs: CRUMBS,
-      failed: "Could not load the invocation",
-    });
+  if (value === undefined) return placeholderPage(response, PLACEHOLDER);
   const { own, offered } = value;
   return (
     <Page
       title="Compare runs"
       crumbs={CRUMBS}
       summary={offered.length === 0 ? "No other runs to compare with" : "Select a run to compare with"}
-      same={{
+      commands={{
         cli: ["invocations", "list", "--service", own.service, "--handler", own.handler],
         path: `/invocations${toQueryString({ service: own.service, handler: own.handler })}`,
       }}
@@ -106,10 +102,7 @@ function relationText(own: InvocationDetail, { id }: InvocationSummary): string 
 function Title({ of }: { readonly of: InvocationSummary }): JSX.Element {
   return (
     <p class="lead">
-      <TargetLabel of={of} />{" "}
-      <a href={linkTo(["invocations", of.id])}>
-        <code>{of.id}</code>
-      </a>
+      <TargetLabel of={of} /> <InvocationLink id={of.id} />
     </p>
   );
 }
@@ -130,12 +123,7 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
   );
   const { value, at = 0 } = response;
   const [first, second] = value?.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt)) ?? [];
-  if (first === undefined || second === undefined)
-    return placeholderPage(response, {
-      title: "Compare runs",
-      crumbs: CRUMBS,
-      failed: "Could not load the invocation",
-    });
+  if (first === undefined || second === undefined) return placeholderPage(response, PLACEHOLDER);
   const steps = compareRuns(first, second);
   const different = steps.filter(({ differences }) => differences.length > 0);
   const visible = isWhole ? steps : different;
@@ -145,7 +133,7 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
       title="Compare runs"
       crumbs={CRUMBS}
       summary={<bdi>{summarize(different)}</bdi>}
-      same={{
+      commands={{
         cli: ["invocations", "compare", first.id, second.id, ...all],
         path: `/invocations/${second.id}`,
       }}

@@ -1,6 +1,6 @@
 /** Renders names, ids and times. A name is untrusted text that may contain markup, bidirectional text and control characters. */
 import type { InvocationSummary } from "@holdfast/client";
-import { UserText, formatTime } from "@holdfast/ui";
+import { formatTime, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const PREFIX = "inv_";
@@ -56,5 +56,40 @@ export function ShortId({ id }: { readonly id: string }): JSX.Element {
     <code class="short-id" title={id}>
       {id}
     </code>
+  );
+}
+
+export function ScopeLabel({ scope }: { readonly scope: string | undefined }): JSX.Element | null {
+  return scope === undefined ? null : (
+    <>
+      {" "}
+      in <UserText>{scope}</UserText>
+    </>
+  );
+}
+
+export function InvocationLink({ id }: { readonly id: string }): JSX.Element {
+  return (
+    <a href={linkTo(["invocations", id])}>
+      <code>{id}</code>
+    </a>
+  );
+}
+
+type Rejection = { readonly id: string; readonly message: string };
+
+/** Lists the invocations that a bulk action did not change, each with the reason. */
+export function RejectionList({ items }: { readonly items: readonly Rejection[] }): JSX.Element {
+  return (
+    <ul class="lines">
+      {items.map(({ id, message }) => (
+        <li key={id}>
+          <InvocationLink id={id} />
+          <span class="more">
+            <UserText>{message}</UserText>
+          </span>
+        </li>
+      ))}
+    </ul>
   );
 }

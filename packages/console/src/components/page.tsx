@@ -17,7 +17,7 @@ import type { FetchState } from "../session/use-fetch.ts";
 /** The CLI's default admin URL. */
 const CLI_ADDRESS = "http://localhost:9070";
 
-type Equivalents = {
+export type Equivalents = {
   /** The arguments of the equivalent `holdfast` command. Undefined if there is none. */
   readonly cli: readonly string[] | undefined;
   /** The path and query of the equivalent admin API request. */
@@ -31,13 +31,13 @@ type Equivalents = {
 type PageProps = Omit<PageLayoutProps, "heading" | "commands"> & {
   /** Defaults to the title. */
   readonly heading?: PageLayoutProps["heading"];
-  readonly same?: Equivalents;
+  readonly commands?: Equivalents;
 };
 
-export function Page({ title, heading = title, same, ...rest }: PageProps): JSX.Element {
+export function Page({ title, heading = title, commands, ...rest }: PageProps): JSX.Element {
   const { hasToken } = useSession();
-  const commands = same === undefined ? [] : toCommands(same, hasToken);
-  return <PageLayout title={`${title} · Holdfast`} heading={heading} commands={commands} {...rest} />;
+  const lines = commands === undefined ? [] : toCommands(commands, hasToken);
+  return <PageLayout title={`${title} · Holdfast`} heading={heading} commands={lines} {...rest} />;
 }
 
 type PlaceholderText = Pick<PageProps, "title" | "heading" | "crumbs"> & {

@@ -5,7 +5,7 @@ import {
   type CheckGroup,
   type CheckReport,
 } from "@holdfast/protocol";
-import { linkTo, UserText, MessageText, formatCount, StatusIcon } from "@holdfast/ui";
+import { formatCount, linkTo, MessageText, StatusIcon, TextLink, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const GROUPS_SHOWN = 20;
@@ -59,9 +59,7 @@ function Group({ group }: { readonly group: CheckGroup }): JSX.Element {
         {invocations.slice(0, IDS_SHOWN).map(({ id, key }, index) => (
           <span key={id}>
             {index > 0 && ", "}
-            <a href={linkTo(["invocations", id])}>
-              <UserText>{key ?? id}</UserText>
-            </a>
+            <TextLink href={linkTo(["invocations", id])} text={key ?? id} />
           </span>
         ))}
         {others(count, IDS_SHOWN)}

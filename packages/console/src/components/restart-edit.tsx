@@ -1,7 +1,7 @@
 /** The form for editing the input or a step result in a bulk restart, and the table of steps that would be kept or repeated. */
 import type { BulkRequest } from "@holdfast/client";
 import type { RestartStepCount } from "@holdfast/protocol";
-import { errorText, fieldValue, Form, UserText, formatCount } from "@holdfast/ui";
+import { errorText, fieldValue, Form, formatCount, TextInput, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -45,7 +45,7 @@ export function RestartEditForm({ onTyped, onEdit }: EditFormProps): JSX.Element
         </label>
         <label>
           Step name <span>the restart continues after this step</span>
-          <input name="step" type="text" autocomplete="off" spellcheck={false} />
+          <TextInput name="step" type="text" />
         </label>
         <label>
           New step result <span>as JSON</span>

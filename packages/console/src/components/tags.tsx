@@ -1,6 +1,6 @@
 /** Shows invocation tags, each as a link to the list of all invocations with that tag. */
 import { formatTagFilter, type Tags, type TagValues } from "@holdfast/protocol";
-import { linkTo, UserText, formatCount } from "@holdfast/ui";
+import { formatCount, linkTo, TextLink } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 type TagLinkProps = {
@@ -13,9 +13,10 @@ type TagLinkProps = {
 
 export function TagLink({ name, value, query, others }: TagLinkProps): JSX.Element {
   return (
-    <a href={linkTo(["invocations"], { ...query, tags: formatTagFilter({ ...others, [name]: value }) })}>
-      <UserText>{value}</UserText>
-    </a>
+    <TextLink
+      href={linkTo(["invocations"], { ...query, tags: formatTagFilter({ ...others, [name]: value }) })}
+      text={value}
+    />
   );
 }
 

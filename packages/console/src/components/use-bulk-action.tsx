@@ -10,11 +10,10 @@ import {
   errorText,
   fieldValue,
   Form,
+  formatCount,
   linkTo,
-  UserText,
   REASON_FIELD,
   ReasonField,
-  formatCount,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -22,12 +21,13 @@ import { useState } from "preact/hooks";
 import { useHasRole, useSession, withReason } from "../session/session.ts";
 import { toBulkRequest, type BulkActionSpec } from "./bulk-actions.ts";
 import { narrowToDryRun } from "./dry-run-filter.ts";
+import { RejectionList } from "./inline-labels.tsx";
 import { restartWarnings } from "./job-text.ts";
 import { RestartQuestions, type RestartChoiceProps } from "./restart-choices.tsx";
 import { RestartEditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
 import { ErrorMessage, useAsyncAction } from "./use-async-action.tsx";
 
-const REFUSALS_SHOWN = 10;
+const REJECTIONS_SHOWN = 10;
 
 type Job = {
   readonly offer: BulkActionSpec;
@@ -41,15 +41,15 @@ type Job = {
 type ProgressListener = (progress: BulkProgress) => void;
 
 export type BulkRunner = {
-  /** Starts an action. If `isAsked` is true, first shows the count and waits for confirmation. */
-  readonly begin: (offer: BulkActionSpec, filter: InvocationFilter, isAsked: boolean) => void;
+  /** Starts an action. If `confirms` is true, first shows the count and waits for confirmation. */
+  readonly begin: (offer: BulkActionSpec, filter: InvocationFilter, confirms: boolean) => void;
   readonly isBusy: boolean;
   /** The id of the current action, once the server has accepted it. */
   readonly jobId: string | undefined;
   /** True if the token's role allows bulk actions. */
   readonly isAllowed: boolean;
   /** The confirmation dialog, the progress and the result. */
-  readonly shown: JSX.Element;
+  readonly view: JSX.Element;
 };
 
 /** `defaultReason` is recorded if the operator enters no reason. */
@@ -82,10 +82,10 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkRunne
       setJob((last) => (last?.request === request ? { ...last, plan } : last)),
     );
   };
-  const begin: BulkRunner["begin"] = (offer, filter, isAsked) => {
+  const begin: BulkRunner["begin"] = (offer, filter, confirms) => {
     const request = toBulkRequest(offer, filter);
     setJob({ offer, request });
-    if (!isAsked) return void run({ offer, request });
+    if (!confirms) return void run({ offer, request });
     setIsOpen(true);
     ask(offer, request);
   };
@@ -99,7 +99,7 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkRunne
     isBusy,
     isAllowed,
     jobId: progress?.id,
-    shown: (
+    view: (
       <>
         {isOpen && job !== undefined && (
           <Dialog isFinal aria-labelledby="bulk-question" onClose={leave}>
@@ -291,27 +291,13 @@ function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
 function UnchangedList({ progress }: { readonly progress: BulkProgress }): JSX.Element | null {
   const { dryRun, failedCount, failed, leftOutCount, leftOut } = progress;
   if (failedCount + leftOutCount === 0) return null;
-  const each = [
-    ...failed.map(({ id, message }) => ({ id, why: message })),
-    ...leftOut.map(({ id, reason }) => ({ id, why: reason })),
-  ];
+  const items = [...failed, ...leftOut.map(({ id, reason }) => ({ id, message: reason }))];
   return (
     <details>
       <summary>
         {formatCount(failedCount + leftOutCount)} {dryRun ? "would not be changed" : "not changed"}
       </summary>
-      <ul class="lines">
-        {each.slice(0, REFUSALS_SHOWN).map(({ id, why }) => (
-          <li key={id}>
-            <a href={linkTo(["invocations", id])}>
-              <code>{id}</code>
-            </a>
-            <span class="more">
-              <UserText>{why}</UserText>
-            </span>
-          </li>
-        ))}
-      </ul>
+      <RejectionList items={items.slice(0, REJECTIONS_SHOWN)} />
     </details>
   );
 }

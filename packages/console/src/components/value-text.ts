@@ -1,4 +1,4 @@
-/** Formats JSON values as text. */
+/** Formats values as text. */
 import { stringifyExactJson, type ValuePreview } from "@holdfast/protocol";
 
 /** Longer values are truncated and cannot be edited in the console. */
@@ -16,4 +16,8 @@ export function toValuePreview(text: string): ValuePreview {
     text: text.slice(0, VALUE_LENGTH_MAX),
     ...(isLong ? { truncated: true } : {}),
   };
+}
+
+export function sqlString(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
 }

@@ -43,7 +43,7 @@ export type DataPageSpec<Item> = {
   readonly filters: Readonly<Record<string, string>>;
   /** The same for the filters that are either "true" or absent. */
   readonly switches?: Readonly<Record<string, string>>;
-  readonly cliWords: (filter: Route["query"]) => readonly string[];
+  readonly cliArgs: (filter: Route["query"]) => readonly string[];
   readonly read: (admin: AdminClient, filter: Route["query"]) => Promise<ListPage<Item>>;
   readonly keyOf: (item: Item) => string;
   readonly show: (item: Item, now: number) => ComponentChildren;
@@ -60,7 +60,7 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
     Object.entries(query).filter(([name]) => Object.hasOwn({ ...filters, ...switches }, name)),
   );
   const request = { ...filter, ...(cursor !== undefined && { cursor }) };
-  const { value, error, at, askAgain } = useFetch(
+  const { value, error, at, refetch } = useFetch(
     () => kind.read(admin, request),
     [toQueryString(request)],
     EVERY_MS,
@@ -74,7 +74,7 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
     void perform(async () => {
       setResult("");
       setResult((await change?.perform(withReason(admin, reason))) ?? "");
-      askAgain();
+      refetch();
     });
   return (
     <Page
@@ -84,7 +84,10 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
           ? "Loading…"
           : countNoun(value.items.length, noun) + (isWhole ? "" : " on this page")
       }
-      same={{ cli: [section, "list", ...kind.cliWords(filter)], path: `/${section}${toQueryString(filter)}` }}
+      commands={{
+        cli: [section, "list", ...kind.cliArgs(filter)],
+        path: `/${section}${toQueryString(filter)}`,
+      }}
     >
       <Filters key={toQueryString(filter)} kind={kind} filter={filter} />
       <p role="status">{result}</p>
@@ -107,7 +110,6 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
         <ConfirmDialog
           title={change.title}
           yes={change.button}
-          no="Cancel"
           isFinal
           takesReason
           onYes={confirm}
@@ -190,15 +192,6 @@ function Filters({ kind: { section, filters: labels, switches = {} }, filter }: 
       <button>Filter</button>
       {Object.keys(filter).length > 0 && <a href={linkTo([section])}>Clear filters</a>}
     </Form>
-  );
-}
-
-export function ScopeLabel({ scope }: { readonly scope: string | undefined }): JSX.Element | null {
-  return scope === undefined ? null : (
-    <>
-      {" "}
-      in <UserText>{scope}</UserText>
-    </>
   );
 }
 

@@ -4,11 +4,11 @@ import { countNoun } from "@holdfast/protocol";
 import { UserText, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../components/inline-labels.tsx";
+import { ScopeLabel, Timestamp } from "../components/inline-labels.tsx";
 import { StoredValue } from "../components/stored-value.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { DataPage, ScopeLabel, toCliOptions, type DataChange, type DataPageSpec } from "./data-page.tsx";
+import { DataPage, toCliOptions, type DataChange, type DataPageSpec } from "./data-page.tsx";
 
 const EVENTS: Omit<DataPageSpec<EventInfo>, "changesOf"> = {
   title: "Events",
@@ -18,7 +18,7 @@ const EVENTS: Omit<DataPageSpec<EventInfo>, "changesOf"> = {
   origin: "An event appears here when the server accepts it, and stays until its retention period ends.",
   filters: { name: "Name", key: "Key", id: "ID", scope: "Scope" },
   switches: { missed: "Only missed events" },
-  cliWords: ({ name, missed, ...rest }) => [
+  cliArgs: ({ name, missed, ...rest }) => [
     ...(name === undefined ? [] : [name]),
     ...(missed === "true" ? ["--missed"] : []),
     ...toCliOptions(rest),

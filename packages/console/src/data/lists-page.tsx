@@ -1,14 +1,15 @@
 /** Lists the lists of objects and workflows, shows their newest items, and deletes them. */
 import type { ListInfo } from "@holdfast/client";
 import { countNoun, formatBytes } from "@holdfast/protocol";
-import { errorText, linkTo, UserText, type Route } from "@holdfast/ui";
+import { errorText, linkTo, type Route, TextLink, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { ScopeLabel } from "../components/inline-labels.tsx";
 import { StoredValue } from "../components/stored-value.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { DataPage, ScopeLabel, toCliOptions, type DataPageSpec } from "./data-page.tsx";
+import { DataPage, toCliOptions, type DataPageSpec } from "./data-page.tsx";
 
 const ITEMS_SHOWN = 10;
 
@@ -19,7 +20,7 @@ const LISTS: DataPageSpec<ListInfo> = {
   icon: "queue",
   origin: "A list appears here when a handler of an object or a workflow appends to it.",
   filters: { service: "Service", prefix: "Key prefix", scope: "Scope" },
-  cliWords: ({ service, ...rest }) => [...(service === undefined ? [] : [service]), ...toCliOptions(rest)],
+  cliArgs: ({ service, ...rest }) => [...(service === undefined ? [] : [service]), ...toCliOptions(rest)],
   read: (admin, filter) => admin.lists.list(filter),
   keyOf: ({ service, key, name, scope }) => JSON.stringify([scope, service, key, name]),
   show: (list) => <List list={list} />,
@@ -45,10 +46,7 @@ function List({ list }: { readonly list: ListInfo }): JSX.Element {
       <strong>
         <UserText>{name}</UserText>
       </strong>{" "}
-      of{" "}
-      <a href={linkTo(["objects", service, key], { scope })}>
-        <UserText>{`${service}/${key}`}</UserText>
-      </a>
+      of <TextLink href={linkTo(["objects", service, key], { scope })} text={`${service}/${key}`} />
       <ScopeLabel scope={scope} />
       <span class="more">
         {countNoun(length, "item")}, {formatBytes(bytes)}

@@ -4,8 +4,8 @@ import { countNoun, formatBytes } from "@holdfast/protocol";
 import { UserText, formatElapsed, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../components/inline-labels.tsx";
-import { DataPage, ScopeLabel, toCliOptions, type DataPageSpec } from "./data-page.tsx";
+import { ScopeLabel, Timestamp } from "../components/inline-labels.tsx";
+import { DataPage, toCliOptions, type DataPageSpec } from "./data-page.tsx";
 
 const STREAMS: DataPageSpec<StreamInfo> = {
   title: "Streams",
@@ -14,7 +14,7 @@ const STREAMS: DataPageSpec<StreamInfo> = {
   icon: "logs",
   origin: "A stream appears here when a handler writes to it.",
   filters: { prefix: "Name prefix", scope: "Scope" },
-  cliWords: toCliOptions,
+  cliArgs: toCliOptions,
   read: (admin, filter) => admin.streams.list(filter),
   keyOf: ({ name, scope }) => JSON.stringify([scope, name]),
   show: ({ name, scope, entries, bytes, writers, writtenAt, retentionMs }, now) => (

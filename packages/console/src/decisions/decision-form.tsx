@@ -41,7 +41,7 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
             : "This promise was already resolved or rejected. Its outcome cannot be changed.",
         );
       } catch (error) {
-        if (!value.refuse(error)) throw error;
+        if (!value.showErrors(error)) throw error;
       }
     });
   const confirmValue = async (): Promise<void> => {
@@ -66,7 +66,14 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
         aria-label={`Promise: ${name}`}
       >
         {value.fields}
-        <Buttons isBusy={isBusy} onReject={() => setIsRejecting(true)} />
+        <div class="actions">
+          <button class="main" disabled={isBusy}>
+            Resolve…
+          </button>
+          <button type="button" disabled={isBusy} onClick={() => setIsRejecting(true)}>
+            Reject…
+          </button>
+        </div>
         <ErrorMessage text={problem} />
       </Form>
       {dialog}
@@ -78,25 +85,6 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
         />
       )}
     </>
-  );
-}
-
-function Buttons({
-  isBusy,
-  onReject,
-}: {
-  readonly isBusy: boolean;
-  readonly onReject: () => void;
-}): JSX.Element {
-  return (
-    <div class="actions">
-      <button class="main" disabled={isBusy}>
-        Resolve…
-      </button>
-      <button type="button" disabled={isBusy} onClick={onReject}>
-        Reject…
-      </button>
-    </div>
   );
 }
 
@@ -112,7 +100,6 @@ function Rejection({ subject, onReject, onEnd }: RejectionProps): JSX.Element {
     <ConfirmDialog
       title={`Reject ${subject}?`}
       yes="Reject"
-      no="Cancel"
       isFinal
       isPossible={reason !== ""}
       onYes={() => onReject(reason)}

@@ -22,8 +22,8 @@ export function DecisionsPage(): JSX.Element {
   const { admin } = useSession();
   const [limit, setLimit] = useState(STEP);
   const response = useFetch(() => admin.decisions({ limit }), [limit], EVERY_MS);
-  const { value, at = 0, askAgain } = response;
-  const [message, setSaid] = useState("");
+  const { value, at = 0, refetch } = response;
+  const [message, setMessage] = useState("");
   /**
    * The decisions that the user has expanded. They stay visible even if they are settled elsewhere, because the user may be
    * typing in their forms.
@@ -39,7 +39,7 @@ export function DecisionsPage(): JSX.Element {
     <Page
       title="Promises"
       summary={summarize(items, nextCursor !== undefined, at)}
-      same={{
+      commands={{
         cli: ["promises", "list"],
         path: "/decisions",
         sql: "SELECT service_name, service_key, key FROM sys_promise WHERE NOT completed",
@@ -68,9 +68,9 @@ export function DecisionsPage(): JSX.Element {
               ])
             }
             onDone={(text) => {
-              setSaid(text);
+              setMessage(text);
               setOpened((last) => last.filter((each) => decisionId(each) !== decisionId(decision)));
-              askAgain();
+              refetch();
             }}
           />
         ))}
@@ -103,7 +103,7 @@ type DecisionProps = {
   readonly isGone: boolean;
   readonly now: number;
   readonly onToggle: (isOpen: boolean) => void;
-  readonly onDone: (said: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
 function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): JSX.Element {
@@ -191,7 +191,7 @@ export function InvocationDecisions({
   invocation,
   onDone,
 }: InvocationDecisionsProps): JSX.Element {
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   return (
     <>
       {decisions.map((decision) => (
@@ -203,7 +203,7 @@ export function InvocationDecisions({
             decision={decision}
             workflow={invocation}
             onDone={(text) => {
-              setSaid(text);
+              setMessage(text);
               onDone();
             }}
           />

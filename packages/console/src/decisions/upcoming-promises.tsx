@@ -28,7 +28,7 @@ export function UpcomingPromises({ detail, onDone }: UpcomingProps): JSX.Element
 function UpcomingList({ detail, onDone }: UpcomingProps): JSX.Element {
   const { admin } = useSession();
   const { service, key = "", scope, decisions = [] } = detail;
-  const { value, error, askAgain } = useFetch(async () => {
+  const { value, error, refetch } = useFetch(async () => {
     const [promises, { handlers }] = await Promise.all([
       admin.promises(service, key, scope === undefined ? {} : { scope }),
       admin.services.get(service),
@@ -36,7 +36,7 @@ function UpcomingList({ detail, onDone }: UpcomingProps): JSX.Element {
     return { promises, schemas: handlers.find(({ kind }) => kind === "run")?.promises ?? {} };
   }, [service, key, scope]);
   const [chosen, setChosen] = useState<string>();
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   if (value === undefined) return <p class="lead">{error !== undefined && errorText(error)}</p>;
   const waited = new Set(decisions.map(({ promise }) => promise));
   const open = value.promises.filter(({ name, status }) => status === "pending" && !waited.has(name));
@@ -58,9 +58,9 @@ function UpcomingList({ detail, onDone }: UpcomingProps): JSX.Element {
           decision={{ promise: chosen, schema: value.schemas[chosen] }}
           workflow={detail}
           onDone={(text) => {
-            setSaid(text);
+            setMessage(text);
             setChosen(undefined);
-            askAgain();
+            refetch();
             onDone();
           }}
         />

@@ -20,7 +20,7 @@ import { RestartQuestions } from "../components/restart-choices.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
 
-const LOOK_MS = 300;
+const POLL_MS = 300;
 
 type BulkRetryProps = {
   readonly filter: InvocationFilter;
@@ -34,34 +34,35 @@ export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Elemen
   const mayAct = useHasRole("operator");
   const [isOpen, setIsOpen] = useState(false);
   const [plan, setPlan] = useState<readonly BulkProgress[]>();
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   const [isBusy, setIsBusy] = useState(false);
   const [choices, setChoices] = useState<RestartChoices>({});
   const [previewed, setPreviewed] = useState(choices);
-  const total = plan?.reduce((sum, { done }) => sum + done, 0) ?? 0;
+  const total = sum(plan ?? [], ({ done }) => done);
+  const questions = plan?.[0]?.questions;
 
   const ask = async (chosen: RestartChoices): Promise<void> => {
     setChoices(chosen);
     setPreviewed(chosen);
     setPlan(undefined);
-    setSaid("");
+    setMessage("");
     setIsOpen(true);
     try {
       setPlan(await runEach(admin, bulkRetryActions(filter, chosen), { dryRun: true }));
     } catch (error) {
       setIsOpen(false);
-      setSaid(errorText(error));
+      setMessage(errorText(error));
     }
   };
   const perform = async (): Promise<void> => {
     setIsOpen(false);
     setIsBusy(true);
     try {
-      const onProgress = (done: number): void => setSaid(`${formatCount(done)} of ${formatCount(total)}…`);
+      const onProgress = (done: number): void => setMessage(`${formatCount(done)} of ${formatCount(total)}…`);
       const requests = bulkRetryActions(narrowToDryRun(filter, plan?.[0]), previewed);
-      setSaid(outcomeText(await runEach(admin, requests, { onProgress })));
+      setMessage(outcomeText(await runEach(admin, requests, { onProgress })));
     } catch (error) {
-      setSaid(errorText(error));
+      setMessage(errorText(error));
     } finally {
       setIsBusy(false);
       onDone();
@@ -79,12 +80,7 @@ export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Elemen
       {isOpen && (
         <Dialog isFinal onClose={() => setIsOpen(false)} aria-label="Retry failed invocations">
           <Summary plan={plan} />
-          <RestartQuestions
-            questions={plan?.[0]?.questions}
-            canReread
-            choices={choices}
-            onChange={setChoices}
-          />
+          <RestartQuestions questions={questions} canReread choices={choices} onChange={setChoices} />
           <div class="actions">
             {choices !== previewed && (
               <button class="main" disabled={plan === undefined} onClick={() => void ask(choices)}>
@@ -204,7 +200,7 @@ async function runEach(
     let progress = await invocations.bulk({ ...request, dryRun });
     while (!progress.finished) {
       onProgress?.(sum(ended, ({ done }) => done) + progress.done);
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
       progress = await invocations.bulkProgress(progress.id);
     }
     ended.push(progress);

@@ -19,6 +19,7 @@ import {
 import type { JSX } from "preact";
 
 import { Page, placeholderPage } from "../components/page.tsx";
+import { sqlString } from "../components/value-text.ts";
 import type { ChartSubject } from "../history/traffic-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -37,7 +38,7 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
     [JSON.stringify([subject, range])],
     "last" in range ? EVERY_MS : refreshIntervalMs(range),
   );
-  const { value, at = 0, askAgain } = response;
+  const { value, at = 0, refetch } = response;
   if (value === undefined)
     return placeholderPage(response, { title: "Failures", failed: "Could not load failures" });
   const { items } = value;
@@ -53,7 +54,7 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
       title="Failures"
       summary={summarize(value, started, at)}
       actions={<TimeRangePicker range={range} />}
-      same={{
+      commands={{
         // The command has no option for the end of a range.
         cli: "last" in range ? ["invocations", "failures", ...address, "--after", range.last] : undefined,
         path: `/invocations/failures${toQueryString({ ...subject, after: value.after, until })}`,
@@ -68,13 +69,13 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
         </p>
       )}
       <CountCaveats report={value} now={at} />
-      <Groups title="New since a deployment" groups={started} report={value} now={at} onDone={askAgain} />
+      <Groups title="New since a deployment" groups={started} report={value} now={at} onDone={refetch} />
       <Groups
         title={others.length === items.length ? "Most frequent first" : "Other failures"}
         groups={others}
         report={value}
         now={at}
-        onDone={askAgain}
+        onDone={refetch}
       />
       {items.length === 0 && (
         <EmptyState icon="check" title="No invocation had its latest failure in this time range">
@@ -94,7 +95,7 @@ function timeBounds(range: TimeRange): { readonly after: Date; readonly until?: 
 
 function toSql({ after, until }: FailureReport, subject: ChartSubject): string {
   const only = Object.entries(subject).map(
-    ([name, value]) => ` AND target_${name}_name = '${value.replaceAll("'", "''")}'`,
+    ([name, value]) => ` AND target_${name}_name = ${sqlString(value)}`,
   );
   return (
     "SELECT failure_group, target_service_name, target_handler_name, count(*) AS invocations FROM sys_invocation " +
@@ -126,14 +127,10 @@ function summarize(
   return `${formatCount(groups.length)} of ${all} began after ${services} was deployed (${formatTime(Date.parse(last.at), now)})`;
 }
 
+type CountCaveatsProps = { readonly report: FailureReport; readonly now: number };
+
 /** Explains which failures the counts do not include. */
-function CountCaveats({
-  report,
-  now,
-}: {
-  readonly report: FailureReport;
-  readonly now: number;
-}): JSX.Element | null {
+function CountCaveats({ report, now }: CountCaveatsProps): JSX.Element | null {
   const { completeSince, isOld } = report;
   if (completeSince === undefined && isOld !== true) return null;
   return (

@@ -94,13 +94,8 @@ function read(provided: unknown, root: unknown, depth: number): FormField {
   }
 }
 
-function textField({ maxLength, minLength, pattern, format }: Schema, hint: string): FormField {
-  const limits = {
-    ...(maxLength === undefined ? {} : { maxLength }),
-    ...(minLength === undefined ? {} : { minLength }),
-    ...(pattern === undefined ? {} : { pattern }),
-    ...(format === undefined ? {} : { format }),
-  };
+function textField(limits: TextLimits, hint: string): FormField {
+  const { maxLength, pattern, format } = limits;
   const isLong =
     format === undefined && pattern === undefined && (maxLength ?? LINE_LENGTH + 1) > LINE_LENGTH;
   return { kind: "text", hint, limits, isLong };

@@ -32,7 +32,7 @@ export type ValueForm = {
    */
   readonly read: () => EnteredValue | undefined;
   /** Shows the server's validation errors next to the fields. Returns false if `error` contains no validation errors. */
-  readonly refuse: (error: unknown) => boolean;
+  readonly showErrors: (error: unknown) => boolean;
 };
 
 /**
@@ -62,7 +62,7 @@ export function useValueForm(schema: unknown, label: string, omitLabel?: string)
     if (found.problems.size > 0) return undefined;
     return { value: found.value, text: formatJson(found.value) };
   };
-  const refuse = (error: unknown): boolean => {
+  const showErrors = (error: unknown): boolean => {
     const found = toFieldErrors(error);
     if (found.size > 0) setProblems(found);
     return found.size > 0;
@@ -82,7 +82,7 @@ export function useValueForm(schema: unknown, label: string, omitLabel?: string)
   };
   return {
     read,
-    refuse,
+    showErrors,
     fields: (
       <div class="value-form">
         {hasValue && (
@@ -226,8 +226,8 @@ function Choices(props: InputProps & { readonly labels: readonly string[] }): JS
           onChange={({ currentTarget }) => choose(currentTarget.value)}
         >
           <option value="">{isRequired ? "Select…" : "None"}</option>
-          {labels.map((label, place) => (
-            <option key={label} value={String(place)}>
+          {labels.map((label, index) => (
+            <option key={label} value={String(index)}>
               {formatLine(label)}
             </option>
           ))}
@@ -236,7 +236,7 @@ function Choices(props: InputProps & { readonly labels: readonly string[] }): JS
     );
   }
   const options = [
-    ...labels.map((label, place) => ({ label, text: String(place) })),
+    ...labels.map((label, index) => ({ label, text: String(index) })),
     ...(isRequired ? [] : [{ label: "none", text: "" }]),
   ];
   return (
@@ -352,14 +352,10 @@ function limitsText(field: FormField): string {
   return maxLength === undefined ? "" : `Up to ${maxLength} characters`;
 }
 
+type OtherErrorsProps = { readonly problems: FieldErrors; readonly field: FormField | undefined };
+
 /** Shows the validation errors that do not belong to any field of the form. */
-function OtherErrors({
-  problems,
-  field,
-}: {
-  readonly problems: FieldErrors;
-  readonly field: FormField | undefined;
-}): JSX.Element | null {
+function OtherErrors({ problems, field }: OtherErrorsProps): JSX.Element | null {
   const pointers = new Set(field && fieldPointers(field, ""));
   const others = [...problems].filter(([at]) => !pointers.has(at));
   if (others.length === 0) return null;

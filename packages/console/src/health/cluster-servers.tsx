@@ -91,13 +91,9 @@ function partitionsText(partitions: ReadonlyArray<{ readonly id: number }>): str
   return `${partitions.length === 1 ? "partition" : "partitions"} ${partitions.map(({ id }) => id).join(", ")}`;
 }
 
-function Server({
-  server: { name, role, since, behind, version, address },
-  now,
-}: {
-  readonly server: ClusterServerInfo;
-  readonly now: number;
-}): JSX.Element {
+type ServerProps = { readonly server: ClusterServerInfo; readonly now: number };
+
+function Server({ server: { name, role, since, behind, version, address }, now }: ServerProps): JSX.Element {
   const isLeading = role === "leading";
   return (
     <>
@@ -127,7 +123,7 @@ function HandOver({
 }): JSX.Element | null {
   const { admin } = useSession();
   const [isAsked, setIsAsked] = useState(false);
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   const { isBusy, problem, perform } = useAsyncAction();
   if (!useHasRole("operator")) return null;
   const role = hasPartitions ? "the leader of partition 0" : "the leader";
@@ -136,9 +132,9 @@ function HandOver({
     : "another server takes over all work";
   const handOver = (reason = ""): Promise<void> =>
     perform(async () => {
-      setSaid("");
+      setMessage("");
       const next = (await withReason(admin, reason).handOver()).servers[0]?.name ?? "";
-      setSaid(
+      setMessage(
         next === leading
           ? `No other server took over. ${leading} is still ${role}.`
           : `${next} is now ${role}.`,
@@ -158,7 +154,6 @@ function HandOver({
         <ConfirmDialog
           title="Hand over leadership?"
           yes="Hand over"
-          no="Cancel"
           takesReason
           onYes={(reason) => void handOver(reason)}
           onEnd={() => setIsAsked(false)}

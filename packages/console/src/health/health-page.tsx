@@ -50,19 +50,19 @@ async function fetchHealthData(admin: AdminClient): Promise<HealthData> {
 export function HealthPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => fetchHealthData(admin), [], EVERY_MS);
-  const { value, at = 0, askAgain } = response;
+  const { value, at = 0, refetch } = response;
   if (value === undefined)
     return placeholderPage(response, { title: "Health", failed: "Could not load server health" });
   const { health, version, changed, cluster } = value;
   // With several partitions, the server list shows the leader of each.
   const leader = cluster?.partitions === undefined ? cluster?.servers[0]?.name : undefined;
   return (
-    <Page title="Health" summary={summarize(health)} same={{ cli: ["health"], path: "/health" }}>
-      <DetailList facts={healthDetails(health, leader, at)} />
-      {cluster !== undefined && <ClusterServers cluster={cluster} now={at} onDone={askAgain} />}
+    <Page title="Health" summary={summarize(health)} commands={{ cli: ["health"], path: "/health" }}>
+      <DetailList rows={healthDetails(health, leader, at)} />
+      {cluster !== undefined && <ClusterServers cluster={cluster} now={at} onDone={refetch} />}
       {health.disk !== undefined && <Disk disk={health.disk} query={query} />}
       <h2>Versions</h2>
-      <DetailList facts={versionDetails(version)} />
+      <DetailList rows={versionDetails(version)} />
       <h2>
         Changed settings <span>{changed.length}</span>
       </h2>

@@ -51,7 +51,6 @@ export function useAcknowledgement(incident: Incident | undefined, onChange: () 
         <ConfirmDialog
           title="Acknowledge this incident?"
           yes="Acknowledge"
-          no="Cancel"
           onYes={() => send(admin.acknowledgeIncident(id, { note: note.trim(), calls: seenCalls }))}
           onEnd={() => setSeenCalls(undefined)}
         >

@@ -26,7 +26,7 @@ export function IncidentActions({ incident: { actions }, onChange }: IncidentAct
           </ul>
         </Section>
       )}
-      {bulk.shown}
+      {bulk.view}
     </>
   );
 }

@@ -1,6 +1,6 @@
 /** Lists what an incident affects: the values of each tag, such as customers, and single invocations or schedules. */
 import { pluralize, type AffectedTag, type Incident } from "@holdfast/protocol";
-import { linkTo, UserText, Section, formatCount } from "@holdfast/ui";
+import { formatCount, linkTo, Section, TextLink, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 export function IncidentImpact({ incident }: { readonly incident: Incident }): JSX.Element {
@@ -48,9 +48,7 @@ function Names({ title, section, names, listedMax }: NamesProps): JSX.Element | 
       <ul class="card affected">
         {names.map((name) => (
           <li key={name}>
-            <a href={linkTo([section, name])}>
-              <UserText>{name}</UserText>
-            </a>
+            <TextLink href={linkTo([section, name])} text={name} />
           </li>
         ))}
       </ul>

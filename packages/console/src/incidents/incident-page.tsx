@@ -1,6 +1,6 @@
 /** The page of an incident, which alerts link to. The page remains available after the incident is resolved. */
 import { incidentClosureReason, formatIncidentPeriod, type Incident } from "@holdfast/protocol";
-import { EmptyState, errorText, linkTo, UserText, Section, type Route } from "@holdfast/ui";
+import { DetailList, EmptyState, errorText, linkTo, type Route, Section, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, placeholderPage } from "../components/page.tsx";
@@ -20,9 +20,9 @@ type IncidentPageProps = { readonly id: string; readonly query: Route["query"] }
 
 export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
   const response = useIncidents();
-  const { value, error, askAgain } = response;
+  const { value, error, refetch } = response;
   const incident = value && [...value.open, ...value.healed].find((one) => one.id === id);
-  const acknowledgement = useAcknowledgement(incident, askAgain);
+  const acknowledgement = useAcknowledgement(incident, refetch);
   if (value === undefined)
     return placeholderPage(response, {
       title: "Incident",
@@ -46,7 +46,7 @@ export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
       state={incidentState(incident)}
       summary={<Summary incident={incident} />}
       actions={acknowledgement.button}
-      same={{ cli: ["incidents", "describe", id], path: `/incidents/${encodeURIComponent(id)}` }}
+      commands={{ cli: ["incidents", "describe", id], path: `/incidents/${encodeURIComponent(id)}` }}
     >
       {error !== undefined && <ErrorMessage text={`${errorText(error)} This page may be out of date.`} />}
       {acknowledgement.notice}
@@ -54,7 +54,7 @@ export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
       <div class="columns">
         <div>
           <Diagnosis incident={incident} />
-          <IncidentActions incident={incident} onChange={askAgain} />
+          <IncidentActions incident={incident} onChange={refetch} />
         </div>
         <div>
           <IncidentTimeline id={id} checkedAt={value.at} />
@@ -89,35 +89,15 @@ function Diagnosis({
 }: {
   readonly incident: Incident;
 }): JSX.Element | null {
-  if (cause === undefined && outlook === undefined && healedAt === undefined) return null;
+  const rows = Object.entries({
+    "Reported as": healedAt !== undefined && <LocalTimeText>{title}</LocalTimeText>,
+    Cause: cause !== undefined && <UserText>{cause}</UserText>,
+    "If you do nothing": outlook !== undefined && <LocalTimeText>{outlook}</LocalTimeText>,
+  }).filter(([, value]) => value !== false);
+  if (rows.length === 0) return null;
   return (
     <Section title="Diagnosis">
-      <dl class="card diagnosis">
-        {healedAt !== undefined && (
-          <div>
-            <dt>Reported as</dt>
-            <dd>
-              <LocalTimeText>{title}</LocalTimeText>
-            </dd>
-          </div>
-        )}
-        {cause !== undefined && (
-          <div>
-            <dt>Cause</dt>
-            <dd>
-              <UserText>{cause}</UserText>
-            </dd>
-          </div>
-        )}
-        {outlook !== undefined && (
-          <div>
-            <dt>If you do nothing</dt>
-            <dd>
-              <LocalTimeText>{outlook}</LocalTimeText>
-            </dd>
-          </div>
-        )}
-      </dl>
+      <DetailList class="card diagnosis" rows={rows} />
     </Section>
   );
 }

@@ -18,7 +18,7 @@ export function IncidentsPage(): JSX.Element {
     <Page
       title="Incidents"
       summary={<LocalTimeText>{headline}</LocalTimeText>}
-      same={{ cli: ["incidents", "--all"], path: "/incidents" }}
+      commands={{ cli: ["incidents", "--all"], path: "/incidents" }}
     >
       {error !== undefined && <ErrorMessage text={`${errorText(error)} This page may be out of date.`} />}
       {open.length > 0 ? (

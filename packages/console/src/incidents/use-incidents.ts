@@ -21,11 +21,11 @@ export const IncidentsChangeContext: Context<() => void> = createContext<() => v
 export function useIncidents(): FetchState<IncidentReport> {
   const { admin } = useSession();
   const response = useFetch(() => admin.incidents(), [], EVERY_MS);
-  const lookedAt = useRef<string | undefined>(undefined);
+  const scannedAt = useRef<string | undefined>(undefined);
   useEffect(() => {
-    const isRepeated = response.value !== undefined && response.value.at === lookedAt.current;
-    lookedAt.current = response.value?.at;
-    const timer = isRepeated ? setTimeout(response.askAgain, EVERY_MS) : undefined;
+    const isRepeated = response.value !== undefined && response.value.at === scannedAt.current;
+    scannedAt.current = response.value?.at;
+    const timer = isRepeated ? setTimeout(response.refetch, EVERY_MS) : undefined;
     return () => clearTimeout(timer);
   }, [response.value]);
   const onChange = useContext(IncidentsChangeContext);

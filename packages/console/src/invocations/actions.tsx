@@ -1,7 +1,7 @@
 /** The actions that an operator can take on an invocation. Irreversible actions ask for confirmation. */
 import type { InvocationAction, InvocationActionResponse, InvocationDetail } from "@holdfast/client";
 import { ACTION_NAMES, actionInfo, type ActionOffer } from "@holdfast/protocol";
-import { errorText, ConfirmDialog } from "@holdfast/ui";
+import { ConfirmDialog, errorText, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -75,7 +75,7 @@ export function InvocationActions(props: ActionsProps): JSX.Element {
 function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
   const { admin } = useSession();
   const [message, setMessage] = useState("");
-  const [requested, setAsked] = useState<ActionSpec>();
+  const [requested, setRequested] = useState<ActionSpec>();
   const [isBusy, setIsBusy] = useState(false);
   const [typed, setTyped] = useState<Readonly<Record<string, string>>>({});
   const isAdmin = useHasRole("admin");
@@ -89,10 +89,9 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
   const perform = async (offer: ActionSpec, reason = ""): Promise<void> => {
     setIsBusy(true);
     try {
-      const { invocations } = withReason(admin, reason);
-      setMessage(
-        resultText(offer, await invocations.act(detail.id, offer.action, requestFields(offer, typed))),
-      );
+      const fields = requestFields(offer, typed);
+      const response = await withReason(admin, reason).invocations.act(detail.id, offer.action, fields);
+      setMessage(resultText(offer, response));
     } catch (error) {
       setMessage(errorText(error));
     } finally {
@@ -107,7 +106,7 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
           key={offer.name}
           class={offer.look}
           disabled={isBusy}
-          onClick={() => (offer.question === undefined ? void perform(offer) : setAsked(offer))}
+          onClick={() => (offer.question === undefined ? void perform(offer) : setRequested(offer))}
         >
           {offer.name}
         </button>
@@ -121,7 +120,7 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
           takesReason
           onYes={(reason) => void perform(requested, reason)}
           onEnd={() => {
-            setAsked(undefined);
+            setRequested(undefined);
             setTyped({});
           }}
         >
@@ -129,11 +128,9 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
           {Object.entries(requested.question.inputs ?? {}).map(([name, label]) => (
             <label key={name} class="why-field">
               {label}
-              <input
+              <TextInput
                 name={name}
                 required={actionInfo(requested.action).fields[name]?.isRequired === true}
-                autocomplete="off"
-                spellcheck={false}
                 onInput={({ currentTarget }) => setTyped({ ...typed, [name]: currentTarget.value })}
               />
             </label>

@@ -45,15 +45,12 @@ const FILLS: Readonly<Partial<Record<StatusIconName, BarFill>>> = {
 export function CallTree({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const [isComplete, setIsComplete] = useState(false);
-  const {
-    value: tree,
-    error,
-    at: now = 0,
-  } = useFetch(
+  const response = useFetch(
     () => admin.invocations.tree(id),
     [id, String(isComplete)],
     isComplete ? COMPLETE_EVERY_MS : EVERY_MS,
   );
+  const { value: tree, error, at: now = 0 } = response;
   useEffect(() => setIsComplete(tree?.nodes.every(({ status }) => status === "completed") ?? false), [tree]);
   const [collapsed, setCollapsed] = useState<ReadonlySet<string>>(new Set());
   const problem = <ErrorMessage text={error === undefined ? undefined : errorText(error)} />;

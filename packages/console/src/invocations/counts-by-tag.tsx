@@ -18,11 +18,11 @@ type CountsByTagProps = { readonly names: readonly string[]; readonly filters: L
 export function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element | null {
   const { admin } = useSession();
   const requested = JSON.stringify(filters);
-  const [shown, setShown] = useState<{ readonly asked: string; readonly what: JSX.Element | string }>();
+  const [shown, setShown] = useState<{ readonly requested: string; readonly what: JSX.Element | string }>();
   if (names.length === 0) return null;
 
   const count = async (name: string): Promise<void> => {
-    const counting = { asked: requested, what: "Counting…" };
+    const counting = { requested, what: "Counting…" };
     setShown(counting);
     const what = await admin.invocations
       .count(`${TAG_GROUP_PREFIX}${name}`, toApiFilter(filters, Date.now()))
@@ -38,7 +38,7 @@ export function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element |
           />
         );
       }, errorText);
-    setShown((last) => (last === counting ? { asked: requested, what } : last));
+    setShown((last) => (last === counting ? { requested, what } : last));
   };
   return (
     <p class="by-tag">
@@ -47,7 +47,7 @@ export function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element |
           <button onClick={() => void count(name)}>Count by {name}</button>{" "}
         </>
       ))}
-      <span role="status">{shown?.asked === requested && shown.what}</span>
+      <span role="status">{shown?.requested === requested && shown.what}</span>
     </p>
   );
 }

@@ -10,7 +10,7 @@ import {
   type FilterKind,
   type FilterName,
 } from "@holdfast/protocol";
-import { fieldValue, Form, UserText } from "@holdfast/ui";
+import { fieldValue, Form, TextInput, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -114,14 +114,12 @@ function SearchField({ onFind }: { readonly onFind: (found: ListFilters) => void
   };
   return (
     <Form onSubmit={submit} role="search">
-      <input
+      <TextInput
         {...searchFieldProps}
         name="text"
         type="search"
         aria-label="Search by ID or key"
         placeholder="ID or key"
-        autocomplete="off"
-        spellcheck={false}
       />
       <button>Search</button>
     </Form>
@@ -165,7 +163,7 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
         ))}
       </select>
       {choices === undefined ? (
-        <input
+        <TextInput
           key={name}
           name="value"
           type="text"
@@ -174,8 +172,6 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
           aria-describedby="filter-problem"
           placeholder={EXAMPLES[kind]}
           list={name === "service" ? "services" : undefined}
-          autocomplete="off"
-          spellcheck={false}
         />
       ) : (
         <select key={name} name="value" aria-label={LABELS[name]}>

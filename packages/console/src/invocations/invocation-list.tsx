@@ -27,6 +27,7 @@ import { useEffect, useState } from "preact/hooks";
 
 import { Timestamp, shortIds, TargetLabel } from "../components/inline-labels.tsx";
 import { invocationState } from "../components/invocation-state.ts";
+import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
 import { Page } from "../components/page.tsx";
 import { statusText } from "../components/status-text.ts";
 import { TagLink } from "../components/tags.tsx";
@@ -80,11 +81,11 @@ function useInvocations(list: ListQuery) {
   const { filters, sort } = list;
   const requested = JSON.stringify(list);
   const page = useFetch(
-    async () => ({ ...(await admin.invocations.list(toListOptions(list, Date.now()))), asked: requested }),
+    async () => ({ ...(await admin.invocations.list(toListOptions(list, Date.now()))), requested }),
     [requested],
   );
   // The previous request's rows stay visible until new ones arrive, but their cursor is not valid for the new query.
-  const nextCursor = page.value?.asked === requested ? page.value.nextCursor : undefined;
+  const nextCursor = page.value?.requested === requested ? page.value.nextCursor : undefined;
   const byStatus = useFetch(
     () => admin.invocations.count("status", toApiFilter(filters, Date.now())),
     [JSON.stringify(filters)],
@@ -95,23 +96,23 @@ function useInvocations(list: ListQuery) {
     .filter(({ status }) => (ONLY_STATUS[sort] ?? status) === status)
     .reduce((sum, { count }) => sum + count, 0);
   const refresh = (): void => {
-    page.askAgain();
-    byStatus.askAgain();
+    page.refetch();
+    byStatus.refetch();
   };
   const isCounting = total === undefined && byStatus.isSlow;
-  return { asked: requested, page, nextCursor, total, isCounting, services: services.value ?? [], refresh };
+  return { requested, page, nextCursor, total, isCounting, services: services.value ?? [], refresh };
 }
 
 export function InvocationList({ query }: { readonly query: Readonly<Record<string, string>> }): JSX.Element {
   const list = readListQuery(query);
   const { filters, sort, cursor } = list;
-  const { asked, page, nextCursor, total, isCounting, services, refresh } = useInvocations(list);
+  const { requested, page, nextCursor, total, isCounting, services, refresh } = useInvocations(list);
   const show = (change: Partial<ListQuery>): void =>
     goTo(PATH, writeListQuery({ ...list, cursor: undefined, ...change }));
   const [selection, setSelection] = useState(NONE);
   // Clear the selection when the query changes, because a selection refers either to the visible rows or to all matches of
   // the query.
-  useEffect(() => setSelection(NONE), [asked]);
+  useEffect(() => setSelection(NONE), [requested]);
   const bulk = useBulkAction(refresh);
   // The server has accepted an action on the selection.
   useEffect(() => {
@@ -124,7 +125,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
       title="Invocations"
       summary={summarize(total, isCounting)}
       actions={<Refresh page={page} onRefresh={refresh} />}
-      same={{ cli: listCliArgs(list), path: listApiPath(list, Date.now()), sql: listQueryToSql(list) }}
+      commands={{ cli: listCliArgs(list), path: listApiPath(list, Date.now()), sql: listQueryToSql(list) }}
     >
       <SavedViews list={list} />
       <Tools>
@@ -156,7 +157,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
         filter={toApiFilter(status === undefined ? filters : { ...filters, status }, Date.now())}
         bulk={bulk}
       />
-      {bulk.shown}
+      {bulk.view}
       <PageLinks
         first={
           cursor === undefined ? undefined : linkTo(PATH, writeListQuery({ ...list, cursor: undefined }))
@@ -189,13 +190,9 @@ function PageLinks({ first, next }: PageLinksProps): JSX.Element {
   );
 }
 
-function Refresh({
-  page: { at, isSlow },
-  onRefresh,
-}: {
-  readonly page: FetchState<unknown>;
-  readonly onRefresh: () => void;
-}): JSX.Element {
+type RefreshProps = { readonly page: FetchState<unknown>; readonly onRefresh: () => void };
+
+function Refresh({ page: { at, isSlow }, onRefresh }: RefreshProps): JSX.Element {
   return (
     <>
       <button onClick={onRefresh}>Refresh</button>
@@ -224,13 +221,9 @@ function summarize(total: number | undefined, isSlow: boolean): string {
   return countNoun(total, "invocation");
 }
 
-function Empty({
-  filters,
-  isLater,
-}: {
-  readonly filters: ListFilters;
-  readonly isLater: boolean;
-}): JSX.Element {
+type EmptyProps = { readonly filters: ListFilters; readonly isLater: boolean };
+
+function Empty({ filters, isLater }: EmptyProps): JSX.Element {
   if (isLater || Object.keys(filters).length > 0) {
     return (
       <EmptyState
@@ -272,38 +265,31 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
     <SortedHeading sort={sort} text={text} list={list} onSort={onSort} />
   );
   return (
-    // Set the ARIA roles explicitly, because overriding `display` for the list layout removes the implicit table roles.
     <table class="list invocation-table" role="table" aria-label="Invocations">
-      <thead role="rowgroup">
-        <tr role="row">
-          <th role="columnheader" class="choice">
-            <input
-              type="checkbox"
-              aria-label="Select all on this page"
-              checked={isAll}
-              onChange={() =>
-                select(
-                  items.map(({ id }) => id),
-                  !isAll,
-                )
-              }
-            />
-          </th>
-          {heading("reason", "Status")}
-          {heading("service", "Target")}
-          {tags.map((name) => (
-            <th key={name} role="columnheader">
-              {name}
-            </th>
-          ))}
-          <th role="columnheader">Details</th>
-          {heading("duration", "Duration")}
-          {heading("created", "Created")}
-          <th role="columnheader" class="optional">
-            ID
-          </th>
-        </tr>
-      </thead>
+      <TableHead>
+        <ColumnHeader class="choice">
+          <input
+            type="checkbox"
+            aria-label="Select all on this page"
+            checked={isAll}
+            onChange={() =>
+              select(
+                items.map(({ id }) => id),
+                !isAll,
+              )
+            }
+          />
+        </ColumnHeader>
+        {heading("reason", "Status")}
+        {heading("service", "Target")}
+        {tags.map((name) => (
+          <ColumnHeader key={name}>{name}</ColumnHeader>
+        ))}
+        <ColumnHeader>Details</ColumnHeader>
+        {heading("duration", "Duration")}
+        {heading("created", "Created")}
+        <ColumnHeader class="optional">ID</ColumnHeader>
+      </TableHead>
       <tbody role="rowgroup">
         {items.map((summary, index) => (
           <Row
@@ -362,8 +348,7 @@ function SortedHeading({ sort, text, list, onSort }: SortedHeadingProps): JSX.El
   const isSorted = list.sort === sort;
   const isDown = list.order === "desc";
   return (
-    <th
-      role="columnheader"
+    <ColumnHeader
       class={sort === "created" || sort === "duration" ? "number" : undefined}
       aria-sort={isSorted ? (isDown ? "descending" : "ascending") : undefined}
     >
@@ -375,7 +360,7 @@ function SortedHeading({ sort, text, list, onSort }: SortedHeadingProps): JSX.El
         {text}
         <span aria-hidden="true">{isSorted ? (isDown ? " ↓" : " ↑") : ""}</span>
       </button>
-    </th>
+    </ColumnHeader>
   );
 }
 
@@ -397,26 +382,26 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
   const ended = completedAt === undefined ? now : Date.parse(completedAt);
   return (
     <tr role="row">
-      <td role="cell" class="choice">
+      <TableCell class="choice">
         <input
           type="checkbox"
           aria-label={`Select ${formatLine(target)}, ${shortId}`}
           checked={isSelected}
           onChange={() => onSelect(!isSelected)}
         />
-      </td>
-      <td role="cell" class="state">
+      </TableCell>
+      <TableCell class="state">
         <Badge {...state} />
-      </td>
-      <td role="cell" class="of">
+      </TableCell>
+      <TableCell class="of">
         <a class="name" href={linkTo([...PATH, id])}>
           <TargetLabel of={summary} />
         </a>
-      </td>
+      </TableCell>
       {tags.map((name) => {
         const value = getTag(summary.tags, name);
         return (
-          <td key={name} role="cell" class="tag" data-label={name}>
+          <TableCell key={name} class="tag" data-label={name}>
             {value !== undefined && (
               <TagLink
                 name={name}
@@ -425,26 +410,24 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
                 others={parseTagFilter(filters.tags ?? "")}
               />
             )}
-          </td>
+          </TableCell>
         );
       })}
-      <td role="cell" class="why wide" title={note}>
+      <TableCell class="why wide" title={note}>
         {/* The column is narrow, and the error matters more than the number of attempts. */}
         <MessageText>
           {summary.reason?.kind === "retry" && summary.lastFailure !== undefined
             ? toSingleLine(truncateText(summary.lastFailure.message, 500))
             : note}
         </MessageText>
-      </td>
-      <td role="cell" class="number long">
-        {formatElapsed(ended - Date.parse(createdAt))}
-      </td>
-      <td role="cell" class="number created">
+      </TableCell>
+      <TableCell class="number long">{formatElapsed(ended - Date.parse(createdAt))}</TableCell>
+      <TableCell class="number created">
         <Timestamp at={createdAt} now={now} />
-      </td>
-      <td role="cell" class="id optional">
+      </TableCell>
+      <TableCell class="id optional">
         <code>{shortId}</code>
-      </td>
+      </TableCell>
     </tr>
   );
 }

@@ -5,14 +5,15 @@ import { countNoun, isUnlimitedTime } from "@holdfast/protocol";
 import {
   CopyButton,
   DetailList,
-  linkTo,
-  UserText,
-  MessageText,
+  type DetailRow,
   formatCount,
   formatElapsed,
-  Tabs,
-  type DetailRow,
+  linkTo,
+  MessageText,
   type Route,
+  Tabs,
+  TextLink,
+  UserText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -51,7 +52,7 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
   const { admin } = useSession();
   const [restart, setRestart] = useState<RestartRequest>();
   const response = useFetch(() => admin.invocations.get(id), [id], EVERY_MS, id);
-  const { value, at = 0, askAgain } = response;
+  const { value, at = 0, refetch } = response;
   if (value === undefined)
     return placeholderPage(response, {
       title: id,
@@ -67,25 +68,25 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
       heading={<TargetLabel of={value} />}
       state={invocationState(value)}
       summary={<MessageText>{summarize(value)}</MessageText>}
-      same={{
+      commands={{
         cli: ["invocations", "describe", value.id],
         path,
         sql: `SELECT "index", entry_type, name, completed, appended_at FROM sys_journal WHERE id = '${value.id}' ORDER BY "index"`,
       }}
     >
-      <InvocationActions detail={value} onDone={askAgain} onRestart={setRestart} />
+      <InvocationActions detail={value} onDone={refetch} onRestart={setRestart} />
       {restart !== undefined && (
-        <RestartDialog detail={value} asked={restart} onClose={() => setRestart(undefined)} />
+        <RestartDialog detail={value} requested={restart} onClose={() => setRestart(undefined)} />
       )}
-      {value.status === "scheduled" && <RescheduleForm detail={value} onDone={askAgain} />}
+      {value.status === "scheduled" && <RescheduleForm detail={value} onDone={refetch} />}
       <Failure detail={value} />
       <InvocationValues key={value.id} detail={value} />
-      <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={askAgain} />
+      <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={refetch} />
       {value.blockedBy !== undefined && <Blockers by={value.blockedBy} />}
       {value.slotHolders !== undefined && <SlotHolders holders={value.slotHolders} />}
-      <DetailList facts={detailRows(value, at)} />
+      <DetailList rows={detailRows(value, at)} />
       <History detail={value} now={at} showsTree={query["view"] === "tree"} onRestart={setRestart} />
-      {value.hasPromises === true && <UpcomingPromises detail={value} onDone={askAgain} />}
+      {value.hasPromises === true && <UpcomingPromises detail={value} onDone={refetch} />}
       <AuditLog detail={value} now={at} />
     </Page>
   );
@@ -162,14 +163,10 @@ function TerminationError({ detail: { failure } }: { readonly detail: Invocation
   );
 }
 
+type AuditLogProps = { readonly detail: InvocationDetail; readonly now: number };
+
 /** Shows the audit log entries for the invocation. */
-function AuditLog({
-  detail,
-  now,
-}: {
-  readonly detail: InvocationDetail;
-  readonly now: number;
-}): JSX.Element | null {
+function AuditLog({ detail, now }: AuditLogProps): JSX.Element | null {
   const { admin } = useSession();
   const { id, status, scheduledAt, restartedAs, cancelRequested } = detail;
   const { value } = useFetch(
@@ -187,7 +184,7 @@ function AuditLog({
 
 function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[] {
   const { createdAt, startedAt, completedAt, scheduledAt, attempt, deployment } = detail;
-  const { invokedBy, restartedFrom, callees, service, key, scope } = detail;
+  const { id, invokedBy, restartedFrom, callees, calleeCount = callees.length, service, key, scope } = detail;
   const time = (at: string | undefined): JSX.Element | undefined =>
     at === undefined ? undefined : <Timestamp at={at} now={now} />;
   return [
@@ -227,13 +224,16 @@ function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[]
     ["Failure handler", detail.failureHandler && <Link id={detail.failureHandler} />],
     ["Restarted from", restartedFrom === undefined ? undefined : <Link id={restartedFrom} />],
     ["Restarted as", detail.restartedAs === undefined ? undefined : <Link id={detail.restartedAs} />],
-    ["Outgoing calls", callees.length === 0 ? undefined : <Called by={detail} />],
+    [
+      "Outgoing calls",
+      callees.length === 0 ? undefined : (
+        <a href={linkTo(["invocations"], { caller: id })}>{countNoun(calleeCount, "invocation")}</a>
+      ),
+    ],
     [
       "Key",
       key === undefined ? undefined : (
-        <a href={linkTo(["objects", service, key], { scope })}>
-          <UserText>{key}</UserText>
-        </a>
+        <TextLink href={linkTo(["objects", service, key], { scope })} text={key} />
       ),
     ],
     [
@@ -258,14 +258,6 @@ function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[]
 
 function named(text: string | undefined): JSX.Element | undefined {
   return text === undefined ? undefined : <UserText>{text}</UserText>;
-}
-
-function Called({
-  by: { id, callees, calleeCount = callees.length },
-}: {
-  readonly by: InvocationDetail;
-}): JSX.Element {
-  return <a href={linkTo(["invocations"], { caller: id })}>{countNoun(calleeCount, "invocation")}</a>;
 }
 
 function Link({ id }: { readonly id: string }): JSX.Element {

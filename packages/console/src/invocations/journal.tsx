@@ -43,7 +43,7 @@ type JournalProps = {
 type OnRestart = (restart: RestartRequest) => void;
 
 export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
-  const [requested, setWanted] = useState(0);
+  const [requested, setRequested] = useState(0);
   const [edits, setEdits] = useState(0);
   const { entries, error } = useJournalEntries(detail, requested, edits);
   const mayAct = useHasRole("operator");
@@ -75,7 +75,7 @@ export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
           <span>
             {formatCount(entries.length)} of {formatCount(journalEntries)} entries
           </span>
-          <button onClick={() => setWanted(Math.max(requested, entries.length) + 1)}>Show more</button>
+          <button onClick={() => setRequested(Math.max(requested, entries.length) + 1)}>Show more</button>
           <span role="alert">{error !== undefined && errorText(error)}</span>
         </p>
       )}
@@ -133,14 +133,10 @@ function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element 
   );
 }
 
-type RowProps = {
+type RowProps = Omit<RowsProps, "detail" | "entries"> & {
   /** The id of the invocation. */
   readonly id: string;
   readonly row: JournalRow;
-  readonly scale: TimeScale;
-  readonly now: number;
-  readonly onRestart?: OnRestart;
-  readonly onRecorded?: () => void;
 };
 
 function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
@@ -154,7 +150,12 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
     <>
       <span class="what">
         <span class="index">{index}</span>
-        {what} {name !== undefined && <code title={formatLine(name)}>{<UserText>{name}</UserText>}</code>}
+        {what}{" "}
+        {name !== undefined && (
+          <code title={formatLine(name)}>
+            <UserText>{name}</UserText>
+          </code>
+        )}
         {failures !== undefined && failures > 0 && (
           <em class="retry">failed {countNoun(failures, "time")}</em>
         )}
@@ -282,15 +283,9 @@ function Restarts({
   );
 }
 
-function Callee({
-  id,
-  scale,
-  now,
-}: {
-  readonly id: string;
-  readonly scale: TimeScale;
-  readonly now: number;
-}): JSX.Element {
+type CalleeProps = { readonly id: string; readonly scale: TimeScale; readonly now: number };
+
+function Callee({ id, scale, now }: CalleeProps): JSX.Element {
   const { admin } = useSession();
   const { value, error } = useFetch(() => admin.invocations.get(id), [id]);
   return (

@@ -1,6 +1,7 @@
 /** Builds the SQL statement that is equivalent to the list's query. */
 import { parseDuration, parseTagFilter } from "@holdfast/protocol";
 
+import { sqlString } from "../components/value-text.ts";
 import type { ListQuery } from "./list-query.ts";
 
 type Condition = (value: string) => string | undefined;
@@ -8,12 +9,12 @@ type Condition = (value: string) => string | undefined;
 const equals =
   (column: string): Condition =>
   (value) =>
-    `${column} = ${quoted(value)}`;
+    `${column} = ${sqlString(value)}`;
 
 /** The SQL condition for each filter. A filter is absent if it has no column with the same meaning. */
 const CONDITIONS: Readonly<Record<string, Condition>> = {
-  ids: (value) => `id IN (${value.split(",").map(quoted).join(", ")})`,
-  idPrefix: (value) => `substr(id, 1, ${value.length}) = ${quoted(value)}`,
+  ids: (value) => `id IN (${value.split(",").map(sqlString).join(", ")})`,
+  idPrefix: (value) => `substr(id, 1, ${value.length}) = ${sqlString(value)}`,
   service: equals("target_service_name"),
   handler: equals("target_handler_name"),
   key: equals("target_service_key"),
@@ -43,7 +44,8 @@ export function listQueryToSql({ filters, sort, order }: ListQuery): string | un
 function tagsCondition(text: string): string | undefined {
   const tags = Object.entries(parseTagFilter(text) ?? {});
   return (
-    tags.map(([name, value]) => `tags ->> ${quoted(name)} = ${quoted(value)}`).join(" AND ") || undefined
+    tags.map(([name, value]) => `tags ->> ${sqlString(name)} = ${sqlString(value)}`).join(" AND ") ||
+    undefined
   );
 }
 
@@ -53,7 +55,7 @@ function tagsCondition(text: string): string | undefined {
  */
 function statusCondition(statuses: readonly string[]): string | undefined {
   if (statuses.includes("queued") !== statuses.includes("ready")) return undefined;
-  return `status IN (${statuses.map((status) => quoted(status === "queued" ? "pending" : status)).join(", ")})`;
+  return `status IN (${statuses.map((status) => sqlString(status === "queued" ? "pending" : status)).join(", ")})`;
 }
 
 /**
@@ -62,13 +64,9 @@ function statusCondition(statuses: readonly string[]): string | undefined {
  */
 function reasonCondition(reasons: readonly string[]): string | undefined {
   if (reasons.some((reason) => ["no-process", "retry", "running"].includes(reason))) return undefined;
-  return `reason IN (${reasons.map(quoted).join(", ")})`;
+  return `reason IN (${reasons.map(sqlString).join(", ")})`;
 }
 
 function sqlTime(value: string): string {
-  return parseDuration(value) === undefined ? quoted(value) : `ago(${quoted(value)})`;
-}
-
-function quoted(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
+  return parseDuration(value) === undefined ? sqlString(value) : `ago(${sqlString(value)})`;
 }

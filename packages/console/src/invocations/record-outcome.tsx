@@ -43,7 +43,6 @@ export function RecordOutcome({ id, step, onDone }: RecordOutcomeProps): JSX.Ele
         <ConfirmDialog
           title="What really happened?"
           yes="Record outcome"
-          no="Cancel"
           takesReason
           isPossible={outcome !== undefined}
           onYes={(reason) => void record(reason)}

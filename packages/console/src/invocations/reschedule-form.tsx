@@ -1,7 +1,7 @@
 /** A form that reschedules an invocation that has not started. */
 import type { InvocationDetail } from "@holdfast/client";
 import { parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
-import { fieldValue, Form, formatTime, useConfirmation } from "@holdfast/ui";
+import { fieldValue, Form, formatTime, TextInput, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -12,7 +12,7 @@ type RescheduleProps = { readonly detail: InvocationDetail; readonly onDone: () 
 
 export function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX.Element | null {
   const { admin } = useSession();
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   const { isBusy, problem, setProblem, perform } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
   const mayAct = useHasRole("operator");
@@ -34,7 +34,7 @@ export function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX
           id,
           at === undefined ? { delay: text as Duration } : { at: new Date(at) },
         );
-        setSaid(`Rescheduled to start ${when}.`);
+        setMessage(`Rescheduled to start ${when}.`);
         onDone();
       });
     if (at === undefined ? parseDuration(text) !== 0 : at > Date.now()) return send();
@@ -51,8 +51,7 @@ export function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX
       <Form onSubmit={move} aria-label="Reschedule invocation">
         <div class="actions">
           <label>
-            New start time{" "}
-            <input name="start" placeholder="3d, or a date" required autocomplete="off" spellcheck={false} />
+            New start time <TextInput name="start" placeholder="3d, or a date" required />
           </label>
           <button disabled={isBusy}>Reschedule</button>
           <span role="status">{message}</span>

@@ -51,18 +51,18 @@ type RestartOptions = Pick<InvocationActionRequest, "fromCommand" | "result" | "
 
 type RestartDialogProps = {
   readonly detail: InvocationDetail;
-  readonly asked: RestartRequest;
+  readonly requested: RestartRequest;
   readonly onClose: () => void;
 };
 
-export function RestartDialog({ detail, asked, onClose }: RestartDialogProps): JSX.Element {
+export function RestartDialog({ detail, requested, onClose }: RestartDialogProps): JSX.Element {
   const { id, key } = detail;
   const { admin } = useSession();
   const [plan, setPlan] = useState<InvocationActionResponse>();
   const { isBusy, problem, perform, submitting } = useAsyncAction();
-  const { title, fromCommand, result, input } = asked;
+  const { title, fromCommand, result, input } = requested;
   const isFromFailure = fromCommand === "failed";
-  const [choices, setChoices] = useState(asked.choices ?? {});
+  const [choices, setChoices] = useState(requested.choices ?? {});
   const [questions, setQuestions] = useState<readonly RestartQuestion[]>([]);
   // The input and the choices determine which steps are kept, so after a change the new plan is previewed before the restart.
   const [edits, setEdits] = useState(0);
@@ -96,20 +96,17 @@ export function RestartDialog({ detail, asked, onClose }: RestartDialogProps): J
   };
   useLayoutEffect(() => void perform(() => restart({ fromCommand }, true)), []);
 
-  const submit = submitting((event) =>
-    restart(
-      restartOptions(asked, fieldValue(event, "edited")),
-      needsPreview,
-      fieldValue(event, REASON_FIELD),
-    ),
-  );
+  const submit = submitting((event) => {
+    const options = restartOptions(requested, fieldValue(event, "edited"));
+    return restart(options, needsPreview, fieldValue(event, REASON_FIELD));
+  });
 
   return (
     <Dialog isFinal aria-labelledby="run-again" onClose={onClose}>
       <Form class="run-again" onSubmit={submit}>
         <h2 id="run-again">{title}</h2>
         <Consequences {...detail} />
-        {plan?.reason !== undefined && <p>{toSentence(formatLine(plan.reason))}</p>}
+        {plan?.reason !== undefined && <p>{capitalize(formatLine(plan.reason))}.</p>}
         {result !== undefined && <ValueEditor what="Result" before={result} />}
         {input !== undefined && <ValueEditor what="Input" before={input} onInput={onEdit} />}
         <RestartQuestions questions={questions} canReread={isFromFailure && key !== undefined} {...choice} />
@@ -150,10 +147,6 @@ function restartOptions({ fromCommand, result, input }: RestartRequest, typed: s
   return input === undefined || input === typed
     ? { fromCommand }
     : { fromCommand, input: parseJsonInput(typed) };
-}
-
-function toSentence(reason: string): string {
-  return `${capitalize(reason)}.`;
 }
 
 type ValueEditorProps = { readonly what: string; readonly before: string; readonly onInput?: () => void };

@@ -9,7 +9,7 @@ import { writeListQuery, type ListQuery } from "./list-query.ts";
 type View = { readonly name: string; readonly query: Readonly<Record<string, string>> };
 
 const STORED_AS = "holdfast.views";
-const EVERYONES: readonly View[] = [
+const BUILT_IN_VIEWS: readonly View[] = [
   { name: "All", query: {} },
   { name: "In flight", query: { status: OPEN_STATUSES.join(",") } },
   { name: "Blocked", query: { reason: "no-process,decision,paused,retry,key,limit" } },
@@ -33,7 +33,7 @@ export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element 
       onYes: () => keep(own.filter((each) => each !== view)),
     });
   const shown = serializeQuery(writeListQuery({ ...list, cursor: undefined }));
-  const isKept = [...EVERYONES, ...own].some(({ query }) => serializeQuery(query) === shown);
+  const isKept = [...BUILT_IN_VIEWS, ...own].some(({ query }) => serializeQuery(query) === shown);
   const save = (event: SubmitEvent): void => {
     const name = fieldValue(event, "name");
     if (name === "") return;
@@ -44,7 +44,7 @@ export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element 
   return (
     <div class="views">
       <ul aria-label="Views">
-        {EVERYONES.map((view) => (
+        {BUILT_IN_VIEWS.map((view) => (
           <li key={view.name}>
             <ViewLink view={view} shown={shown} />
           </li>
@@ -74,13 +74,9 @@ export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element 
   );
 }
 
-function ViewLink({
-  view: { name, query },
-  shown,
-}: {
-  readonly view: View;
-  readonly shown: string;
-}): JSX.Element {
+type ViewLinkProps = { readonly view: View; readonly shown: string };
+
+function ViewLink({ view: { name, query }, shown }: ViewLinkProps): JSX.Element {
   return (
     <a
       href={linkTo(["invocations"], query)}

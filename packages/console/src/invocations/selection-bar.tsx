@@ -46,16 +46,16 @@ export function SelectionBar(props: SelectionBarProps): JSX.Element | null {
       </span>
       <div>
         {offers.map((offer) => {
-          const isAsked = isAll || offer.warning !== undefined;
+          const confirms = isAll || offer.warning !== undefined;
           return (
             <button
               key={offer.name}
               class={offer.request.action === "kill" ? "final" : undefined}
               disabled={bulk.isBusy}
-              onClick={() => bulk.begin(offer, isAll ? filter : { ids: [...selection] }, isAsked)}
+              onClick={() => bulk.begin(offer, isAll ? filter : { ids: [...selection] }, confirms)}
             >
               {offer.name}
-              {isAsked && "…"}
+              {confirms && "…"}
             </button>
           );
         })}

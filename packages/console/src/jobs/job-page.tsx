@@ -5,7 +5,7 @@ import { errorText, DetailList, linkTo, UserText, formatCount, type DetailRow } 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Timestamp } from "../components/inline-labels.tsx";
+import { InvocationLink, RejectionList, Timestamp } from "../components/inline-labels.tsx";
 import {
   jobHeading,
   jobBarSegments,
@@ -25,7 +25,7 @@ const CRUMBS = [{ name: "Bulk actions", href: linkTo(["jobs"]) }];
 export function JobPage({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => admin.invocations.bulkProgress(id), [id], EVERY_MS);
-  const { value: job, at = 0, askAgain } = response;
+  const { value: job, at = 0, refetch } = response;
   if (job === undefined)
     return placeholderPage(response, {
       title: "Bulk action",
@@ -39,27 +39,23 @@ export function JobPage({ id }: { readonly id: string }): JSX.Element {
       crumbs={CRUMBS}
       state={jobState(job)}
       summary={<span role="status">{jobProgressText(job)}</span>}
-      same={{ cli: ["jobs", "describe", job.id], path: `/invocations/bulk/${job.id}` }}
+      commands={{ cli: ["jobs", "describe", job.id], path: `/invocations/bulk/${job.id}` }}
     >
       <div class="card">
         <BarWithLegend parts={jobBarSegments(job)} whole={{ title: "Total", amount: job.matched }} />
       </div>
-      {!job.finished && <StopButton job={job} onDone={askAgain} />}
+      {!job.finished && <StopButton job={job} onDone={refetch} />}
       {remarks !== "" && <p>{remarks}</p>}
-      <DetailList facts={detailRows(job, at)} />
+      <DetailList rows={detailRows(job, at)} />
       <Rejections job={job} />
       <Restarted job={job} />
     </Page>
   );
 }
 
-function StopButton({
-  job,
-  onDone,
-}: {
-  readonly job: BulkProgress;
-  readonly onDone: () => void;
-}): JSX.Element | null {
+type StopButtonProps = { readonly job: BulkProgress; readonly onDone: () => void };
+
+function StopButton({ job, onDone }: StopButtonProps): JSX.Element | null {
   const { admin } = useSession();
   const [problem, setProblem] = useState("");
   if (!useHasRole("operator")) return null;
@@ -107,18 +103,7 @@ function Rejections({ job: { failed, failedCount } }: { readonly job: BulkProgre
             : formatCount(failedCount)}
         </span>
       </h2>
-      <ul class="lines">
-        {failed.map(({ id, message }) => (
-          <li key={id}>
-            <a href={linkTo(["invocations", id])}>
-              <code>{id}</code>
-            </a>
-            <span class="more">
-              <UserText>{message}</UserText>
-            </span>
-          </li>
-        ))}
-      </ul>
+      <RejectionList items={failed} />
     </>
   );
 }
@@ -133,13 +118,7 @@ function Restarted({ job: { restarted = [] } }: { readonly job: BulkProgress }):
       <ul class="lines">
         {restarted.map(({ id, newInvocationId }) => (
           <li key={id}>
-            <a href={linkTo(["invocations", id])}>
-              <code>{id}</code>
-            </a>{" "}
-            as{" "}
-            <a href={linkTo(["invocations", newInvocationId])}>
-              <code>{newInvocationId}</code>
-            </a>
+            <InvocationLink id={id} /> as <InvocationLink id={newInvocationId} />
           </li>
         ))}
       </ul>

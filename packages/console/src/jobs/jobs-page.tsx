@@ -28,7 +28,7 @@ export function JobsPage(): JSX.Element {
     <Page
       title="Bulk actions"
       summary={summarize(jobs)}
-      same={{ cli: ["jobs", "list"], path: "/invocations/bulk" }}
+      commands={{ cli: ["jobs", "list"], path: "/invocations/bulk" }}
     >
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       {jobs === undefined && error === undefined && <p class="lead">{isSlow && "Loading…"}</p>}

@@ -21,17 +21,17 @@ const NEW_PAUSE = " ";
 export function LimitsPage(): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => admin.limitRules.list(), [], EVERY_MS);
-  const { value, askAgain } = response;
+  const { value, refetch } = response;
   /** The pattern of the rule that is being edited. */
   const [edited, setEdited] = useState<string>();
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   const mayAct = useHasRole("operator");
   if (value === undefined)
     return placeholderPage(response, { title: "Limits", failed: "Could not load limits" });
   const done = (text: string): void => {
     setEdited(undefined);
-    setSaid(text);
-    askAgain();
+    setMessage(text);
+    refetch();
   };
   return (
     <Page
@@ -47,14 +47,14 @@ export function LimitsPage(): JSX.Element {
           </>
         )
       }
-      same={{
+      commands={{
         cli: ["rules", "list"],
         path: "/limits/rules",
         sql: "SELECT pattern, limits, description, disabled FROM sys_rules",
       }}
     >
-      {edited === NEW_RULE && <RuleForm onDone={done} onLeave={() => setEdited(undefined)} />}
-      {edited === NEW_PAUSE && <PauseForm onDone={done} onLeave={() => setEdited(undefined)} />}
+      {edited === NEW_RULE && <RuleForm onDone={done} onCancel={() => setEdited(undefined)} />}
+      {edited === NEW_PAUSE && <PauseForm onDone={done} onCancel={() => setEdited(undefined)} />}
       <p class="lead" role="status">
         {message}
       </p>
@@ -67,7 +67,7 @@ export function LimitsPage(): JSX.Element {
         {value.map((rule) => (
           <li key={rule.pattern}>
             {edited === rule.pattern ? (
-              <RuleForm rule={rule} onDone={done} onLeave={() => setEdited(undefined)} />
+              <RuleForm rule={rule} onDone={done} onCancel={() => setEdited(undefined)} />
             ) : (
               <Rule rule={rule} onEdit={mayAct ? () => setEdited(rule.pattern) : undefined} onDone={done} />
             )}
@@ -102,7 +102,7 @@ function Intro({ isWaiting }: { readonly isWaiting: boolean }): JSX.Element {
 type RuleProps = {
   readonly rule: LimitRuleUse;
   readonly onEdit: (() => void) | undefined;
-  readonly onDone: (said: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
 function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {

@@ -11,10 +11,10 @@ type PauseFormProps = {
   /** The service, handler or key to pause. If absent, the form asks what to pause. */
   readonly service?: string;
   readonly onDone: (message: string) => void;
-  readonly onLeave: () => void;
+  readonly onCancel: () => void;
 };
 
-export function PauseForm({ service, onDone, onLeave }: PauseFormProps): JSX.Element {
+export function PauseForm({ service, onDone, onCancel }: PauseFormProps): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, submitting } = useAsyncAction();
   const submit = submitting(async (event) => {
@@ -39,7 +39,7 @@ export function PauseForm({ service, onDone, onLeave }: PauseFormProps): JSX.Ele
         <button class="main" disabled={isBusy}>
           Pause
         </button>
-        <button type="button" onClick={onLeave}>
+        <button type="button" onClick={onCancel}>
           Cancel
         </button>
       </div>

@@ -4,7 +4,7 @@
  */
 import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
 import { formatLimitRule, formatPattern } from "@holdfast/protocol";
-import { fieldValue, Form, useConfirmation } from "@holdfast/ui";
+import { fieldValue, Form, TextInput, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -16,10 +16,10 @@ type RuleFormProps = {
   /** The rule to edit. Undefined for a new rule. */
   readonly rule?: LimitRuleInfo;
   readonly onDone: (message: string) => void;
-  readonly onLeave: () => void;
+  readonly onCancel: () => void;
 };
 
-export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.Element {
+export function RuleForm({ rule: first, onDone, onCancel }: RuleFormProps): JSX.Element {
   const { admin } = useSession();
   /** The rule as last read from the server. */
   const [rule, setRule] = useState(first);
@@ -70,7 +70,7 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
               Remove rule…
             </button>
           )}
-          <button type="button" onClick={onLeave}>
+          <button type="button" onClick={onCancel}>
             Cancel
           </button>
         </div>
@@ -102,13 +102,7 @@ function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Ele
   const inputOf = ([name, label, placeholder]: (typeof FIELDS)[number]): JSX.Element => (
     <label key={name}>
       {label}
-      <input
-        name={name}
-        placeholder={placeholder}
-        spellcheck={false}
-        autocomplete="off"
-        defaultValue={limits?.[name]}
-      />
+      <TextInput name={name} placeholder={placeholder} defaultValue={limits?.[name]} />
     </label>
   );
   return (

@@ -1,6 +1,6 @@
 /** The form fields that select the target of a rule or a pause. */
 import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
-import { fieldValue } from "@holdfast/ui";
+import { fieldValue, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 export function RuleTargetFields(): JSX.Element {
@@ -8,21 +8,11 @@ export function RuleTargetFields(): JSX.Element {
     <div class="rule-fields rule-names">
       <label>
         Scope
-        <input
-          placeholder="For example, tenant-1 or *"
-          name="pattern"
-          spellcheck={false}
-          autocomplete="off"
-        />
+        <TextInput placeholder="For example, tenant-1 or *" name="pattern" />
       </label>
       <label>
         Or handler (all callers)
-        <input
-          placeholder="For example, mail/* or mail/send"
-          name="handler"
-          spellcheck={false}
-          autocomplete="off"
-        />
+        <TextInput placeholder="For example, mail/* or mail/send" name="handler" />
       </label>
     </div>
   );

@@ -5,21 +5,23 @@
 import type { InvocationSummary, KeyQueue } from "@holdfast/client";
 import { countNoun } from "@holdfast/protocol";
 import {
-  linkTo,
-  UserText,
-  Section,
-  MessageText,
   formatCount,
   formatElapsed,
+  linkTo,
+  MessageText,
   parseTimeRange,
-  TimeRangePicker,
-  ZoomBar,
   type Route,
+  Section,
+  TextLink,
+  TimeRangePicker,
+  UserText,
+  ZoomBar,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../components/inline-labels.tsx";
-import { Page, placeholderPage } from "../components/page.tsx";
+import { InvocationLink, Timestamp } from "../components/inline-labels.tsx";
+import { type Equivalents, Page, placeholderPage } from "../components/page.tsx";
+import { sqlString } from "../components/value-text.ts";
 import { QueueChart } from "../history/gauge-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -53,7 +55,6 @@ export function ObjectPage({
   };
   const range = parseTimeRange(query, "7d");
   if (value === undefined) return placeholderPage(response, { ...page, failed: "Could not load the key" });
-  const path = `/services/${encodeURIComponent(service)}/queue/${encodeURIComponent(name)}`;
   return (
     <Page
       {...page}
@@ -66,11 +67,7 @@ export function ObjectPage({
           View invocations
         </a>
       }
-      same={{
-        cli: ["state", "queue", title, ...(scope === undefined ? [] : ["--scope", scope])],
-        path: scope === undefined ? path : `${path}?scope=${encodeURIComponent(scope)}`,
-        sql: `SELECT sequence_number, id, created_at FROM sys_inbox WHERE service_name = ${sqlText(service)} AND service_key = ${sqlText(name)} ORDER BY sequence_number`,
-      }}
+      commands={queueCommands(address)}
     >
       {scope !== undefined && (
         <p class="lead">
@@ -100,10 +97,6 @@ export function ObjectPage({
       />
     </Page>
   );
-}
-
-function sqlText(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
 }
 
 function summarize({ blockedBy, queued }: KeyQueue, now: number): JSX.Element {
@@ -136,9 +129,7 @@ function Queue({ value: { queue, queued }, now, all }: QueueProps): JSX.Element 
       <ol class="lines queue">
         {queue.slice(0, QUEUE_SHOWN).map((waiting) => (
           <li key={waiting.id}>
-            <a class="name" href={linkTo(["invocations", waiting.id])}>
-              <UserText>{waiting.handler}</UserText>
-            </a>{" "}
+            <TextLink class="name" href={linkTo(["invocations", waiting.id])} text={waiting.handler} />{" "}
             <span class="more">
               <Caller of={waiting} /> at <Timestamp at={waiting.createdAt} now={now} />
             </span>
@@ -164,10 +155,16 @@ function Caller({ of: { invokedBy } }: { readonly of: InvocationSummary }): JSX.
   if (invokedBy?.kind !== "invocation") return <>called by an external client</>;
   return (
     <>
-      called by{" "}
-      <a href={linkTo(["invocations", invokedBy.id])}>
-        <code>{invokedBy.id}</code>
-      </a>
+      called by <InvocationLink id={invokedBy.id} />
     </>
   );
+}
+
+function queueCommands({ service, name, scope }: ObjectAddress): Equivalents {
+  const path = `/services/${encodeURIComponent(service)}/queue/${encodeURIComponent(name)}`;
+  return {
+    cli: ["state", "queue", `${service}/${name}`, ...(scope === undefined ? [] : ["--scope", scope])],
+    path: scope === undefined ? path : `${path}?scope=${encodeURIComponent(scope)}`,
+    sql: `SELECT sequence_number, id, created_at FROM sys_inbox WHERE service_name = ${sqlString(service)} AND service_key = ${sqlString(name)} ORDER BY sequence_number`,
+  };
 }

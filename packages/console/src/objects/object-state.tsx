@@ -25,7 +25,7 @@ type StateProps = ObjectAddress & {
 export function ObjectState({ service, name, scope, newest }: StateProps): JSX.Element {
   const { admin } = useSession();
   const inScope = scope === undefined ? {} : { scope };
-  const { value, error, askAgain } = useFetch(
+  const { value, error, refetch } = useFetch(
     () => admin.state.get(service, name, inScope),
     [service, name, scope],
   );
@@ -36,7 +36,7 @@ export function ObjectState({ service, name, scope, newest }: StateProps): JSX.E
   const names = Object.keys(entries);
   const done = (): void => {
     setEdited(undefined);
-    askAgain();
+    refetch();
   };
   const editor = (entry: string | undefined): JSX.Element => (
     <StateEntryEditor
@@ -56,7 +56,7 @@ export function ObjectState({ service, name, scope, newest }: StateProps): JSX.E
       </h2>
       {newest > version && (
         <p class="lead" role="status">
-          The state has changed since it was loaded. <button onClick={askAgain}>Refresh</button>
+          The state has changed since it was loaded. <button onClick={refetch}>Refresh</button>
         </p>
       )}
       {names.length === 0 && lists === undefined && <p class="lead">This key has no state.</p>}
@@ -92,7 +92,7 @@ function Lists({ lists }: Required<Pick<StateInfo, "lists">>): JSX.Element {
     <>
       <h2>Lists</h2>
       <DetailList
-        facts={lists.map(({ name, length, bytes }) => [
+        rows={lists.map(({ name, length, bytes }) => [
           formatLine(name),
           `${countNoun(length, "item")}, ${countNoun(bytes, "byte")}`,
         ])}

@@ -6,18 +6,22 @@ import {
   EmptyState,
   errorText,
   Form,
-  linkTo,
-  UserText,
-  toQueryString,
   formatCount,
   formatElapsed,
-  StatusIcon,
+  linkTo,
   type Route,
+  StatusIcon,
+  TextInput,
+  TextLink,
+  toQueryString,
+  UserText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
+import { ScopeLabel } from "../components/inline-labels.tsx";
 import { waitState } from "../components/invocation-state.ts";
+import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
 import { Page } from "../components/page.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
@@ -35,11 +39,8 @@ export function ObjectsPage({ query }: { readonly query: Route["query"] }): JSX.
     ...(service === undefined ? {} : { service }),
     ...(prefix === undefined ? {} : { prefix }),
   };
-  const {
-    value,
-    error,
-    at = 0,
-  } = useFetch(() => admin.state.objects(requested), [service, prefix], EVERY_MS);
+  const response = useFetch(() => admin.state.objects(requested), [service, prefix], EVERY_MS);
+  const { value, error, at = 0 } = response;
   const services = useFetch(() => admin.services.list(), []);
   const argv = [
     ...(service === undefined ? [] : [service]),
@@ -49,7 +50,7 @@ export function ObjectsPage({ query }: { readonly query: Route["query"] }): JSX.
     <Page
       title="Objects"
       summary={value === undefined ? "Loading…" : summarize(value.items)}
-      same={{
+      commands={{
         cli: ["state", "list", ...argv],
         path: `/objects${toQueryString(requested)}`,
         sql: "SELECT service_name, service_key, count(*) AS waiting FROM sys_inbox GROUP BY 1, 2 ORDER BY waiting DESC LIMIT 100",
@@ -108,11 +109,9 @@ function SearchForm({ query: { service = "", prefix = "" }, services }: SearchFo
     <Form class="filters finder" role="search">
       <label>
         Key prefix
-        <input
+        <TextInput
           type="search"
           value={typed}
-          autocomplete="off"
-          spellcheck={false}
           onInput={({ currentTarget }) => setTyped(currentTarget.value)}
         />
       </label>
@@ -131,20 +130,13 @@ function SearchForm({ query: { service = "", prefix = "" }, services }: SearchFo
 
 function Keys({ items, now }: { readonly items: readonly ObjectInfo[]; readonly now: number }): JSX.Element {
   return (
-    // Set the ARIA roles explicitly, because overriding `display` for the list layout removes the implicit table roles.
     <table class="list key-table" role="table" aria-label="Keys">
-      <thead role="rowgroup">
-        <tr role="row">
-          <th role="columnheader">Key</th>
-          <th role="columnheader">Locked by</th>
-          <th role="columnheader" class="number">
-            Waiting
-          </th>
-          <th role="columnheader" class="number optional">
-            State entries
-          </th>
-        </tr>
-      </thead>
+      <TableHead>
+        <ColumnHeader>Key</ColumnHeader>
+        <ColumnHeader>Locked by</ColumnHeader>
+        <ColumnHeader class="number">Waiting</ColumnHeader>
+        <ColumnHeader class="number optional">State entries</ColumnHeader>
+      </TableHead>
       <tbody role="rowgroup">
         {items.map((item) => (
           <Key key={`${item.service} ${item.scope} ${item.key}`} item={item} now={now} />
@@ -158,7 +150,7 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
   const { service, key, scope, heldBy, heldSince = "", lockedBy, queued, entries, lists } = item;
   return (
     <tr role="row">
-      <td role="cell" class="of">
+      <TableCell class="of">
         <a class="name" href={linkTo([...PATH, service, key], { scope })}>
           <span class="target" dir="ltr">
             <UserText>{service}</UserText>
@@ -166,32 +158,23 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
             <UserText>{key}</UserText>
           </span>
         </a>
-        {scope !== undefined && (
-          <>
-            {" "}
-            in <UserText>{scope}</UserText>
-          </>
-        )}
-      </td>
-      <td role="cell" class="why wide">
+        <ScopeLabel scope={scope} />
+      </TableCell>
+      <TableCell class="why wide">
         {heldBy === undefined || lockedBy === undefined ? (
           <span class="soft">Not locked</span>
         ) : (
           <>
             <StatusIcon {...waitState("key")} />{" "}
-            <a href={linkTo(["invocations", lockedBy])}>
-              <UserText>{heldBy}</UserText>
-            </a>{" "}
-            for {formatElapsed(now - Date.parse(heldSince))}
+            <TextLink href={linkTo(["invocations", lockedBy])} text={heldBy} /> for{" "}
+            {formatElapsed(now - Date.parse(heldSince))}
           </>
         )}
-      </td>
-      <td role="cell" class="number long" data-label="Waiting">
+      </TableCell>
+      <TableCell class="number long" data-label="Waiting">
         {queued === 0 ? "" : formatCount(queued)}
-      </td>
-      <td role="cell" class="number optional">
-        {formatCount(entries + (lists ?? 0))}
-      </td>
+      </TableCell>
+      <TableCell class="number optional">{formatCount(entries + (lists ?? 0))}</TableCell>
     </tr>
   );
 }

@@ -3,7 +3,7 @@
  * edited value.
  */
 import { HoldfastClientError, type StateInfo } from "@holdfast/client";
-import { fieldValue, Form, UserText, useConfirmation } from "@holdfast/ui";
+import { fieldValue, Form, TextInput, useConfirmation, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -50,7 +50,12 @@ export function StateEntryEditor({ state, entry, save, read, onDone }: EntryEdit
   return (
     <>
       <Form class="editor" onSubmit={submit}>
-        {entry === undefined && <NameField />}
+        {entry === undefined && (
+          <label>
+            Name
+            <TextInput name="name" />
+          </label>
+        )}
         {theirs !== undefined && <ServerValue state={theirs} entry={entry} />}
         <label>
           {entry === undefined ? "Value" : <UserText>{entry}</UserText>}{" "}
@@ -80,15 +85,6 @@ export function StateEntryEditor({ state, entry, save, read, onDone }: EntryEdit
       </Form>
       {dialog}
     </>
-  );
-}
-
-function NameField(): JSX.Element {
-  return (
-    <label>
-      Name
-      <input name="name" autocomplete="off" spellcheck={false} />
-    </label>
   );
 }
 

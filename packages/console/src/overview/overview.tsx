@@ -41,7 +41,7 @@ export function Overview({ query }: { readonly query: Route["query"] }): JSX.Ele
         )
       }
       actions={<TimeRangePicker range={range} />}
-      same={{ cli: ["incidents"], path: "/incidents" }}
+      commands={{ cli: ["incidents"], path: "/incidents" }}
     >
       {services?.length === 0 && <NoServices />}
       <SelectedRange subject={{}} range={range} />

@@ -19,8 +19,8 @@ const DialogContext = createContext<(requested: DialogRequest) => void>(() => {}
 type ProviderProps = { readonly onChange: () => void; readonly children: ComponentChildren };
 
 export function RemediationProvider({ onChange, children }: ProviderProps): JSX.Element {
-  const [requested, setAsked] = useState<DialogRequest>();
-  const onEnd = (): void => setAsked(undefined);
+  const [requested, setRequested] = useState<DialogRequest>();
+  const onEnd = (): void => setRequested(undefined);
   useEffect(() => {
     if (requested === undefined) return undefined;
     // Close the dialog when the user follows one of its links.
@@ -28,7 +28,7 @@ export function RemediationProvider({ onChange, children }: ProviderProps): JSX.
     return () => removeEventListener("hashchange", onEnd);
   }, [requested]);
   return (
-    <DialogContext.Provider value={setAsked}>
+    <DialogContext.Provider value={setRequested}>
       {children}
       {requested !== undefined && (
         <Dialog key={JSON.stringify(requested)} class="way-out" aria-labelledby="way-out" onClose={onEnd}>
@@ -39,7 +39,7 @@ export function RemediationProvider({ onChange, children }: ProviderProps): JSX.
               </h2>
               <PauseForm
                 service={requested.pause.handler}
-                onLeave={onEnd}
+                onCancel={onEnd}
                 onDone={() => {
                   onChange();
                   onEnd();
@@ -48,8 +48,8 @@ export function RemediationProvider({ onChange, children }: ProviderProps): JSX.
             </>
           ) : (
             <RollbackDialog
-              asked={requested.rollBack}
-              onAsk={(rollBack) => setAsked({ rollBack })}
+              requested={requested.rollBack}
+              onAsk={(rollBack) => setRequested({ rollBack })}
               onChange={onChange}
               onEnd={onEnd}
             />
@@ -63,17 +63,17 @@ export function RemediationProvider({ onChange, children }: ProviderProps): JSX.
 type ButtonProps = { readonly children: ComponentChildren };
 
 export function RollbackButton({ children, ...rollBack }: RollbackTarget & ButtonProps): JSX.Element {
-  return <DialogButton asked={{ rollBack }}>{children}</DialogButton>;
+  return <DialogButton requested={{ rollBack }}>{children}</DialogButton>;
 }
 
 export function PauseButton({ children, ...pause }: PauseTarget & ButtonProps): JSX.Element {
-  return <DialogButton asked={{ pause }}>{children}</DialogButton>;
+  return <DialogButton requested={{ pause }}>{children}</DialogButton>;
 }
 
 function DialogButton({
-  asked,
+  requested,
   children,
-}: { readonly asked: DialogRequest } & ButtonProps): JSX.Element | null {
+}: { readonly requested: DialogRequest } & ButtonProps): JSX.Element | null {
   const ask = useContext(DialogContext);
-  return useHasRole("operator") ? <button onClick={() => ask(asked)}>{children}</button> : null;
+  return useHasRole("operator") ? <button onClick={() => ask(requested)}>{children}</button> : null;
 }

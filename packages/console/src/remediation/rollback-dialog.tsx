@@ -38,13 +38,13 @@ import { useFetch } from "../session/use-fetch.ts";
 export type RollbackTarget = { readonly service: string; readonly to?: string | undefined };
 
 type Props = {
-  readonly asked: RollbackTarget;
+  readonly requested: RollbackTarget;
   readonly onAsk: (requested: RollbackTarget) => void;
   readonly onChange: () => void;
   readonly onEnd: () => void;
 };
 
-export function RollbackDialog({ asked: { service, to }, onAsk, onChange, onEnd }: Props): JSX.Element {
+export function RollbackDialog({ requested: { service, to }, onAsk, onChange, onEnd }: Props): JSX.Element {
   const { admin } = useSession();
   const [unchecked, setUnchecked] = useState(false);
   const [done, setDone] = useState<{ readonly rollBack: RollBack; readonly because: string }>();
@@ -120,7 +120,7 @@ type PlanState = {
 function usePlan({ service, to }: RollbackTarget, unchecked: boolean): PlanState {
   const { admin } = useSession();
   const [outdated, setOutdated] = useState<RollBack>();
-  const { value, error, askAgain } = useFetch(
+  const { value, error, refetch } = useFetch(
     () => admin.services.rollBack(service, { dryRun: true, unchecked, ...(to !== undefined && { to }) }),
     [service, to, String(unchecked)],
   );
@@ -128,7 +128,7 @@ function usePlan({ service, to }: RollbackTarget, unchecked: boolean): PlanState
     // After any other error, the rollback may have succeeded, and only the same plan is safe to retry.
     if (!(failure instanceof HoldfastClientError) || failure.code !== "deployment-contended") return;
     setOutdated(value);
-    askAgain();
+    refetch();
   };
   return { plan: value === outdated ? undefined : value, error, refreshIfOutdated };
 }
@@ -175,7 +175,7 @@ function RollbackSummary({ rollBack }: { readonly rollBack: RollBack }): JSX.Ele
   );
 }
 
-type DoneProps = Omit<Props, "asked"> & { readonly rollBack: RollBack; readonly because: string };
+type DoneProps = Omit<Props, "requested"> & { readonly rollBack: RollBack; readonly because: string };
 
 function Done({ rollBack, because, onAsk, onChange, onEnd }: DoneProps): JSX.Element {
   const { services, failed, undo } = rollBack;
@@ -228,7 +228,7 @@ function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">):
           Restart {formatCount(ids.length)} from failed step…
         </button>
       </div>
-      {bulk.shown}
+      {bulk.view}
     </>
   );
 }

@@ -2,13 +2,9 @@ import type { JSX } from "preact";
 
 import { Timestamp } from "../components/inline-labels.tsx";
 
-export function NextOccurrences({
-  times,
-  now,
-}: {
-  readonly times: readonly string[];
-  readonly now: number;
-}): JSX.Element | null {
+type NextOccurrencesProps = { readonly times: readonly string[]; readonly now: number };
+
+export function NextOccurrences({ times, now }: NextOccurrencesProps): JSX.Element | null {
   if (times.length === 0) return null;
   return (
     <>

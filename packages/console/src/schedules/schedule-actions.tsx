@@ -14,10 +14,10 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
   const { admin } = useSession();
   const { isBusy, problem, perform } = useAsyncAction();
   const [open, setOpen] = useState<"run" | "pause" | "backfill" | "delete">();
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   const act = (work: () => Promise<string>): void =>
     void perform(async () => {
-      setSaid(await work());
+      setMessage(await work());
       onDone();
     });
   const close = (): void => setOpen(undefined);
@@ -63,7 +63,6 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
         <ConfirmDialog
           title="Run this schedule now?"
           yes="Run now"
-          no="Cancel"
           isFinal
           onYes={() => act(run)}
           onEnd={close}
@@ -71,7 +70,7 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
           <p>This starts an additional run. The regular occurrences are not affected.</p>
         </ConfirmDialog>
       )}
-      {open === "backfill" && <BackfillForm name={name} onLeave={close} />}
+      {open === "backfill" && <BackfillForm name={name} onCancel={close} />}
       {open === "pause" && <Confirmation verb="Pause" onYes={pause} onEnd={close} />}
       {open === "delete" && <Confirmation verb="Delete" onYes={remove} onEnd={close} />}
     </>
@@ -90,7 +89,6 @@ function Confirmation({ verb, ...answers }: ConfirmationProps): JSX.Element {
     <ConfirmDialog
       title={`${verb} this schedule?`}
       yes={`${verb} schedule`}
-      no="Cancel"
       isFinal={isFinal}
       takesReason
       {...answers}
@@ -109,20 +107,16 @@ function backfillText({ times, leftOut }: Backfill, verb: string): string {
   return `${countNoun(times.length, "occurrence")} ${verb}; ${formatCount(leftOut)} skipped (already run or waiting).`;
 }
 
-function BackfillForm({
-  name,
-  onLeave,
-}: {
-  readonly name: string;
-  readonly onLeave: () => void;
-}): JSX.Element {
+type BackfillFormProps = { readonly name: string; readonly onCancel: () => void };
+
+function BackfillForm({ name, onCancel }: BackfillFormProps): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, perform, submitting } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   const submit = submitting(async (event) => {
     const [from, to] = [new Date(fieldValue(event, "from")), new Date(fieldValue(event, "to") || Date.now())];
-    setSaid("");
+    setMessage("");
     const options = {
       from,
       to,
@@ -132,8 +126,8 @@ function BackfillForm({
     const plan = await admin.schedules.backfill(name, { ...options, dryRun: true });
     const text = backfillText(plan, "would run");
     const run = async (): Promise<void> =>
-      setSaid(backfillText(await admin.schedules.backfill(name, options), "submitted"));
-    if (plan.times.length === 0) setSaid(text);
+      setMessage(backfillText(await admin.schedules.backfill(name, options), "submitted"));
+    if (plan.times.length === 0) setMessage(text);
     else
       ask({
         title: "Backfill this schedule?",
@@ -166,7 +160,7 @@ function BackfillForm({
           <button class="main" disabled={isBusy}>
             Preview…
           </button>
-          <button type="button" onClick={onLeave}>
+          <button type="button" onClick={onCancel}>
             Close
           </button>
           <span role="status">{message}</span>

@@ -1,7 +1,7 @@
 /** A form that creates a schedule or previews when it would run. */
 import type { ScheduleInfo, ScheduleOptions } from "@holdfast/client";
 import { OVERLAP_POLICIES, parseExactJson } from "@holdfast/protocol";
-import { fieldValue, Form, goTo } from "@holdfast/ui";
+import { fieldValue, Form, goTo, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -29,7 +29,7 @@ const ADVANCED: readonly Field[] = [
   ["description", "Description", ""],
 ];
 
-export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX.Element {
+export function ScheduleForm({ onCancel }: { readonly onCancel: () => void }): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, perform, submitting } = useAsyncAction();
   const [preview, setPreview] = useState<ScheduleInfo>();
@@ -59,7 +59,7 @@ export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX
         <button type="button" onClick={showPreview} disabled={isBusy}>
           Preview
         </button>
-        <button type="button" onClick={onLeave}>
+        <button type="button" onClick={onCancel}>
           Cancel
         </button>
       </div>
@@ -83,13 +83,7 @@ function Fields(): JSX.Element {
       <div class="schedule-fields">
         <label>
           Name
-          <input
-            placeholder="For example, nightly-report"
-            name="name"
-            required
-            spellcheck={false}
-            autocomplete="off"
-          />
+          <TextInput placeholder="For example, nightly-report" name="name" required />
         </label>
         <label>
           Handler
@@ -103,7 +97,7 @@ function Fields(): JSX.Element {
         </label>
         <label>
           Input <span>as JSON</span>
-          <input name="input" spellcheck={false} autocomplete="off" />
+          <TextInput name="input" />
         </label>
         {TIMING.map(renderField)}
       </div>
@@ -132,7 +126,7 @@ function renderField([name, label, placeholder]: Field): JSX.Element {
   return (
     <label key={name}>
       {label}
-      <input name={name} placeholder={placeholder} spellcheck={false} autocomplete="off" />
+      <TextInput name={name} placeholder={placeholder} />
     </label>
   );
 }

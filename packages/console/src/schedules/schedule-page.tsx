@@ -22,7 +22,7 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => admin.schedules.get(name), [name], EVERY_MS);
   const mayAct = useHasRole("operator");
-  const { value: info, at = 0, askAgain } = response;
+  const { value: info, at = 0, refetch } = response;
   if (info === undefined)
     return placeholderPage(response, {
       title: "Schedule",
@@ -37,7 +37,7 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
       heading={<UserText>{name}</UserText>}
       state={SCHEDULE_STATES[info.status]}
       summary={<Summary info={info} now={at} />}
-      same={{ cli: ["schedules", "describe", name], path: `/schedules/${encodeURIComponent(name)}` }}
+      commands={{ cli: ["schedules", "describe", name], path: `/schedules/${encodeURIComponent(name)}` }}
     >
       {info.reason !== undefined && (
         <p class="notice retry">
@@ -45,8 +45,8 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
         </p>
       )}
       <ScheduleWarnings warnings={info.warnings} />
-      {mayAct && <ScheduleActions info={info} onDone={askAgain} />}
-      <DetailList facts={detailRows(info, mayAct)} />
+      {mayAct && <ScheduleActions info={info} onDone={refetch} />}
+      <DetailList rows={detailRows(info, mayAct)} />
       <NextOccurrences times={info.status === "active" ? info.next : []} now={at} />
       <h2>
         Outcomes{" "}

@@ -6,12 +6,13 @@ import {
   EmptyState,
   fieldValue,
   Form,
+  formatCount,
   goTo,
   linkTo,
-  UserText,
-  toQueryString,
-  formatCount,
   type Route,
+  TextLink,
+  toQueryString,
+  UserText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -53,7 +54,7 @@ export function SchedulesPage({ query }: { readonly query: Route["query"] }): JS
           </button>
         )
       }
-      same={{
+      commands={{
         cli: [
           "schedules",
           "list",
@@ -63,7 +64,7 @@ export function SchedulesPage({ query }: { readonly query: Route["query"] }): JS
         path: `/schedules${toQueryString({ prefix, missed, cursor })}`,
       }}
     >
-      {isAdding ? <ScheduleForm onLeave={() => setIsAdding(false)} /> : <Search query={query} />}
+      {isAdding ? <ScheduleForm onCancel={() => setIsAdding(false)} /> : <Search query={query} />}
       {page.items.length === 0 && !isAdding && (
         <EmptyState icon="calendar" title={isPart ? "No schedules match this search" : "No schedules yet"}>
           {isPart ? (
@@ -134,9 +135,7 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
     <li>
       <div class="schedule">
         <Badge {...SCHEDULE_STATES[status]} />
-        <a class="name" href={linkTo(["schedules", name])}>
-          <UserText>{name}</UserText>
-        </a>
+        <TextLink class="name" href={linkTo(["schedules", name])} text={name} />
         <code>
           <UserText>{scheduleTimingText(info)}</UserText>
         </code>

@@ -6,7 +6,7 @@ import {
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
-import { errorText, fieldValue, Form, linkTo, StatusIcon, useConfirmation } from "@holdfast/ui";
+import { errorText, fieldValue, Form, linkTo, StatusIcon, TextInput, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
@@ -62,7 +62,7 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
         });
         setSent({ id: invocationId, isKnown: status === "PreviouslyAccepted", fields });
       } catch (error) {
-        if (!input.refuse(error)) throw error;
+        if (!input.showErrors(error)) throw error;
       }
     };
     const isDuplicate = fields === sent?.fields && !idempotencyKey && handler.kind !== "run";
@@ -106,7 +106,7 @@ function Text({ name, label, hint, isRequired = false }: TextProps): JSX.Element
       <label for={id}>
         {label} {hint !== undefined && <span>{hint}</span>}
       </label>
-      <input id={id} name={name} required={isRequired} spellcheck={false} autocomplete="off" />
+      <TextInput id={id} name={name} required={isRequired} />
     </div>
   );
 }

@@ -64,7 +64,7 @@ export function DeploymentActions({
           question={question}
           deployment={deployment}
           isBusy={isBusy}
-          onLeave={() => setQuestion(undefined)}
+          onCancel={() => setQuestion(undefined)}
           onAnswer={(work) => void go(work)}
         />
       )}

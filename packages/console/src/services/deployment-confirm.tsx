@@ -1,6 +1,6 @@
 /** The confirmation forms for actions on a deployment. */
 import type { AdminClient, DeploymentInfo } from "@holdfast/client";
-import { fieldValue, Form, REASON_FIELD, ReasonField } from "@holdfast/ui";
+import { fieldValue, Form, REASON_FIELD, ReasonField, TextInput } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
 import { useHasRole, useSession, withReason } from "../session/session.ts";
@@ -9,30 +9,22 @@ export type DeploymentPrompt =
   | { readonly kind: "remove"; readonly losses: string }
   | { readonly kind: "move" };
 
-type ConfirmProps<Of extends DeploymentPrompt = DeploymentPrompt> = {
-  readonly question: Of;
+type ConfirmProps = {
+  readonly question: DeploymentPrompt;
   readonly deployment: DeploymentInfo;
   readonly isBusy: boolean;
-  readonly onLeave: () => void;
+  readonly onCancel: () => void;
   /** Called on confirmation. `work` performs the action and returns a result message. */
   readonly onAnswer: (work: () => Promise<string>) => void;
 };
 
 export function DeploymentConfirm(props: ConfirmProps): JSX.Element {
   const { question } = props;
-  switch (question.kind) {
-    case "remove":
-      return <Removal {...props} question={question} />;
-    case "move":
-      return <Move {...props} question={question} />;
-  }
+  return question.kind === "remove" ? <Removal {...props} losses={question.losses} /> : <Move {...props} />;
 }
 
-function Removal({
-  question: { losses },
-  deployment: { id },
-  ...rest
-}: ConfirmProps<Extract<DeploymentPrompt, { readonly kind: "remove" }>>): JSX.Element {
+function Removal({ losses, deployment, ...rest }: ConfirmProps & { readonly losses: string }): JSX.Element {
+  const { id } = deployment;
   const remove: Action = async ({ deployments }) => {
     await deployments.remove(id, { force: true });
     return `Removed ${id}.`;
@@ -62,7 +54,7 @@ function Move({ deployment: { id, url }, ...rest }: ConfirmProps): JSX.Element {
       more={
         <label>
           New address <span>must serve the same handlers</span>
-          <input name="url" required defaultValue={url} spellcheck={false} autocomplete="off" />
+          <TextInput name="url" required defaultValue={url} />
         </label>
       }
       {...rest}
@@ -77,14 +69,14 @@ function Move({ deployment: { id, url }, ...rest }: ConfirmProps): JSX.Element {
 /** Performs an action and returns a result message. `admin` sends the operator's reason with each request. */
 type Action = (admin: AdminClient, event: SubmitEvent) => Promise<string>;
 
-type PanelProps = Pick<ConfirmProps, "onLeave" | "onAnswer"> & {
+type PanelProps = Pick<ConfirmProps, "onCancel" | "onAnswer"> & {
   readonly title: string;
   readonly work: Action;
   readonly more: ComponentChildren;
   readonly children: ComponentChildren;
 };
 
-function Panel({ title, work, more, children, onLeave, onAnswer }: PanelProps): JSX.Element {
+function Panel({ title, work, more, children, onCancel, onAnswer }: PanelProps): JSX.Element {
   const { admin } = useSession();
   const submit = (event: SubmitEvent): void => {
     onAnswer(() => work(withReason(admin, fieldValue(event, REASON_FIELD)), event));
@@ -97,7 +89,7 @@ function Panel({ title, work, more, children, onLeave, onAnswer }: PanelProps): 
         <ReasonField />
         <div class="actions">
           {children}
-          <button type="button" onClick={onLeave}>
+          <button type="button" onClick={onCancel}>
             Cancel
           </button>
         </div>

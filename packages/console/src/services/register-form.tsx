@@ -1,5 +1,5 @@
 /** A form that registers the services at an address, after showing what would change. */
-import { fieldValue, Form } from "@holdfast/ui";
+import { fieldValue, Form, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -10,15 +10,15 @@ import { previewRegistration, type RegistrationPreview } from "./registration-pr
 
 export function RegisterForm({ onDone }: { readonly onDone: () => void }): JSX.Element | null {
   const [isOpen, setIsOpen] = useState(false);
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   if (!useHasRole("operator")) return null;
   if (isOpen) {
     const close = (text: string): void => {
-      setSaid(text);
+      setMessage(text);
       setIsOpen(false);
       onDone();
     };
-    return <Registration onDone={close} onLeave={() => setIsOpen(false)} />;
+    return <Registration onDone={close} onCancel={() => setIsOpen(false)} />;
   }
   return (
     <div class="filters">
@@ -28,18 +28,18 @@ export function RegisterForm({ onDone }: { readonly onDone: () => void }): JSX.E
   );
 }
 
-type RegistrationProps = { readonly onDone: (said: string) => void; readonly onLeave: () => void };
+type RegistrationProps = { readonly onDone: (message: string) => void; readonly onCancel: () => void };
 
-function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
+function Registration({ onDone, onCancel }: RegistrationProps): JSX.Element {
   const { admin } = useSession();
-  const [preview, setTrial] = useState<RegistrationPreview>();
+  const [preview, setPreview] = useState<RegistrationPreview>();
   const { isBusy, problem, submitting } = useAsyncAction();
   const isRisky = preview !== undefined && preview.objections.length > 0;
 
   const submit = submitting(async (event) => {
     if (preview === undefined) {
       const release = fieldValue(event, "release").trim();
-      setTrial(
+      setPreview(
         await previewRegistration(admin, {
           url: fieldValue(event, "url"),
           ...(release !== "" && { release }),
@@ -59,31 +59,23 @@ function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
     <Form class="panel" aria-label="Register a deployment" onSubmit={submit}>
       <label>
         Deployment URL
-        <input
+        <TextInput
           name="url"
           required
           placeholder="http://shop-v43:9080"
-          spellcheck={false}
-          autocomplete="off"
-          onInput={() => setTrial(undefined)}
+          onInput={() => setPreview(undefined)}
         />
       </label>
       <label>
         Release name (optional)
-        <input
-          name="release"
-          placeholder="v43"
-          spellcheck={false}
-          autocomplete="off"
-          onInput={() => setTrial(undefined)}
-        />
+        <TextInput name="release" placeholder="v43" onInput={() => setPreview(undefined)} />
       </label>
-      {preview !== undefined && <RegistrationChanges trial={preview} />}
+      {preview !== undefined && <RegistrationChanges preview={preview} />}
       <div class="actions">
         <button class={isRisky ? "main final" : "main"} disabled={isBusy}>
           {preview === undefined ? "Preview changes" : isRisky ? "Register anyway" : "Register"}
         </button>
-        <button type="button" onClick={onLeave}>
+        <button type="button" onClick={onCancel}>
           Cancel
         </button>
         <span role="status">{isBusy && "Contacting the deployment…"}</span>

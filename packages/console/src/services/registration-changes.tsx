@@ -29,11 +29,11 @@ const TRIGGER_CHANGES = {
   doubled: "will be doubled",
 } as const;
 
-export function RegistrationChanges({ trial }: { readonly trial: RegistrationPreview }): JSX.Element {
-  const { triggers, objections, open } = trial;
+export function RegistrationChanges({ preview }: { readonly preview: RegistrationPreview }): JSX.Element {
+  const { triggers, objections, open } = preview;
   // The response repeats the warnings of triggers among those of services.
   const repeated = new Set(triggerWarnings(triggers));
-  const changes = trial.changes.map((each) => ({
+  const changes = preview.changes.map((each) => ({
     ...each,
     warnings: each.warnings.filter((warning) => !repeated.has(warning)),
   }));

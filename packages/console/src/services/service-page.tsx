@@ -76,7 +76,7 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
           {value.deployments.length > 1 && <RollbackButton service={name}>Roll back…</RollbackButton>}
         </>
       }
-      same={{
+      commands={{
         cli: ["services", "describe", name],
         path: `/services/${encodeURIComponent(name)}`,
         sql: `SELECT * FROM sys_service WHERE name = '${name}'`,
@@ -169,7 +169,7 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
         </summary>
         {isOpen && (
           <div class="inside">
-            <DetailList facts={optionRows(handler)} />
+            <DetailList rows={optionRows(handler)} />
             {service.handlers.length > 1 && (
               <div class="actions">
                 <PauseButton handler={`${service.name}/${name}`}>Pause handler…</PauseButton>

@@ -19,9 +19,9 @@ const UNKNOWN: BadgeState = { word: "Unknown", mark: "note" };
 const IDLE: BadgeState = { word: "No traffic", mark: "idle" };
 
 /** The statuses that need attention, most severe first. */
-const TROUBLES: readonly BadgeState[] = [FAILING, UNAVAILABLE, PAUSED, DEGRADED];
+const PROBLEM_STATES: readonly BadgeState[] = [FAILING, UNAVAILABLE, PAUSED, DEGRADED];
 /** All statuses, in the order in which they are listed. */
-export const SERVICE_STATES: readonly BadgeState[] = [...TROUBLES, UNKNOWN, WAITING, HEALTHY, IDLE];
+export const SERVICE_STATES: readonly BadgeState[] = [...PROBLEM_STATES, UNKNOWN, WAITING, HEALTHY, IDLE];
 
 /** The failure rate from which a service is degraded, even if the server has not opened an incident. */
 const DEGRADED_FROM = 0.1;
@@ -47,15 +47,16 @@ export function useServiceStates(
   return ({ name, deployment }) => {
     if (history === undefined || incidents === undefined || (deployments ?? error) === undefined)
       return undefined;
-    const troubles = incidents.filter(({ service }) => service === name).map(problemState);
+    const problems = incidents.filter(({ service }) => service === name).map(problemState);
     // An incident names only one of an unreachable deployment's services.
     if (deployments?.find(({ id }) => id === deployment)?.reachability.status === "unreachable")
-      troubles.push(UNAVAILABLE);
+      problems.push(UNAVAILABLE);
     const { failureRate = 0, completed } = computeTraffic(history, series.get(name) ?? []);
-    if (failureRate >= DEGRADED_FROM) troubles.push(DEGRADED);
+    if (failureRate >= DEGRADED_FROM) problems.push(DEGRADED);
     const otherwise = sumValues(completed) > 0 ? HEALTHY : series.has(name) ? WAITING : IDLE;
     return (
-      TROUBLES.find((state) => troubles.includes(state)) ?? (deployments === undefined ? UNKNOWN : otherwise)
+      PROBLEM_STATES.find((state) => problems.includes(state)) ??
+      (deployments === undefined ? UNKNOWN : otherwise)
     );
   };
 }

@@ -3,23 +3,24 @@ import type { ServiceInfo } from "@holdfast/client";
 import type { Incident } from "@holdfast/protocol";
 import {
   Badge,
+  type BadgeState,
   compactNumber,
   compactPercent,
   EmptyState,
   estimatedCounts,
   failureRateColor,
-  linkTo,
-  UserText,
-  rangeToQuery,
   formatElapsed,
+  type Intervals,
+  linkTo,
+  rangeToQuery,
   Sparkline,
   sumValues,
-  type Intervals,
-  type BadgeState,
+  TextLink,
   type TimeRange,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
 import { HistoryErrorMessage } from "../history/history-error.tsx";
 import { TRAFFIC_KINDS, computeTraffic, type TrafficMetrics } from "../history/traffic.ts";
 import { useHistory } from "../history/use-history.ts";
@@ -77,44 +78,27 @@ type TableProps = {
 
 function Table({ rows, history, range }: TableProps): JSX.Element {
   return (
-    // Set the ARIA roles explicitly, because overriding `display` for the phone layout removes the implicit table roles.
     <table class="list service-table" role="table" aria-label="Services">
-      <thead role="rowgroup">
-        <tr role="row">
-          <th role="columnheader">Service</th>
-          <th role="columnheader">Status</th>
-          <th role="columnheader">Activity</th>
-          <th role="columnheader" class="number">
-            Completed
-          </th>
-          <th role="columnheader" class="number">
-            Failure rate
-          </th>
-          <th role="columnheader" class="number optional">
-            p50
-          </th>
-          <th role="columnheader" class="number optional">
-            p99
-          </th>
-          <th role="columnheader" class="number">
-            Backlog
-          </th>
-        </tr>
-      </thead>
+      <TableHead>
+        <ColumnHeader>Service</ColumnHeader>
+        <ColumnHeader>Status</ColumnHeader>
+        <ColumnHeader>Activity</ColumnHeader>
+        <ColumnHeader class="number">Completed</ColumnHeader>
+        <ColumnHeader class="number">Failure rate</ColumnHeader>
+        <ColumnHeader class="number optional">p50</ColumnHeader>
+        <ColumnHeader class="number optional">p99</ColumnHeader>
+        <ColumnHeader class="number">Backlog</ColumnHeader>
+      </TableHead>
       <tbody role="rowgroup">
         {rows.map(({ service: { name, kind, public: isPublic }, state, traffic }) => (
           <tr key={name} role="row">
-            <td role="cell" class="wide">
-              <a class="name" href={linkTo(["services", name], rangeToQuery(range))}>
-                <UserText>{name}</UserText>
-              </a>{" "}
+            <TableCell class="wide">
+              <TextLink class="name" href={linkTo(["services", name], rangeToQuery(range))} text={name} />{" "}
               <small>
                 {[kind === "service" ? "" : kind, isPublic ? "" : "private"].filter(Boolean).join(", ")}
               </small>
-            </td>
-            <td role="cell" class="state">
-              {state && <Badge {...state} />}
-            </td>
+            </TableCell>
+            <TableCell class="state">{state && <Badge {...state} />}</TableCell>
             {history !== undefined && traffic !== undefined && (
               <Figures intervals={history} traffic={traffic} />
             )}
@@ -125,47 +109,33 @@ function Table({ rows, history, range }: TableProps): JSX.Element {
   );
 }
 
-function Figures({
-  intervals,
-  traffic,
-}: {
-  readonly intervals: Intervals;
-  readonly traffic: TrafficMetrics;
-}): JSX.Element {
+type FiguresProps = { readonly intervals: Intervals; readonly traffic: TrafficMetrics };
+
+function Figures({ intervals, traffic }: FiguresProps): JSX.Element {
   const { outcomes, failures, failed, completed, failureRate, duration, lastBacklog, received } = traffic;
   // Calls that are received but never complete are also activity.
   const activity = outcomes.map((count = 0, index) => Math.max(count, received[index] ?? 0));
   const { p50, p99 } = duration?.overall ?? {};
   return (
     <>
-      <td role="cell" class="activity">
+      <TableCell class="activity">
         <Sparkline
           counts={estimatedCounts(intervals, activity)}
           failures={estimatedCounts(intervals, failures)}
           permanent={estimatedCounts(intervals, failed)}
         />
-      </td>
-      <td role="cell" class="number completed">
-        {compactNumber(sumValues(completed))}
-      </td>
-      <td role="cell" class="number" data-label="Failure rate">
+      </TableCell>
+      <TableCell class="number completed">{compactNumber(sumValues(completed))}</TableCell>
+      <TableCell class="number" data-label="Failure rate">
         <span class={failureRateColor(failureRate)}>
           {failureRate === undefined ? "–" : compactPercent(failureRate)}
         </span>
-      </td>
-      <td role="cell" class="number optional">
-        {p50 === undefined ? "–" : formatElapsed(p50)}
-      </td>
-      <td role="cell" class="number optional">
-        {p99 === undefined ? "–" : formatElapsed(p99)}
-      </td>
-      <td
-        role="cell"
-        class={lastBacklog === 0 ? "number backlog none" : "number backlog"}
-        data-label="Backlog"
-      >
+      </TableCell>
+      <TableCell class="number optional">{p50 === undefined ? "–" : formatElapsed(p50)}</TableCell>
+      <TableCell class="number optional">{p99 === undefined ? "–" : formatElapsed(p99)}</TableCell>
+      <TableCell class={lastBacklog === 0 ? "number backlog none" : "number backlog"} data-label="Backlog">
         {compactNumber(lastBacklog)}
-      </td>
+      </TableCell>
     </>
   );
 }

@@ -41,10 +41,10 @@ async function fetchServices(admin: AdminClient): Promise<ServicesData> {
 export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => fetchServices(admin), [], EVERY_MS);
-  const { value, at = 0, askAgain } = response;
+  const { value, at = 0, refetch } = response;
   const { value: report } = useIncidents();
   const range = parseTimeRange(query, "1h");
-  const [message, setSaid] = useState("");
+  const [message, setMessage] = useState("");
   if (value === undefined)
     return placeholderPage(response, { title: "Services", failed: "Could not load services" });
   const { services, deployments } = value;
@@ -53,7 +53,7 @@ export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX
       title="Services"
       summary={summarize(value)}
       actions={services.length > 0 && <TimeRangePicker range={range} />}
-      same={{
+      commands={{
         cli: ["deployments", "list"],
         path: "/deployments",
         sql: "SELECT id, endpoint, created_at, services FROM sys_deployment ORDER BY created_at DESC",
@@ -66,7 +66,7 @@ export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX
       )}
       <UnservedInvocations deployments={deployments.map(({ id }) => id).join()} />
       <Section title="Deployments" note="newest first">
-        <RegisterForm onDone={askAgain} />
+        <RegisterForm onDone={refetch} />
         <p role="status">{message}</p>
         <ul class="lines deployments">
           {deployments.map((deployment) => (
@@ -76,8 +76,8 @@ export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX
               replaced={replacedServices(deployment, services)}
               now={at}
               onDone={(text) => {
-                setSaid(text);
-                askAgain();
+                setMessage(text);
+                refetch();
               }}
             />
           ))}
@@ -116,15 +116,15 @@ type DeploymentProps = {
   /** The services of this deployment whose new calls are routed to another deployment. */
   readonly replaced: readonly string[];
   readonly now: number;
-  readonly onDone: (said: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
 function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX.Element {
   const { id, url, services, sdk, runtime, createdAt, status, activeInvocations, reachability } = deployment;
-  const isAway = reachability.status === "unreachable";
+  const isUnreachable = reachability.status === "unreachable";
   return (
     <li>
-      <Badge {...(isAway ? UNREACHABLE : STATES[status])} />
+      <Badge {...(isUnreachable ? UNREACHABLE : STATES[status])} />
       <b>
         <UserText>
           {services.map(({ name }) => name).join(", ") +
@@ -137,7 +137,7 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
       </span>
       <span class="more">
         {STATES[status].meaning}
-        {isAway && reachability.lastError !== undefined && (
+        {isUnreachable && reachability.lastError !== undefined && (
           <b>, but is unreachable: {reachability.lastError}</b>
         )}
         {activeInvocations > 0 && (

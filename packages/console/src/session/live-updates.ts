@@ -5,8 +5,8 @@
 import type { AdminClient } from "@holdfast/client";
 
 /** The delay before reconnecting, in milliseconds. It doubles after each failed attempt. */
-const AGAIN_MS_MIN = 1_000;
-const AGAIN_MS_MAX = 15_000;
+const RETRY_MS_MIN = 1_000;
+const RETRY_MS_MAX = 15_000;
 
 type Listener = {
   /** If set, the listener is notified only of changes to this invocation. */
@@ -21,7 +21,7 @@ export class LiveUpdates {
   #stop: AbortController | undefined;
   /** The invocation that the current connection is watching. */
   #invocation: string | undefined;
-  #againMs = AGAIN_MS_MIN;
+  #retryMs = RETRY_MS_MIN;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(admin: AdminClient) {
@@ -73,7 +73,7 @@ export class LiveUpdates {
       for await (const { isOfInvocation } of this.#admin.changes(requested)) {
         if (signal.aborted) return;
         this.#isConnected = true;
-        this.#againMs = AGAIN_MS_MIN;
+        this.#retryMs = RETRY_MS_MIN;
         this.#notify(isOfInvocation);
       }
     } catch {
@@ -86,8 +86,8 @@ export class LiveUpdates {
     this.#timer = setTimeout(() => {
       this.#stop = undefined;
       this.#follow();
-    }, this.#againMs);
-    this.#againMs = Math.min(AGAIN_MS_MAX, 2 * this.#againMs);
+    }, this.#retryMs);
+    this.#retryMs = Math.min(RETRY_MS_MAX, 2 * this.#retryMs);
   }
 
   #notify(isOfInvocation: boolean): void {

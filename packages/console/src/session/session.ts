@@ -16,8 +16,7 @@ export type Session = {
   readonly end: () => void;
 };
 
-export const { SessionProvider, useSession, storedToken, storeToken } =
-  defineSession<Session>("holdfast.adminToken");
+export const { SessionProvider, useSession, useToken } = defineSession<Session>("holdfast.adminToken");
 
 const identityContext = createContext<Identity | undefined>(undefined);
 export const IdentityProvider = identityContext.Provider;

@@ -9,19 +9,19 @@ const SLOW_MS = 300;
  * The minimum wait before a refetch, as a multiple of the last request's duration. It limits the load that a live page puts
  * on the server.
  */
-const LIVE_REST = 20;
+const COOLDOWN_FACTOR = 20;
 /**
- * The upper bound of the wait that is computed from `LIVE_REST`. Without this bound, one slow response would delay updates
+ * The upper bound of the wait that is computed from `COOLDOWN_FACTOR`. Without this bound, one slow response would delay updates
  * for too long.
  */
-const REST_MS_MAX = 10_000;
+const COOLDOWN_MS_MAX = 10_000;
 /** The polling interval while no change notifications are available. */
-const UNKNOWN_MS = 5_000;
+const POLL_MS = 5_000;
 /**
  * The refresh interval when nothing changes. A refresh is still needed, because the server's messages contain durations that
  * go stale.
  */
-const OLD_MS = 20_000;
+const STALE_MS = 20_000;
 
 export type FetchState<Value> = {
   readonly value: Value | undefined;
@@ -31,10 +31,10 @@ export type FetchState<Value> = {
   readonly at: number | undefined;
   /** True if a request has been in flight long enough to show a loading message. */
   readonly isSlow: boolean;
-  readonly askAgain: () => void;
+  readonly refetch: () => void;
 };
 
-type State<Value> = Omit<FetchState<Value>, "askAgain">;
+type State<Value> = Omit<FetchState<Value>, "refetch">;
 
 /**
  * @param inputs The values that the request depends on. The request is repeated when one of them changes.
@@ -43,20 +43,20 @@ type State<Value> = Omit<FetchState<Value>, "askAgain">;
  * @param invocation If set, only changes to this invocation trigger a refetch.
  */
 export function useFetch<Value>(
-  ask: () => Promise<Value>,
+  load: () => Promise<Value>,
   inputs: ReadonlyArray<string | number | undefined>,
   everyMs?: number,
   invocation?: string,
 ): FetchState<Value> {
   const { end, live } = useSession();
-  const [turn, setTurn] = useState(0);
+  const [refetches, setRefetches] = useState(0);
   const [state, setState] = useState<State<Value>>({
     value: undefined,
     error: undefined,
     at: undefined,
     isSlow: false,
   });
-  const askAgain = (): void => setTurn((last) => last + 1);
+  const refetch = (): void => setRefetches((last) => last + 1);
 
   useEffect(() => {
     const stop = new AbortController();
@@ -64,13 +64,13 @@ export function useFetch<Value>(
     const started = performance.now();
     const slow = setTimeout(() => setState((last) => ({ ...last, isSlow: true })), SLOW_MS);
     let hasChanged = false;
-    let isRested = false;
-    const goOn = (): void => {
-      if (hasChanged && isRested) whenVisible(signal, askAgain);
+    let isCooledDown = false;
+    const refetchIfDue = (): void => {
+      if (hasChanged && isCooledDown) whenVisible(signal, refetch);
     };
     const change = (): void => {
       hasChanged = true;
-      goOn();
+      refetchIfDue();
     };
     if (everyMs !== undefined) {
       const leave = live.listen(invocation, change);
@@ -82,17 +82,17 @@ export function useFetch<Value>(
       setState(next);
       if (everyMs === undefined) return;
       const tookMs = performance.now() - started;
-      const restMs = Math.max(everyMs, Math.min(REST_MS_MAX, LIVE_REST * tookMs));
-      after(restMs, signal, () => {
-        isRested = true;
-        goOn();
+      const cooldownMs = Math.max(everyMs, Math.min(COOLDOWN_MS_MAX, COOLDOWN_FACTOR * tookMs));
+      after(cooldownMs, signal, () => {
+        isCooledDown = true;
+        refetchIfDue();
       });
-      after(Math.max(restMs, UNKNOWN_MS), signal, () => {
+      after(Math.max(cooldownMs, POLL_MS), signal, () => {
         if (!live.isConnected) change();
       });
-      after(Math.max(restMs, OLD_MS), signal, change);
+      after(Math.max(cooldownMs, STALE_MS), signal, change);
     };
-    ask().then(
+    load().then(
       (value) => finish(() => ({ value, error: undefined, at: Date.now(), isSlow: false })),
       (error: unknown) => {
         if (!signal.aborted && isUnauthorized(error)) end();
@@ -103,9 +103,9 @@ export function useFetch<Value>(
       clearTimeout(slow);
       stop.abort();
     };
-  }, [...inputs, turn]);
+  }, [...inputs, refetches]);
 
-  return { ...state, askAgain };
+  return { ...state, refetch };
 }
 
 function after(ms: number, signal: AbortSignal, then: () => void): void {

@@ -28,8 +28,8 @@ export function completeSql(text: string, caret: number, schema: SqlSchema): Sql
     view.columns.map(({ name }) => name),
   );
   const views = isOfView ? [] : schema.map(({ name }) => name);
-  const isBehindFrom = /\b(?:from|join)\s+\w*$/i.test(before);
-  const known = isBehindFrom ? views : [...columns, ...views];
+  const isAfterFrom = /\b(?:from|join)\s+\w*$/i.test(before);
+  const known = isAfterFrom ? views : [...columns, ...views];
   const prefix = typed.toLowerCase();
   const words = [...new Set(known)].filter((name) => name.includes(prefix) && name !== prefix);
   // Sort prefix matches first.

@@ -26,9 +26,7 @@ export function SqlPage({ query }: { readonly query: Readonly<Record<string, str
   const schema = useFetch(() => fetchSchema(admin), []);
   const result = useFetch(
     async () =>
-      requested === undefined
-        ? undefined
-        : { ...(await admin.query({ query: requested })), asked: requested },
+      requested === undefined ? undefined : { ...(await admin.query({ query: requested })), requested },
     [requested],
   );
   useEffect(() => {
@@ -38,7 +36,7 @@ export function SqlPage({ query }: { readonly query: Readonly<Record<string, str
   // needs a refetch.
   const run = (sql: string): void => {
     if (sql.trim() === "") return;
-    if (sql === requested) result.askAgain();
+    if (sql === requested) result.refetch();
     else goTo(PATH, { q: sql });
   };
   const statement = requested ?? text;
@@ -46,7 +44,7 @@ export function SqlPage({ query }: { readonly query: Readonly<Record<string, str
     <Page
       title="SQL"
       summary={summarize(result.value, result.error, requested, result.isSlow)}
-      same={{ cli: ["sql", statement], path: "/query", body: { query: statement } }}
+      commands={{ cli: ["sql", statement], path: "/query", body: { query: statement } }}
     >
       <div class="sql">
         <SqlField text={text} schema={schema.value ?? []} onChange={setText} onRun={run} />

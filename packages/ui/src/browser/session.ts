@@ -1,16 +1,21 @@
 /** Provides the server's address, the token, and the context that shares the connection with all components. */
 import { createContext, type Provider } from "preact";
-import { useContext } from "preact/hooks";
+import { useContext, useState } from "preact/hooks";
 
 /** The directory of the page's URL, so that the UI also works under a proxy's path prefix. */
 export const BASE_URL: string = new URL(".", location.origin + location.pathname).href.replace(/\/$/, "");
 
+type TokenState = {
+  readonly token: string | undefined;
+  readonly isSignedOut: boolean;
+  readonly signIn: (token: string) => void;
+  readonly signOut: () => void;
+};
+
 type SessionTools<Session> = {
   readonly SessionProvider: Provider<Session | undefined>;
   readonly useSession: () => Session;
-  readonly storedToken: () => string | undefined;
-  /** Stores the token. Passing undefined removes it. */
-  readonly storeToken: (token: string | undefined) => void;
+  readonly useToken: () => TokenState;
 };
 
 /**
@@ -26,8 +31,19 @@ export function defineSession<Session>(tokenKey: string): SessionTools<Session> 
       if (session === undefined) throw new Error("useSession was called outside of a SessionProvider");
       return session;
     },
-    storedToken: () => sessionStorage.getItem(tokenKey) ?? undefined,
-    storeToken: (token) =>
-      token === undefined ? sessionStorage.removeItem(tokenKey) : sessionStorage.setItem(tokenKey, token),
+    useToken: () => {
+      const [token, setToken] = useState(() => sessionStorage.getItem(tokenKey) ?? undefined);
+      const [isSignedOut, setIsSignedOut] = useState(false);
+      const signIn = (input: string): void => {
+        sessionStorage.setItem(tokenKey, input);
+        setToken(input);
+        setIsSignedOut(false);
+      };
+      const signOut = (): void => {
+        sessionStorage.removeItem(tokenKey);
+        setIsSignedOut(true);
+      };
+      return { token, isSignedOut, signIn, signOut };
+    },
   };
 }

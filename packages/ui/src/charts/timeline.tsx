@@ -58,13 +58,9 @@ export type TimelineSpan = {
   readonly fill: BarFill;
 };
 
-export function TimelineTrack({
-  scale,
-  spans,
-}: {
-  readonly scale: TimeScale;
-  readonly spans: readonly TimelineSpan[];
-}): JSX.Element {
+type TimelineTrackProps = { readonly scale: TimeScale; readonly spans: readonly TimelineSpan[] };
+
+export function TimelineTrack({ scale, spans }: TimelineTrackProps): JSX.Element {
   const percentAt = (time: number): number =>
     Math.min(1, Math.max(0, (time - scale.from) / (scale.to - scale.from))) * 100;
   return (

@@ -10,7 +10,7 @@ import { REASON_FIELD, ReasonField } from "./reason-field.tsx";
 type ConfirmDialogProps = {
   readonly title: string;
   readonly yes: string;
-  readonly no: string;
+  readonly no?: string | undefined;
   /** True if the action cannot easily be undone. */
   readonly isFinal?: boolean;
   readonly isPossible?: boolean;
@@ -22,7 +22,7 @@ type ConfirmDialogProps = {
 };
 
 export function ConfirmDialog(props: ConfirmDialogProps): JSX.Element {
-  const { title, yes, no, isFinal = false, isPossible = true, takesReason = false } = props;
+  const { title, yes, no = "Cancel", isFinal = false, isPossible = true, takesReason = false } = props;
   const { onYes, onEnd, children } = props;
   const heading = useId();
   const submit = (event: SubmitEvent): void => {

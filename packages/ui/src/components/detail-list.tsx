@@ -2,11 +2,13 @@ import type { ComponentChildren, JSX } from "preact";
 
 export type DetailRow = readonly [name: string, value: ComponentChildren];
 
-/** Shows a list of names and values. Facts without a value are omitted. */
-export function DetailList({ facts }: { readonly facts: readonly DetailRow[] }): JSX.Element {
-  const provided = facts.filter(([, value]) => value !== undefined);
+type DetailListProps = { readonly rows: readonly DetailRow[]; readonly class?: string };
+
+/** Shows a list of names and values. Rows without a value are omitted. */
+export function DetailList({ rows, class: style = "fact-grid" }: DetailListProps): JSX.Element {
+  const provided = rows.filter(([, value]) => value !== undefined);
   return (
-    <dl class="fact-grid">
+    <dl class={style}>
       {provided.map(([name, value]) => (
         <div key={name}>
           <dt>{name}</dt>

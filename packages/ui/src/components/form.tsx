@@ -50,3 +50,8 @@ function guardEnter(event: KeyboardEvent): void {
     target.form?.querySelector<HTMLElement>("button:not([type=button])")?.click();
   }
 }
+
+/** An input for names and other exact values, which the browser must not complete or spell-check. */
+export function TextInput(props: JSX.IntrinsicElements["input"]): JSX.Element {
+  return <input autocomplete="off" spellcheck={false} {...props} />;
+}

@@ -29,7 +29,6 @@ export function useConfirmation(): Confirmation {
       <ConfirmDialog
         title={request.title}
         yes={request.yes}
-        no="Cancel"
         isFinal
         onYes={request.onYes}
         onEnd={() => setRequest(undefined)}

@@ -8,3 +8,14 @@ import type { JSX } from "preact";
 export function UserText({ children }: { readonly children: string }): JSX.Element {
   return <bdi>{formatLine(children)}</bdi>;
 }
+
+type TextLinkProps = { readonly href: string; readonly text: string; readonly class?: string };
+
+/** A link whose text is user-supplied. */
+export function TextLink({ text, ...link }: TextLinkProps): JSX.Element {
+  return (
+    <a {...link}>
+      <UserText>{text}</UserText>
+    </a>
+  );
+}

@@ -5,6 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 import { linkTo, type Route } from "../browser/route.ts";
 import { ThemeButton } from "../browser/theme.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
+import { UserText } from "../components/user-text.tsx";
 import { Navigation, type NavigationEntry } from "./navigation.tsx";
 import { SearchBox, type SearchSource } from "./search-box.tsx";
 
@@ -12,21 +13,22 @@ type AppShellProps = {
   /** The product name. */
   readonly name: string;
   readonly logo: IconName;
-  readonly place: Route;
+  readonly route: Route;
   /** The pages, in navigation order. */
   readonly pages: readonly NavigationEntry[];
   readonly search: SearchSource;
   /** Shown in the header, after the search box. */
   readonly status?: ComponentChildren;
-  /** Shown at the end of the header. */
-  readonly account?: ComponentChildren;
+  readonly user: { readonly name?: string; readonly role: string } | undefined;
+  /** Undefined if the session has no token. The header then does not show the user. */
+  readonly onSignOut: (() => void) | undefined;
   readonly children: ComponentChildren;
 };
 
 export function AppShell(props: AppShellProps): JSX.Element {
-  const { name, logo, place, pages, search, status, account, children } = props;
+  const { name, logo, route, pages, search, status, user, onSignOut, children } = props;
   // After a navigation, scroll to the top and focus the heading so that screen readers announce it.
-  const page = place.path.join("/");
+  const page = route.path.join("/");
   const [first] = useState(page);
   useEffect(() => {
     if (page === first && document.activeElement === document.body) return;
@@ -46,9 +48,23 @@ export function AppShell(props: AppShellProps): JSX.Element {
         <SearchBox search={search} pages={pages} />
         <span class="health">{status}</span>
         <ThemeButton />
-        {account}
+        {onSignOut && user && (
+          <span class="who">
+            {user.name !== undefined && (
+              <>
+                <UserText>{user.name}</UserText>,{" "}
+              </>
+            )}
+            {user.role}
+          </span>
+        )}
+        {onSignOut && (
+          <button class="plain" onClick={onSignOut}>
+            Sign out
+          </button>
+        )}
       </header>
-      <Navigation entries={pages} section={place.path[0] ?? ""} />
+      <Navigation entries={pages} section={route.path[0] ?? ""} />
       <main>{children}</main>
     </>
   );

@@ -2,7 +2,7 @@
 import { Fragment, type JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { linkTo } from "../browser/route.ts";
+import { linkTo, type Route } from "../browser/route.ts";
 import { Icon, type IconName } from "../components/icon.tsx";
 import type { StatusTone } from "../components/status-badge.tsx";
 import { compactNumber } from "../text/compact-number.ts";
@@ -24,6 +24,19 @@ export type NavigationEntry = {
   /** A count of zero is not shown. */
   readonly count?: NavigationCount | undefined;
 };
+
+export type PageEntry = NavigationEntry & {
+  /** The number of path segments that may follow the section. Default: 0. */
+  readonly depth?: number;
+  /** Renders the page, or returns undefined if there is no such page. `rest` holds the segments after the section. */
+  readonly show: (query: Route["query"], ...rest: Array<string | undefined>) => JSX.Element | undefined;
+};
+
+export function renderPage(pages: readonly PageEntry[], { path, query }: Route): JSX.Element | undefined {
+  const [section = "", ...rest] = path;
+  const page = pages.find((each) => each.section === section);
+  return rest.length > (page?.depth ?? 0) ? undefined : page?.show(query, ...rest);
+}
 
 type NavigationProps = { readonly entries: readonly NavigationEntry[]; readonly section: string };
 

@@ -5,7 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 import { CommandLine } from "../components/command-line.tsx";
 import { Icon } from "../components/icon.tsx";
 import { Badge, type BadgeState } from "../components/status-badge.tsx";
-import { UserText } from "../components/user-text.tsx";
+import { TextLink } from "../components/user-text.tsx";
 
 export type Breadcrumb = { readonly name: string; readonly href: string };
 
@@ -46,9 +46,7 @@ export function PageLayout(props: PageLayoutProps): JSX.Element {
           <ol class="crumbs" aria-label="Breadcrumbs">
             {crumbs.map(({ name, href }) => (
               <li key={href}>
-                <a href={href}>
-                  <UserText>{name}</UserText>
-                </a>
+                <TextLink href={href} text={name} />
                 <Icon name="collapsed" />
               </li>
             ))}

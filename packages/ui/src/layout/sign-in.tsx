@@ -8,36 +8,38 @@ import { Icon, type IconName } from "../components/icon.tsx";
 import { StatusIcon } from "../components/status-badge.tsx";
 import { errorText } from "../text/error-text.ts";
 
+const INVALID_TOKEN = "This token is not valid.";
+
 type SignInProps = {
   readonly logo: IconName;
   readonly heading: string;
   readonly label: string;
   /** Explains where to get the token. */
   readonly children: ComponentChildren;
-  /** Resolves with true if the server accepts the token. */
-  readonly check: (token: string) => Promise<boolean>;
+  /** Sends a request with the token. */
+  readonly check: (token: string) => Promise<unknown>;
+  readonly isUnauthorized: (error: unknown) => boolean;
   readonly onToken: (token: string) => void;
 };
 
-export function SignIn({ logo, heading, label, children, check, onToken }: SignInProps): JSX.Element {
+export function SignIn(props: SignInProps): JSX.Element {
+  const { logo, heading, label, children, check, isUnauthorized, onToken } = props;
   const [problem, setProblem] = useState<string>();
-  const [isAsking, setIsAsking] = useState(false);
+  const [isChecking, setIsChecking] = useState(false);
 
   const submit = async (event: SubmitEvent): Promise<void> => {
     const token = fieldValue(event, "token");
-    if (token === "") {
-      setProblem("Enter a token.");
-      return;
-    }
-    setIsAsking(true);
+    if (token === "") return setProblem("Enter a token.");
+    // An HTTP header cannot contain other characters.
+    if (!/^[ -~\xA0-\xFF]+$/.test(token)) return setProblem(INVALID_TOKEN);
+    setIsChecking(true);
     try {
-      // An HTTP header cannot contain other characters.
-      if (/^[ -~\xA0-\xFF]+$/.test(token) && (await check(token))) onToken(token);
-      else setProblem("This token is not valid.");
+      await check(token);
+      onToken(token);
     } catch (error) {
-      setProblem(errorText(error));
+      setProblem(isUnauthorized(error) ? INVALID_TOKEN : errorText(error));
     } finally {
-      setIsAsking(false);
+      setIsChecking(false);
     }
   };
 
@@ -66,7 +68,7 @@ export function SignIn({ logo, heading, label, children, check, onToken }: SignI
             </>
           )}
         </p>
-        <button class="main" disabled={isAsking}>
+        <button class="main" disabled={isChecking}>
           Sign in
         </button>
       </Form>

@@ -21,11 +21,11 @@ type EnvironmentActionsProps = { readonly project: string; readonly environment:
 
 export function EnvironmentActions({ project, environment }: EnvironmentActionsProps): JSX.Element | null {
   const { name, live, liveNumber = 0, awaited, latest } = environment;
-  const { deed, perform } = useEnvironmentAction(project, name);
+  const { tracked, perform } = useEnvironmentAction(project, name);
   const { value: targets = [] } = useRollbackTargets(project, name);
   const { begin, dialog } = useGuardedAction(environment);
   const [isRollingBack, setRollingBack] = useState(false);
-  const isOff = isBusy(deed);
+  const isDisabled = isBusy(tracked);
   const target = { project, environment: name };
   const runs = live !== undefined && isRunning(environment);
   // Like `slipway redeploy`, use the newest deployment only if none is live. The newest may have been rolled back.
@@ -52,7 +52,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
       {live !== undefined && !runs && awaited === undefined && (
         <button
           class="main"
-          disabled={isOff}
+          disabled={isDisabled}
           onClick={() => begin(restartAction(perform, "Starting the environment", target, live))}
         >
           Start
@@ -60,7 +60,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
       )}
       {source !== undefined && (
         <button
-          disabled={isOff}
+          disabled={isDisabled}
           title={`Rebuilds the source of the ${live === undefined ? "newest deployment" : "live version"} with the current variables.`}
           onClick={() => begin(redeployAction(perform, target, source))}
         >
@@ -68,12 +68,12 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
         </button>
       )}
       {targets.length > 0 && (
-        <button disabled={isOff} onClick={() => setRollingBack(true)}>
+        <button disabled={isDisabled} onClick={() => setRollingBack(true)}>
           Roll back…
         </button>
       )}
       {runs && (
-        <button disabled={isOff} onClick={stop}>
+        <button disabled={isDisabled} onClick={stop}>
           Stop…
         </button>
       )}
@@ -94,16 +94,16 @@ type EnvironmentProps = { readonly project: string; readonly environment: string
 
 /** Shows the progress or the outcome of the last action on an environment. */
 export function EnvironmentProgress(target: EnvironmentProps): JSX.Element {
-  const { deed } = useEnvironmentAction(target.project, target.environment);
+  const { tracked } = useEnvironmentAction(target.project, target.environment);
   const held = useEnvironment(target.project, target.environment)?.held;
-  if (deed?.words === LIFT_HOLD_LABEL && deed.outcome === "succeeded" && held !== undefined)
+  if (tracked?.label === LIFT_HOLD_LABEL && tracked.outcome === "succeeded" && held !== undefined)
     return (
       <p class="doing" role="status">
         A rollback has set a new hold since you lifted the previous one.
       </p>
     );
   return (
-    <ActionStatus deed={deed}>
+    <ActionStatus tracked={tracked}>
       <LiveNow {...target} />
     </ActionStatus>
   );

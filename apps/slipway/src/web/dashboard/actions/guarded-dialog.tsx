@@ -10,8 +10,7 @@ import type { RevisionGuard } from "../../../operations/revision-guard.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { actionWarnings, type ActionImpact } from "./action-warnings.ts";
 
-type GuardedDialogProps = Omit<ComponentProps<typeof ConfirmDialog>, "no" | "onYes"> & {
-  readonly no?: string | undefined;
+type GuardedDialogProps = Omit<ComponentProps<typeof ConfirmDialog>, "onYes"> & {
   /** The current state. */
   readonly environment: EnvironmentView;
   /** The revision at which the user began the action. The dialog cannot be confirmed at any other revision. */
@@ -21,7 +20,7 @@ type GuardedDialogProps = Omit<ComponentProps<typeof ConfirmDialog>, "no" | "onY
 };
 
 export function GuardedDialog(props: GuardedDialogProps): JSX.Element {
-  const { environment, seen, impact, no = "Cancel", isPossible = true, onYes, children, ...question } = props;
+  const { environment, seen, impact, isPossible = true, onYes, children, ...question } = props;
   const [opened] = useState(environment);
   const warnings = actionWarnings(environment, impact);
   // The revision does not change when a deployment ends without going live, so also compare the work that the dialog names.
@@ -30,7 +29,6 @@ export function GuardedDialog(props: GuardedDialogProps): JSX.Element {
   return (
     <ConfirmDialog
       {...question}
-      no={no}
       isPossible={isPossible && !isOutdated}
       onYes={(reason) => onYes({ ifRevision: seen }, reason)}
     >
@@ -70,11 +68,11 @@ type Guarded = {
 };
 
 export function useGuardedAction(environment: EnvironmentView): Guarded {
-  const [requested, setAsked] = useState<GuardedAction & { readonly seen: string }>();
+  const [requested, setRequested] = useState<GuardedAction & { readonly seen: string }>();
   return {
     begin: (action) => {
       if (action.alwaysAsks === true || actionWarnings(environment, action.impact).length > 0)
-        setAsked({ ...action, seen: environment.revision });
+        setRequested({ ...action, seen: environment.revision });
       else action.run({ ifRevision: environment.revision });
     },
     dialog: requested && (
@@ -86,7 +84,7 @@ export function useGuardedAction(environment: EnvironmentView): Guarded {
         no={requested.no}
         impact={requested.impact}
         onYes={requested.run}
-        onEnd={() => setAsked(undefined)}
+        onEnd={() => setRequested(undefined)}
       >
         <p>{requested.description}</p>
       </GuardedDialog>

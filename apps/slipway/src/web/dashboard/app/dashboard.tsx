@@ -1,20 +1,20 @@
 /** The frame around every page: the connection, navigation and sign-in. */
 import {
+  AppShell,
   BASE_URL,
   EmptyState,
-  linkTo,
-  UserText,
-  AppShell,
   formatTime,
+  linkTo,
+  type NavigationCount,
+  type NavigationEntry,
+  renderPage,
+  type Route,
   SignIn,
   StatusIcon,
   useRoute,
-  type NavigationCount,
-  type NavigationEntry,
-  type Route,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useEffect, useMemo, useReducer, useState } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
 import { isDeploying } from "../components/deployment-state.ts";
@@ -27,34 +27,29 @@ import { LiveUpdates } from "../session/live-updates.ts";
 import { QueryCache } from "../session/query-cache.ts";
 import { useHasRole, useIdentity } from "../session/role.tsx";
 import {
-  SessionProvider,
-  storedToken,
-  storeToken,
-  useQuery,
-  useSession,
   type Session,
+  SessionProvider,
+  useQuery,
+  useRerender,
+  useSession,
+  useToken,
 } from "../session/session.ts";
 import { ADMIN_PAGE_GROUP, PAGES } from "./pages.tsx";
 
 export function Dashboard(): JSX.Element {
-  const [token, setToken] = useState(storedToken);
-  const [isRefused, setIsRefused] = useState(false);
-  const session = useMemo(() => {
-    const end = (): void => {
-      storeToken(undefined);
-      setIsRefused(true);
-    };
-    return openSession(token, end);
-  }, [token]);
-  useEffect(() => (isRefused ? undefined : session.live.start()), [session, isRefused]);
-  if (isRefused) {
-    const enter = (input: string): void => {
-      storeToken(input);
-      setToken(input);
-      setIsRefused(false);
-    };
+  const { token, isSignedOut, signIn, signOut } = useToken();
+  const session = useMemo(() => openSession(token, signOut), [token]);
+  useEffect(() => (isSignedOut ? undefined : session.live.start()), [session, isSignedOut]);
+  if (isSignedOut) {
     return (
-      <SignIn logo="ship" heading="Sign in to Slipway" label="Token" check={checkToken} onToken={enter}>
+      <SignIn
+        logo="ship"
+        heading="Sign in to Slipway"
+        label="Token"
+        check={(input) => createClient(BASE_URL, input).projects()}
+        isUnauthorized={isUnauthorized}
+        onToken={signIn}
+      >
         Ask your Slipway administrator for a token.
       </SignIn>
     );
@@ -72,17 +67,7 @@ function openSession(token: string | undefined, end: () => void): Session {
     if (isUnauthorized(error)) end();
   });
   const live = new LiveUpdates(api, (change) => void queries.changed(change));
-  return { api, answers: queries, deeds: new ActionTracker(), live, hasToken: token !== undefined, end };
-}
-
-async function checkToken(token: string): Promise<boolean> {
-  try {
-    await createClient(BASE_URL, token).projects();
-    return true;
-  } catch (error) {
-    if (isUnauthorized(error)) return false;
-    throw error;
-  }
+  return { api, queries, tracker: new ActionTracker(), live, hasToken: token !== undefined, end };
 }
 
 function Frame(): JSX.Element {
@@ -90,48 +75,39 @@ function Frame(): JSX.Element {
   const { value: projects = [] } = useQuery("projects", () => api.projects());
   const { value: identity } = useIdentity();
   const isAdmin = useHasRole("admin");
-  const needy = projects.map(useUrgentProblems()).filter((need) => need !== undefined).length;
+  const needAttention = projects.map(useUrgentProblems()).filter((need) => need !== undefined).length;
   // Only an admin token that is not limited to projects can manage tokens.
   const isAllowed = ({ group, section }: NavigationEntry): boolean =>
     group !== ADMIN_PAGE_GROUP || (isAdmin && (section !== "tokens" || identity?.projects === undefined));
   const { path, query } = useRoute();
-  const place = { path: path.length === 0 ? ["projects"] : path, query };
+  const route = { path: path.length === 0 ? ["projects"] : path, query };
   return (
     <AppShell
       name="Slipway"
-      place={place}
+      route={route}
       logo="ship"
-      pages={pagesWithCounts(projects, needy).filter(isAllowed)}
+      pages={pagesWithCounts(projects, needAttention).filter(isAllowed)}
       search={dashboardSearch(api)}
-      account={
-        hasToken && (
-          <>
-            {identity !== undefined && (
-              <span class="who">
-                <UserText>{identity.actor}</UserText>, {identity.role}
-              </span>
-            )}
-            <button class="plain" onClick={end}>
-              Sign out
-            </button>
-          </>
-        )
-      }
+      user={identity && { name: identity.actor, role: identity.role }}
+      onSignOut={hasToken ? end : undefined}
     >
       <Connection />
-      <CurrentPage place={place} key={place.path.join("/")} />
+      <CurrentPage route={route} key={route.path.join("/")} />
     </AppShell>
   );
 }
 
-function pagesWithCounts(projects: readonly ProjectView[], needy: number): readonly NavigationEntry[] {
+function pagesWithCounts(
+  projects: readonly ProjectView[],
+  needAttention: number,
+): readonly NavigationEntry[] {
   const inFlight = projects
     .flatMap(({ environments }) => environments)
     .filter(({ latest }) => latest !== undefined && isDeploying(latest));
   const counts: Readonly<Record<string, NavigationCount>> = {
     projects:
-      needy > 0
-        ? { value: needy, meaning: "need attention", tone: "retry" }
+      needAttention > 0
+        ? { value: needAttention, meaning: "need attention", tone: "retry" }
         : { value: projects.length, meaning: "in total" },
     deployments: { value: inFlight.length, meaning: "in flight", tone: "run" },
   };
@@ -141,8 +117,8 @@ function pagesWithCounts(projects: readonly ProjectView[], needy: number): reado
 /** Warns that the page may be stale while there is no connection. */
 function Connection(): JSX.Element {
   const { live } = useSession();
-  const [, renew] = useReducer<number, void>((count) => count + 1, 0);
-  useEffect(() => live.listen(() => renew()), [live]);
+  const rerender = useRerender();
+  useEffect(() => live.listen(() => rerender()), [live]);
   return (
     <div class="problems" role="status">
       {live.lostAt !== undefined && (
@@ -160,10 +136,9 @@ function Connection(): JSX.Element {
   );
 }
 
-function CurrentPage({ place: { path, query } }: { readonly place: Route }): JSX.Element {
-  const [section = "", ...rest] = path;
-  const shown = PAGES.find((page) => page.section === section)?.show(rest, query);
-  if (shown !== undefined) return shown;
+function CurrentPage({ route }: { readonly route: Route }): JSX.Element {
+  const page = renderPage(PAGES, route);
+  if (page !== undefined) return page;
   return (
     <Page title="Page not found">
       <EmptyState icon="search" title="The dashboard has no page at this address">

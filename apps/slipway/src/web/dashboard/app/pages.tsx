@@ -1,6 +1,5 @@
 /** The pages of the dashboard. */
-import type { NavigationEntry, Route } from "@holdfast/ui";
-import type { JSX } from "preact";
+import type { PageEntry } from "@holdfast/ui";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import { AuditPage } from "../audit/audit-page.tsx";
@@ -11,23 +10,19 @@ import { MachinePage } from "../machine/machine-page.tsx";
 import { ProjectsPage } from "../projects/projects-page.tsx";
 import { TokensPage } from "../tokens/tokens-page.tsx";
 
-type PageInfo = NavigationEntry & {
-  /** Returns undefined if there is no such page. `rest` holds the path segments after the section. */
-  readonly show: (rest: readonly string[], query: Route["query"]) => JSX.Element | undefined;
-};
-
 /** The group of the pages that require the admin role. */
 export const ADMIN_PAGE_GROUP = "Administration";
 
 /** The pages, in navigation order. */
-export const PAGES: readonly PageInfo[] = [
+export const PAGES: readonly PageEntry[] = [
   {
     name: "Projects",
     icon: "layers",
     group: "Applications",
     section: "projects",
-    show: ([project, environment = PRODUCTION, tab = "", ...rest], query) => {
-      if (rest.length > 0 || !ENVIRONMENT_TABS.has(tab)) return undefined;
+    depth: 3,
+    show: (query, project, environment = PRODUCTION, tab = "") => {
+      if (!ENVIRONMENT_TABS.has(tab)) return undefined;
       if (project === undefined) return <ProjectsPage />;
       return <EnvironmentPage project={project} environment={environment} tab={tab} query={query} />;
     },
@@ -37,30 +32,29 @@ export const PAGES: readonly PageInfo[] = [
     icon: "rocket",
     group: "Applications",
     section: "deployments",
-    show: ([id, ...rest], query) => {
-      if (rest.length > 0) return undefined;
-      return id === undefined ? <DeploymentsPage query={query} /> : <DeploymentPage id={id} query={query} />;
-    },
+    depth: 1,
+    show: (query, id) =>
+      id === undefined ? <DeploymentsPage query={query} /> : <DeploymentPage id={id} query={query} />,
   },
   {
     name: "Regions",
     icon: "globe",
     group: "Applications",
     section: "machine",
-    show: ({ length }) => (length === 0 ? <MachinePage /> : undefined),
+    show: () => <MachinePage />,
   },
   {
     name: "Audit log",
     icon: "audit",
     group: ADMIN_PAGE_GROUP,
     section: "audit",
-    show: ({ length }, query) => (length === 0 ? <AuditPage query={query} /> : undefined),
+    show: (query) => <AuditPage query={query} />,
   },
   {
     name: "Tokens",
     icon: "key",
     group: ADMIN_PAGE_GROUP,
     section: "tokens",
-    show: ({ length }) => (length === 0 ? <TokensPage /> : undefined),
+    show: () => <TokensPage />,
   },
 ];

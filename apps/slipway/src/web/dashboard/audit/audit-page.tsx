@@ -11,18 +11,18 @@ const PAGE_LENGTH = 100;
 
 export function AuditPage({ query: { before } }: { readonly query: Route["query"] }): JSX.Element {
   const page = { limit: PAGE_LENGTH, ...(before === undefined ? {} : { before: Number(before) }) };
-  const { value: deeds, error } = useQuery(`audit ${before}`, (api) => api.audit(page));
-  const last = deeds?.at(-1);
+  const { value: entries, error } = useQuery(`audit ${before}`, (api) => api.audit(page));
+  const last = entries?.at(-1);
   return (
     <Page title="Audit log" summary="Every change, with the user who made it." cli={["audit"]}>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
-      {deeds?.length === 0 && (
+      {entries?.length === 0 && (
         <EmptyState icon="audit" title="No entries">
           Deployments, rollbacks and changes of settings appear here.
         </EmptyState>
       )}
       <ol class="lines deeds">
-        {deeds?.map(({ id, at, actor, action, target, detail }) => (
+        {entries?.map(({ id, at, actor, action, target, detail }) => (
           <li key={id}>
             <Timestamp time={at} />
             <span>
@@ -39,7 +39,7 @@ export function AuditPage({ query: { before } }: { readonly query: Route["query"
       </ol>
       <p class="pages">
         {before !== undefined && <a href={linkTo(["audit"])}>Newest</a>}
-        {deeds?.length === PAGE_LENGTH && last !== undefined && (
+        {entries?.length === PAGE_LENGTH && last !== undefined && (
           <a href={linkTo(["audit"], { before: String(last.at) })}>Older</a>
         )}
       </p>

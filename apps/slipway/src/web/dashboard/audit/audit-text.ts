@@ -2,7 +2,7 @@
 import type { AuditEntryView } from "../../../operations/audit.ts";
 
 /** The verb phrase between the actor and the target, by action. */
-const DID: Readonly<Record<string, string>> = {
+const VERBS: Readonly<Record<string, string>> = {
   deploy: "deployed",
   promote: "promoted",
   rollback: "rolled back to",
@@ -27,26 +27,26 @@ const DID: Readonly<Record<string, string>> = {
   "token remove": "revoked the token for",
 };
 /** Formatters for details that need a label. */
-const DETAILS: Readonly<Record<string, (value: string, shownTime: (ms: number) => string) => string>> = {
+const DETAILS: Readonly<Record<string, (value: string, formatTime: (ms: number) => string) => string>> = {
   number: (number) => `#${number}`,
   trigger: (way) => `via ${way}`,
   skipCanary: () => "without a canary",
   from: (before) => `previous: ${before}`,
   abandoned: (deployments) => `abandoned: ${deployments}`,
-  dueAt: (time, shownTime) => `permanent deletion: ${shownTime(Number(time))}`,
+  dueAt: (time, formatTime) => `permanent deletion: ${formatTime(Number(time))}`,
 };
 
 export function formatAuditAction(action: string): string {
-  return DID[action] ?? action;
+  return VERBS[action] ?? action;
 }
 
 export function formatAuditDetail(
   detail: AuditEntryView["detail"],
-  shownTime: (ms: number) => string,
+  formatTime: (ms: number) => string,
 ): string {
   return Object.entries(detail)
     .filter(([, value]) => value !== null && value !== undefined)
-    .map(([name, value]) => DETAILS[name]?.(valueText(value), shownTime) ?? valueText(value))
+    .map(([name, value]) => DETAILS[name]?.(valueText(value), formatTime) ?? valueText(value))
     .join(", ");
 }
 

@@ -15,7 +15,7 @@ import { useEnvironmentAction, type PerformAction } from "../session/session.ts"
 type Offer = {
   readonly name: string;
   /** The label shown while the action is in progress. */
-  readonly words: string;
+  readonly label: string;
   readonly description: string;
   /** The states that the action leads to. */
   readonly results: readonly CanaryView["state"][];
@@ -24,26 +24,26 @@ type Offer = {
 const OFFERS: Readonly<Record<CanaryAction, Offer>> = {
   promote: {
     name: "Promote",
-    words: "Promoting",
+    label: "Promoting",
     description: "Skips the remaining steps, and routes all traffic in all regions to the canary.",
     results: ["promoted", "passed"],
   },
   pause: {
     name: "Pause",
-    words: "Pausing",
+    label: "Pausing",
     description: "Keeps the rollout at its current step. An unhealthy canary is still rolled back.",
     results: ["paused"],
   },
   resume: {
     name: "Resume",
-    words: "Resuming",
+    label: "Resuming",
     description: "Lets the rollout advance again.",
     // An overdue step completes as soon as the rollout resumes.
     results: ["running", "waiting", "passed"],
   },
   abort: {
     name: "Abort",
-    words: "Aborting",
+    label: "Aborting",
     description: "Routes all traffic back to the live version, and cancels the canary's deployment.",
     results: ["aborted"],
   },
@@ -73,8 +73,8 @@ export function useCanaryControls(
   deployment: string | undefined,
 ): CanaryControls {
   const { canary, inFlight, revision } = environment;
-  const { deed, perform } = useEnvironmentAction(project, environment.name);
-  const [requested, setAsked] = useState<Decision>();
+  const { tracked, perform } = useEnvironmentAction(project, environment.name);
+  const [requested, setRequested] = useState<Decision>();
   const canControl = useHasRole("deploy") && canary !== undefined && canary.deployment === deployment;
   const button = (action: CanaryAction, id: string): JSX.Element => {
     const number = inFlight?.find((each) => each.id === id)?.number;
@@ -90,8 +90,8 @@ export function useCanaryControls(
         // Pause and Resume share a key, so that the button keeps the keyboard focus.
         key={isFinal ? action : "toggle"}
         title={OFFERS[action].description}
-        disabled={isBusy(deed)}
-        onClick={() => (isFinal ? setAsked(decision) : send(perform, decision, { ifRevision: revision }))}
+        disabled={isBusy(tracked)}
+        onClick={() => (isFinal ? setRequested(decision) : send(perform, decision, { ifRevision: revision }))}
       >
         {OFFERS[action].name}
         {isFinal && "…"}
@@ -122,7 +122,7 @@ export function useCanaryControls(
         onYes={(guard, reason) =>
           send(perform, requested, { ...guard, ...(reason !== undefined && { reason }) })
         }
-        onEnd={() => setAsked(undefined)}
+        onEnd={() => setRequested(undefined)}
       >
         {!isRunning && (
           <p class="notice stop" role="alert">
@@ -140,7 +140,7 @@ function send(
   { action, deployment, name }: Decision,
   body: RevisionGuard & { readonly reason?: string },
 ): void {
-  const { words, results } = OFFERS[action];
+  const { label, results } = OFFERS[action];
   const work = async (api: SlipwayClient): Promise<void> => {
     const { canary } = await api.canary(deployment, action, body);
     if (!results.includes(canary.state)) throw new OvertakenError();
@@ -151,5 +151,5 @@ function send(
     if (action !== "promote" || isLive) return true;
     return status === "verifying" ? "in progress" : "unverified";
   };
-  perform(`${words} ${name}`, work, { reportsSuccess: true, check });
+  perform(`${label} ${name}`, work, { reportsSuccess: true, check });
 }

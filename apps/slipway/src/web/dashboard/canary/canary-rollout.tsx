@@ -1,14 +1,15 @@
 /** Shows a canary rollout: its state, its share of traffic, and its steps with their evidence. */
 import {
   Badge,
+  type BadgeState,
   DetailList,
-  linkTo,
-  UserText,
-  Section,
+  type DetailRow,
   formatElapsed,
   formatTime,
-  type DetailRow,
-  type BadgeState,
+  linkTo,
+  Section,
+  TextLink,
+  UserText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -59,7 +60,7 @@ export function CanaryRollout({ project, environment, canary, hasLink = false }:
             <p>
               <UserText>{canary.summary}</UserText>
             </p>
-            {canary.steps.length > 0 && <DetailList facts={listDetails(canary, hasLink)} />}
+            {canary.steps.length > 0 && <DetailList rows={listDetails(canary, hasLink)} />}
             <ol class="lines" aria-label="Canary steps">
               {canary.steps.map((step, index) => (
                 <Step key={`${canary.deployment} ${index}`} step={step} rollout={canary.state} />
@@ -75,11 +76,7 @@ export function CanaryRollout({ project, environment, canary, hasLink = false }:
 
 function listDetails(canary: CanaryView, hasLink: boolean): readonly DetailRow[] {
   const { deployment, baseline, percent, steps, deadline, beforeRelease } = canary;
-  const link = (id: string): JSX.Element => (
-    <a href={linkTo(["deployments", id])}>
-      <UserText>{id}</UserText>
-    </a>
-  );
+  const link = (id: string): JSX.Element => <TextLink href={linkTo(["deployments", id])} text={id} />;
   const versions: readonly DetailRow[] = [
     ["Canary", hasLink ? link(deployment) : undefined],
     ["Compared with", baseline && link(baseline)],

@@ -21,23 +21,23 @@ const OUTCOMES: Readonly<Record<ActionOutcome, readonly [StatusIconName, string]
 };
 
 type ActionStatusProps = {
-  readonly deed: TrackedAction | undefined;
+  readonly tracked: TrackedAction | undefined;
   /** Describes the current state. It is shown after a known outcome. */
   readonly children?: ComponentChildren;
 };
 
-export function ActionStatus({ deed, children }: ActionStatusProps): JSX.Element {
-  const outcome = deed?.outcome;
+export function ActionStatus({ tracked, children }: ActionStatusProps): JSX.Element {
+  const outcome = tracked?.outcome;
   const [mark, text] = outcome === undefined ? (["run", "…"] as const) : OUTCOMES[outcome];
   return (
     <p class={outcome === "failed" ? "doing problem" : "doing"} role="status">
-      {deed !== undefined && (
+      {tracked !== undefined && (
         <>
-          <StatusIcon mark={mark} /> {deed.words}
+          <StatusIcon mark={mark} /> {tracked.label}
           {text}
-          {outcome === "failed" && <UserText>{errorText(deed.problem)}</UserText>}
+          {outcome === "failed" && <UserText>{errorText(tracked.problem)}</UserText>}
           {outcome !== undefined && outcome !== "unknown" && children}
-          {outcome === "succeeded" && deed.note !== undefined && ` ${deed.note}`}
+          {outcome === "succeeded" && tracked.note !== undefined && ` ${tracked.note}`}
         </>
       )}
     </p>

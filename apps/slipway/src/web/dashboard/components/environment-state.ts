@@ -4,33 +4,33 @@ import type { BadgeState } from "@holdfast/ui";
 import { formatInstanceFailure } from "../../../model/instance-failure.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 
-/** `words` is a phrase that follows the environment's name. */
-type EnvironmentStatus = BadgeState & { readonly words: string };
+/** `phrase` follows the environment's name. */
+type EnvironmentStatus = BadgeState & { readonly phrase: string };
 
 const NEVER: EnvironmentStatus = {
   word: "No live deployment",
-  words: "has no live deployment",
+  phrase: "has no live deployment",
   mark: "wait",
 };
-const STOPPED: EnvironmentStatus = { word: "Stopped", words: "is stopped", mark: "stopped" };
+const STOPPED: EnvironmentStatus = { word: "Stopped", phrase: "is stopped", mark: "stopped" };
 const AWAITED: EnvironmentStatus = {
   word: "Requests are waiting for the next version",
-  words: "is being replaced, and requests are waiting",
+  phrase: "is being replaced, and requests are waiting",
   mark: "pause",
 };
 const ASLEEP: EnvironmentStatus = {
   word: "Sleeping",
-  words: "is sleeping until the next request",
+  phrase: "is sleeping until the next request",
   mark: "idle",
 };
-const FAILED: EnvironmentStatus = { word: "Failed to start", words: "failed to start", mark: "fail" };
+const FAILED: EnvironmentStatus = { word: "Failed to start", phrase: "failed to start", mark: "fail" };
 const DOWN: EnvironmentStatus = {
   word: "Stopped unexpectedly",
-  words: "has stopped unexpectedly",
+  phrase: "has stopped unexpectedly",
   mark: "fail",
 };
-export const DELETED_STATUS: EnvironmentStatus = { word: "Offline", words: "is offline", mark: "off" };
-export const LIVE_STATUS: EnvironmentStatus = { word: "Live", words: "is live", mark: "done" };
+export const DELETED_STATUS: EnvironmentStatus = { word: "Offline", phrase: "is offline", mark: "off" };
+export const LIVE_STATUS: EnvironmentStatus = { word: "Live", phrase: "is live", mark: "done" };
 
 export function environmentStatus(environment: EnvironmentView): EnvironmentStatus {
   const { live, isStopped, isStoppedUnexpectedly, awaited, instances, startFailure } = environment;
@@ -41,6 +41,6 @@ export function environmentStatus(environment: EnvironmentView): EnvironmentStat
   if (all === 0 && startFailure !== undefined) return FAILED;
   if (all === 0) return isStoppedUnexpectedly === true ? DOWN : ASLEEP;
   if (trouble === undefined && healthy > 0) return LIVE_STATUS;
-  const words = trouble === undefined ? "is not responding" : formatInstanceFailure(trouble);
-  return { word: `${words.charAt(0).toUpperCase()}${words.slice(1)}`, words, mark: "fail" };
+  const phrase = trouble === undefined ? "is not responding" : formatInstanceFailure(trouble);
+  return { word: `${phrase.charAt(0).toUpperCase()}${phrase.slice(1)}`, phrase, mark: "fail" };
 }

@@ -1,5 +1,5 @@
 /** Shows a deployment's source. */
-import { Icon, linkTo, UserText } from "@holdfast/ui";
+import { Icon, linkTo, TextLink, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentSource } from "../../../model/deployment-source.ts";
@@ -35,9 +35,7 @@ export function SourceText({ source }: { readonly source: DeploymentSource }): J
       return (
         <>
           Redeployment of{" "}
-          <a href={linkTo(["deployments", source.deployment])}>
-            <UserText>{source.deployment}</UserText>
-          </a>
+          <TextLink href={linkTo(["deployments", source.deployment])} text={source.deployment} />
         </>
       );
   }

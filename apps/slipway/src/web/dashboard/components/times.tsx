@@ -25,14 +25,10 @@ export function RelativeTime({ time }: { readonly time: number }): JSX.Element {
   );
 }
 
+type DurationProps = { readonly from: number; readonly to?: number | undefined };
+
 /** Renders the duration between two times, or until now. */
-export function Duration({
-  from,
-  to,
-}: {
-  readonly from: number;
-  readonly to?: number | undefined;
-}): JSX.Element {
+export function Duration({ from, to }: DurationProps): JSX.Element {
   const now = useNow(to === undefined);
   return <>{formatElapsed(to === undefined ? wholeSeconds(now - from) : to - from)}</>;
 }

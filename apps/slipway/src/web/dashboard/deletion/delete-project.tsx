@@ -1,5 +1,5 @@
 /** Schedules a project's deletion. The dialog lists what will be deleted, and asks the user to type the project's name. */
-import { UserText, ConfirmDialog } from "@holdfast/ui";
+import { ConfirmDialog, TextInput, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -14,7 +14,7 @@ export function DeleteProject({
 }: {
   readonly project: ProjectView;
 }): JSX.Element {
-  const { deed, perform } = useAction(`project ${name}`);
+  const { tracked, perform } = useAction(`project ${name}`);
   /** The revision at which the user opened the dialog. */
   const [seen, setSeen] = useState<string>();
   const [typed, setTyped] = useState("");
@@ -24,16 +24,15 @@ export function DeleteProject({
     <section class="card delete">
       <Explanation />
       <RequireRole needs="admin">
-        <button class="final" disabled={isBusy(deed)} onClick={() => setSeen(revision)}>
-          {isBusy(deed) ? `${deed?.words}…` : "Delete project…"}
+        <button class="final" disabled={isBusy(tracked)} onClick={() => setSeen(revision)}>
+          {isBusy(tracked) ? `${tracked?.label}…` : "Delete project…"}
         </button>
       </RequireRole>
-      {!isBusy(deed) && <ActionStatus deed={deed} />}
+      {!isBusy(tracked) && <ActionStatus tracked={tracked} />}
       {seen !== undefined && (
         <ConfirmDialog
           title={`Delete ${name}?`}
           yes="Delete"
-          no="Cancel"
           isFinal
           isPossible={typed.trim() === name}
           takesReason
@@ -65,11 +64,9 @@ export function DeleteProject({
               <UserText>{name}</UserText>
             </b>{" "}
             to confirm
-            <input
+            <TextInput
               required
-              autocomplete="off"
               autocapitalize="off"
-              spellcheck={false}
               value={typed}
               onInput={({ currentTarget }) => setTyped(currentTarget.value)}
             />

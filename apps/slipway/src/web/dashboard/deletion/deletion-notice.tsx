@@ -1,5 +1,5 @@
 /** The notice for a project that is scheduled for deletion, with the due time and a button to restore it. */
-import { linkTo, UserText, StatusIcon } from "@holdfast/ui";
+import { linkTo, StatusIcon, TextLink, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ProjectView } from "../../../operations/views.ts";
@@ -11,19 +11,15 @@ import { useQuery, useAction } from "../session/session.ts";
 type DeletionNoticeProps = { readonly project: Pick<ProjectView, "name" | "deletion"> };
 
 export function DeletionNotice({ project: { name, deletion } }: DeletionNoticeProps): JSX.Element | null {
-  const { deed, perform } = useAction(`project ${name}`);
+  const { tracked, perform } = useAction(`project ${name}`);
   if (deletion === undefined) return null;
   const { dueAt, actor, reason } = deletion;
-  const isRestoring = isBusy(deed);
+  const isRestoring = isBusy(tracked);
   return (
     <section class="notice stop" aria-label={`Deletion of ${name}`}>
       <p>
-        <StatusIcon mark="wait" />{" "}
-        <a href={linkTo(["projects", name])}>
-          <UserText>{name}</UserText>
-        </a>{" "}
-        is offline and will be permanently deleted in <RelativeTime time={dueAt} />,{" "}
-        <Timestamp time={dueAt} />.
+        <StatusIcon mark="wait" /> <TextLink href={linkTo(["projects", name])} text={name} /> is offline and
+        will be permanently deleted in <RelativeTime time={dueAt} />, <Timestamp time={dueAt} />.
         <small>
           Deleted by <UserText>{actor}</UserText>
           {reason !== undefined && (
@@ -47,7 +43,7 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
           {isRestoring ? "Restoring…" : "Restore"}
         </button>
       </RequireRole>
-      {!isBusy(deed) && <ActionStatus deed={deed} />}
+      {!isBusy(tracked) && <ActionStatus tracked={tracked} />}
     </section>
   );
 }

@@ -23,14 +23,14 @@ type Offer = {
   readonly name: string;
   readonly does: (deployment: DeploymentView) => string;
   /** The label shown while the action is in progress. */
-  readonly words: string;
+  readonly label: string;
 };
 
 const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
   cancel: {
     name: "Cancel…",
     does: () => "Cancels the request that is starting this deployment. Earlier requests can then resume.",
-    words: "Cancelling the deployment",
+    label: "Cancelling the deployment",
   },
   promote: {
     name: "Promote…",
@@ -38,12 +38,12 @@ const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
       isLive
         ? "Keeps this deployment live. Ends the canary if there is one, and otherwise lifts the hold that the rollback set."
         : `Routes ${environment} traffic to this deployment.`,
-    words: "Promoting the deployment",
+    label: "Promoting the deployment",
   },
   rollback: {
     name: "Roll back…",
     does: ({ environment }) => `Routes ${environment} traffic back to an earlier version.`,
-    words: "Rolling back",
+    label: "Rolling back",
   },
   stop: {
     name: "Stop…",
@@ -51,17 +51,17 @@ const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
       isLive
         ? "Stops all instances. Requests receive an offline page until you start the deployment again."
         : "Stops all instances.",
-    words: "Stopping the deployment",
+    label: "Stopping the deployment",
   },
   wake: {
     name: "Start",
     does: () => "Starts this deployment from its existing build.",
-    words: "Starting the deployment",
+    label: "Starting the deployment",
   },
   redeploy: {
     name: "Redeploy",
     does: () => "Rebuilds the same source with the current variables.",
-    words: "Redeploying",
+    label: "Redeploying",
   },
 };
 
@@ -118,15 +118,15 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
   // The cancellation is tracked separately, so that the user can cancel a request that is still pending on this page.
   const cancellation = useAction(`cancel ${id}`);
   const guarded = useGuardedAction(environment);
-  const [requested, setAsked] = useState<"promote" | "rollback">();
-  const isOff = isBusy(own.deed) || isBusy(shared.deed);
+  const [requested, setRequested] = useState<"promote" | "rollback">();
+  const isDisabled = isBusy(own.tracked) || isBusy(shared.tracked);
   const isRequested = environment.requests?.some((request) => request.deployment === id) === true;
 
   const begin = (action: DeploymentAction): void => {
-    const { words } = OFFERS[action];
+    const { label } = OFFERS[action];
     if (action === "cancel" && isRequested) guarded.begin(cancelRequestAction(cancellation.perform, id));
-    else if (action === "cancel") guarded.begin(cancelDeployAction(cancellation.perform, words, deployment));
-    else if (action === "wake") guarded.begin(restartAction(shared.perform, words, target, id));
+    else if (action === "cancel") guarded.begin(cancelDeployAction(cancellation.perform, label, deployment));
+    else if (action === "wake") guarded.begin(restartAction(shared.perform, label, target, id));
     else if (action === "redeploy")
       guarded.begin({
         ...redeployAction(shared.perform, target, deployment),
@@ -138,7 +138,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
         impact: isLive ? { deployments: "held", supersedes: "requests" } : {},
         run: (guard) =>
           own.perform(
-            words,
+            label,
             async (api) => {
               await api.stopDeployment(id, guard);
               if (isLive) await requireStopped(api, target);
@@ -147,8 +147,8 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
           ),
       });
     else if (action === "promote" && isLive)
-      guarded.begin(keepLiveAction(shared.perform, words, { deployment, environment }));
-    else setAsked(action);
+      guarded.begin(keepLiveAction(shared.perform, label, { deployment, environment }));
+    else setRequested(action);
   };
   return (
     <>
@@ -156,7 +156,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
         <button
           key={action}
           title={OFFERS[action].does(deployment)}
-          disabled={action === "cancel" ? isBusy(cancellation.deed) : isOff}
+          disabled={action === "cancel" ? isBusy(cancellation.tracked) : isDisabled}
           onClick={() => begin(action)}
         >
           {action === "cancel" && isRequested ? "Cancel request" : OFFERS[action].name}
@@ -169,7 +169,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
           project={project}
           environment={environment}
           {...(requested === "promote" ? { to: deployment } : {})}
-          onEnd={() => setAsked(undefined)}
+          onEnd={() => setRequested(undefined)}
         />
       )}
     </>
@@ -194,8 +194,8 @@ export function DeploymentProgress({ deployment }: { readonly deployment: Deploy
   const { id, project, environment } = deployment;
   return (
     <>
-      <ActionStatus deed={useAction(`cancel ${id}`).deed} />
-      <ActionStatus deed={useAction(`deployment ${id}`).deed} />
+      <ActionStatus tracked={useAction(`cancel ${id}`).tracked} />
+      <ActionStatus tracked={useAction(`deployment ${id}`).tracked} />
       <EnvironmentProgress project={project} environment={environment} />
     </>
   );

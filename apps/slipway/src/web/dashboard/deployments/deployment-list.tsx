@@ -12,14 +12,14 @@ import { Timestamp, Duration } from "../components/times.tsx";
 type DeploymentListProps = {
   readonly deployments: readonly DeploymentView[];
   /** If true, each row shows its project. */
-  readonly isOfMany?: boolean;
+  readonly showsProject?: boolean;
   /** Returns the button at the end of a row. */
   readonly actionOf?: (deployment: DeploymentView) => JSX.Element | undefined;
 };
 
 export function DeploymentList({
   deployments,
-  isOfMany = false,
+  showsProject = false,
   actionOf,
 }: DeploymentListProps): JSX.Element {
   return (
@@ -29,14 +29,14 @@ export function DeploymentList({
         return (
           <li key={id}>
             <a class="name" href={linkTo(["deployments", id])}>
-              {isOfMany ? <DeploymentName deployment={deployment} /> : `#${number}`}
+              {showsProject ? <DeploymentName deployment={deployment} /> : `#${number}`}
             </a>
             <Badge {...deploymentState(deployment)} />
             <span class="origin">
               <SourceText source={source} />
               {status === "failed" && failure !== undefined && <span class="stop">{failure.meaning}</span>}
               {isHeld(deployment) && <span class="rolled-back retry">{HELD_REASON}</span>}
-              {!isOfMany && <RollbackNotice deployment={deployment} class="retry" />}
+              {!showsProject && <RollbackNotice deployment={deployment} class="retry" />}
             </span>
             <span class="took" title="Duration">
               {(endedAt !== undefined || isDeploying(deployment)) && (

@@ -1,13 +1,14 @@
 /** The page of one deployment: its status or failure, available actions, steps, instances and log. */
 import {
-  errorText,
   DetailList,
+  type DetailRow,
+  errorText,
   linkTo,
-  UserText,
+  type Route,
   Section,
   StatusIcon,
-  type DetailRow,
-  type Route,
+  TextLink,
+  UserText,
 } from "@holdfast/ui";
 import { formatLines } from "@holdfast/ui/text";
 import type { JSX } from "preact";
@@ -92,7 +93,7 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
         </p>
       ))}
       <div class="origin-facts">
-        <DetailList facts={[["Source", <SourceText source={source} />], ...listDetails(deployment)]} />
+        <DetailList rows={[["Source", <SourceText source={source} />], ...listDetails(deployment)]} />
       </div>
       <Canary deployment={deployment} />
       <DeploymentSteps deployment={deployment} />
@@ -110,13 +111,9 @@ function Canary({ deployment }: { readonly deployment: DeploymentView }): JSX.El
   return <CanaryRollout project={project} environment={environment} canary={canary} />;
 }
 
-function Logs({
-  deployment,
-  query,
-}: {
-  readonly deployment: DeploymentDetail;
-  readonly query: Route["query"];
-}): JSX.Element {
+type LogsProps = { readonly deployment: DeploymentDetail; readonly query: Route["query"] };
+
+function Logs({ deployment, query }: LogsProps): JSX.Element {
   // The default log does not change while the user is reading it, except to explain a failure.
   const [initial] = useState(() => likelyLog(deployment));
   const source = deployment.status === "failed" ? likelyLog(deployment) : initial;
@@ -141,12 +138,7 @@ function listDetails(deployment: DeploymentView): readonly DetailRow[] {
   const author = sourceCommit(source)?.author;
   return [
     ["Commit author", author === undefined ? undefined : <UserText>{author}</UserText>],
-    [
-      "Environment",
-      <a href={linkTo(["projects", project, environment])}>
-        <UserText>{environment}</UserText>
-      </a>,
-    ],
+    ["Environment", <TextLink href={linkTo(["projects", project, environment])} text={environment} />],
     [
       "Deployed",
       <>

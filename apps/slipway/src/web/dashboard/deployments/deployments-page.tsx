@@ -58,7 +58,7 @@ export function DeploymentsPage({ query }: { readonly query: Route["query"] }): 
         </select>
       </Tabs>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
-      {deployments !== undefined && <DeploymentList deployments={deployments} isOfMany />}
+      {deployments !== undefined && <DeploymentList deployments={deployments} showsProject />}
       {deployments?.length === 0 &&
         (state === "" ? (
           <EmptyState icon="rocket" title="No deployments" command="slipway deploy">

@@ -33,7 +33,7 @@ const NAMES: Readonly<Record<string, string>> = {
 
 type Appearance = { readonly mark: StatusIconName; readonly fill: BarFill; readonly word: string };
 
-const LOOKS: Readonly<Record<StepView["status"], Appearance>> = {
+const APPEARANCES: Readonly<Record<StepView["status"], Appearance>> = {
   begun: { mark: "run", fill: "run", word: "running" },
   done: { mark: "done", fill: "done", word: "succeeded" },
   failed: { mark: "fail", fill: "stop", word: "failed" },
@@ -102,7 +102,7 @@ type AttemptProps = {
 
 function Attempt({ step, scale, isActive, showsAttempt }: AttemptProps): JSX.Element {
   const { name, attempt, status, begunAt, endedAt, note } = step;
-  const look = status === "begun" && !isActive ? UNFINISHED : LOOKS[status];
+  const look = status === "begun" && !isActive ? UNFINISHED : APPEARANCES[status];
   return (
     <li class="line">
       <span class="step">

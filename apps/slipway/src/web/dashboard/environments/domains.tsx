@@ -1,5 +1,14 @@
 /** An environment's custom domains and their certificates. */
-import { EmptyState, errorText, fieldValue, Form, UserText, ConfirmDialog, StatusIcon } from "@holdfast/ui";
+import {
+  ConfirmDialog,
+  EmptyState,
+  errorText,
+  fieldValue,
+  Form,
+  StatusIcon,
+  TextInput,
+  UserText,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -17,11 +26,10 @@ type DomainsProps = { readonly project: string; readonly environment: string };
 
 export function DomainSettings({ project, environment }: DomainsProps): JSX.Element {
   const target = { project, environment };
-  const { value: domains, error } = useQuery(`domains ${project} ${environment}`, (api) =>
-    api.domains(target),
-  );
-  const { deed, perform } = useAction(`domains ${project} ${environment}`);
-  const [requested, setAsked] = useState<DomainView>();
+  const key = `domains ${project} ${environment}`;
+  const { value: domains, error } = useQuery(key, (api) => api.domains(target));
+  const { tracked, perform } = useAction(key);
+  const [requested, setRequested] = useState<DomainView>();
   const add = (event: SubmitEvent): void => {
     const form = event.target as HTMLFormElement;
     const host = fieldValue(event, "host");
@@ -45,8 +53,8 @@ export function DomainSettings({ project, environment }: DomainsProps): JSX.Elem
           <Row
             key={domain.host}
             domain={domain}
-            isOff={isBusy(deed)}
-            onRemove={() => setAsked(domain)}
+            isDisabled={isBusy(tracked)}
+            onRemove={() => setRequested(domain)}
             onOrder={() =>
               perform(`Ordering a certificate for ${domain.host}`, (api) =>
                 api.addDomain(target, domain.host, { ifCreatedAt: domain.createdAt }),
@@ -60,9 +68,9 @@ export function DomainSettings({ project, environment }: DomainsProps): JSX.Elem
         <Form class="card setting" onSubmit={add}>
           <label>
             Domain name
-            <HostInput />
+            <TextInput name="host" required placeholder="shop.example.com" autocapitalize="off" dir="ltr" />
           </label>
-          <button class="main" disabled={isBusy(deed)}>
+          <button class="main" disabled={isBusy(tracked)}>
             Add domain
           </button>
           <p class="soft">
@@ -72,14 +80,13 @@ export function DomainSettings({ project, environment }: DomainsProps): JSX.Elem
           </p>
         </Form>
       </RequireRole>
-      <ActionStatus deed={deed} />
+      <ActionStatus tracked={tracked} />
       {requested !== undefined && (
         <ConfirmDialog
           title={`Remove ${requested.host}?`}
           yes="Remove"
-          no="Cancel"
           onYes={() => remove(requested)}
-          onEnd={() => setAsked(undefined)}
+          onEnd={() => setRequested(undefined)}
         >
           <p>Requests to this domain will no longer reach the application.</p>
         </ConfirmDialog>
@@ -90,13 +97,13 @@ export function DomainSettings({ project, environment }: DomainsProps): JSX.Elem
 
 type RowProps = {
   readonly domain: DomainView;
-  readonly isOff: boolean;
+  readonly isDisabled: boolean;
   readonly onRemove: () => void;
   /** Retries ordering a certificate. */
   readonly onOrder: () => void;
 };
 
-function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
+function Row({ domain, isDisabled, onRemove, onOrder }: RowProps): JSX.Element {
   const { host, createdAt, certificate } = domain;
   return (
     <li>
@@ -106,7 +113,7 @@ function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
         added <Timestamp time={createdAt} />
       </small>
       <RequireRole needs="deploy">
-        <button disabled={isOff} aria-label={`Remove ${host}`} onClick={onRemove}>
+        <button disabled={isDisabled} aria-label={`Remove ${host}`} onClick={onRemove}>
           Remove…
         </button>
       </RequireRole>
@@ -120,7 +127,7 @@ function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
               Retrying in <RelativeTime time={certificate.retryAt} />.{" "}
               <RequireRole needs="deploy">
                 <button
-                  disabled={isOff}
+                  disabled={isDisabled}
                   aria-label={`Retry now: order a certificate for ${host}`}
                   onClick={onOrder}
                 >
@@ -140,7 +147,7 @@ function Certificate({ certificate }: { readonly certificate: CertificateState }
   if (issuer !== undefined && validUntil !== undefined) {
     return (
       <>
-        <StatusIcon {...(problem === undefined ? SAFE : EXPIRES)} /> Certificate issued by{" "}
+        <StatusIcon mark={problem === undefined ? "done" : "retry"} /> Certificate issued by{" "}
         <UserText>{issuer}</UserText>, valid until <Timestamp time={validUntil} />
       </>
     );
@@ -156,9 +163,6 @@ function Certificate({ certificate }: { readonly certificate: CertificateState }
   );
 }
 
-const SAFE = { mark: "done" } as const;
-const EXPIRES = { mark: "retry" } as const;
-
 function NoDomains(): JSX.Element {
   return (
     <EmptyState icon="globe" title="No custom domains">
@@ -173,18 +177,4 @@ function listed(target: EnvironmentName, host: string, isListed = true): ActionO
     check: async (api) =>
       (await api.domains(target)).some((domain) => domain.host === host.toLowerCase()) === isListed,
   };
-}
-
-function HostInput(): JSX.Element {
-  return (
-    <input
-      name="host"
-      required
-      placeholder="shop.example.com"
-      autocomplete="off"
-      autocapitalize="off"
-      spellcheck={false}
-      dir="ltr"
-    />
-  );
 }

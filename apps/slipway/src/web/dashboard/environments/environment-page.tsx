@@ -77,13 +77,13 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
       </Page>
     );
   }
-  const life = found.deletion === undefined ? environmentStatus(target) : DELETED_STATUS;
+  const status = found.deletion === undefined ? environmentStatus(target) : DELETED_STATUS;
   const log = logged === undefined ? undefined : parseLogSelection(logged, query, ALL_INSTANCES_LOG);
   return (
     <Page
       {...page}
-      state={life}
-      summary={<Summary project={project} environment={target} words={life.words} />}
+      state={status}
+      summary={<Summary project={project} environment={target} phrase={status.phrase} />}
       actions={
         <>
           <EnvironmentChoice project={found} shown={environment} tab={tab} />
@@ -133,13 +133,13 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
 type SummaryProps = {
   readonly project: string;
   readonly environment: EnvironmentView;
-  readonly words: string;
+  readonly phrase: string;
 };
 
-function Summary({ project, environment, words }: SummaryProps): JSX.Element {
+function Summary({ project, environment, phrase }: SummaryProps): JSX.Element {
   return (
     <>
-      <EnvironmentLabel project={project} environment={environment.name} /> {words}
+      <EnvironmentLabel project={project} environment={environment.name} /> {phrase}
       {healthText(environment)}.
     </>
   );

@@ -1,5 +1,5 @@
 /** Lists an environment's traffic switches: who switched to which version, when and why. */
-import { EmptyState, errorText, linkTo, UserText } from "@holdfast/ui";
+import { EmptyState, errorText, linkTo, TextLink, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ActivationKind } from "../../../model/activation.ts";
@@ -13,13 +13,9 @@ const VERBS: Readonly<Record<ActivationKind, string>> = {
   wake: "Started",
 };
 
-export function SwitchHistory({
-  project,
-  environment,
-}: {
-  readonly project: string;
-  readonly environment: string;
-}): JSX.Element {
+type SwitchHistoryProps = { readonly project: string; readonly environment: string };
+
+export function SwitchHistory({ project, environment }: SwitchHistoryProps): JSX.Element {
   const { value: history, error } = useSwitchHistory(project, environment);
   if (error !== undefined) return <p class="problem">{errorText(error)}</p>;
   if (history?.length === 0)
@@ -34,10 +30,7 @@ export function SwitchHistory({
         <li key={id}>
           <Timestamp time={at} />
           <span>
-            {VERBS[kind]}{" "}
-            <a href={linkTo(["deployments", toId])}>
-              <UserText>{displayName(toId, toNumber)}</UserText>
-            </a>
+            {VERBS[kind]} <TextLink href={linkTo(["deployments", toId])} text={displayName(toId, toNumber)} />
             {/* A deployment goes live automatically, so no actor is shown. */}
             {kind === "deploy" ? " went live" : <UserText>{` (by ${actor})`}</UserText>}
             <span class="more">

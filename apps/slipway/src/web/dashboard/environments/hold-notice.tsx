@@ -17,7 +17,7 @@ type HoldNoticeProps = { readonly project: string; readonly environment: Environ
 export function HoldNotice({ project, environment }: HoldNoticeProps): JSX.Element {
   const { name, held } = environment;
   const { begin, dialog } = useGuardedAction(environment);
-  const { deed, perform } = useEnvironmentAction(project, name);
+  const { tracked, perform } = useEnvironmentAction(project, name);
   const target = { project, environment: name };
   const lift = (): void =>
     begin({
@@ -38,7 +38,7 @@ export function HoldNotice({ project, environment }: HoldNoticeProps): JSX.Eleme
     });
   return (
     <>
-      {held !== undefined && <Notice held={held} isOff={isBusy(deed)} onLift={lift} />}
+      {held !== undefined && <Notice held={held} isDisabled={isBusy(tracked)} onLift={lift} />}
       {dialog}
     </>
   );
@@ -46,11 +46,11 @@ export function HoldNotice({ project, environment }: HoldNoticeProps): JSX.Eleme
 
 type NoticeProps = {
   readonly held: NonNullable<EnvironmentView["held"]>;
-  readonly isOff: boolean;
+  readonly isDisabled: boolean;
   readonly onLift: () => void;
 };
 
-function Notice({ held: { upTo, actor, at, reason }, isOff, onLift }: NoticeProps): JSX.Element {
+function Notice({ held: { upTo, actor, at, reason }, isDisabled, onLift }: NoticeProps): JSX.Element {
   return (
     <section class="notice retry with-action" aria-label="Rolled back">
       <p>
@@ -64,7 +64,7 @@ function Notice({ held: { upTo, actor, at, reason }, isOff, onLift }: NoticeProp
         affected.
       </p>
       <RequireRole needs="deploy">
-        <button disabled={isOff} onClick={onLift}>
+        <button disabled={isDisabled} onClick={onLift}>
           Lift hold
         </button>
       </RequireRole>

@@ -34,13 +34,9 @@ export function NothingLive({
   );
 }
 
-function Live({
-  id,
-  environment,
-}: {
-  readonly id: string;
-  readonly environment: EnvironmentView;
-}): JSX.Element {
+type LiveProps = { readonly id: string; readonly environment: EnvironmentView };
+
+function Live({ id, environment }: LiveProps): JSX.Element {
   const { value: deployment, error } = useDeployment(id);
   const { hosts, liveSince } = environment;
   if (deployment === undefined) return <p class="problem">{error !== undefined && errorText(error)}</p>;

@@ -14,7 +14,7 @@ import { useAction } from "../session/session.ts";
 
 export function PendingSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   // The outcome is shown outside the notice, because the notice disappears when its request ends.
-  const { deed, perform } = useAction(`cancel in ${environment.id}`);
+  const { tracked, perform } = useAction(`cancel in ${environment.id}`);
   const guarded = useGuardedAction(environment);
   const cancel = (id: string): void => guarded.begin(cancelRequestAction(perform, id));
   return (
@@ -23,23 +23,23 @@ export function PendingSwitches({ environment }: { readonly environment: Environ
         <Request
           key={`${request.deployment} ${request.acceptedAt}`}
           request={request}
-          isOff={isBusy(deed)}
+          isDisabled={isBusy(tracked)}
           onCancel={cancel}
         />
       ))}
       {guarded.dialog}
-      {deed !== undefined && <ActionStatus deed={deed} />}
+      {tracked !== undefined && <ActionStatus tracked={tracked} />}
     </>
   );
 }
 
 type RequestProps = {
   readonly request: RequestView;
-  readonly isOff: boolean;
+  readonly isDisabled: boolean;
   readonly onCancel: (deployment: string) => void;
 };
 
-function Request({ request, isOff, onCancel }: RequestProps): JSX.Element {
+function Request({ request, isDisabled, onCancel }: RequestProps): JSX.Element {
   const { deployment = "", actor, acceptedAt } = request;
   return (
     <section class="notice run with-action" aria-label="Request in flight">
@@ -48,7 +48,7 @@ function Request({ request, isOff, onCancel }: RequestProps): JSX.Element {
         by <UserText>{actor}</UserText>, <Timestamp time={acceptedAt} />.
       </p>
       <RequireRole needs="deploy">
-        <button disabled={isOff} onClick={() => onCancel(deployment)}>
+        <button disabled={isDisabled} onClick={() => onCancel(deployment)}>
           Cancel request
         </button>
       </RequireRole>

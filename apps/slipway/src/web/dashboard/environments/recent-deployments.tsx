@@ -38,7 +38,7 @@ export function RecentDeployments({
     api.deployments(filter),
   );
   const { value: targets = [] } = useRollbackTargets(project, name);
-  const { deed } = useEnvironmentAction(project, name);
+  const { tracked } = useEnvironmentAction(project, name);
   const [backTo, setBackTo] = useState<DeploymentView>();
   // The server lists a limited number of targets, but every older version that can start is a target too.
   const isTarget = ({ id, number, canRollBackTo }: DeploymentView): boolean =>
@@ -48,7 +48,7 @@ export function RecentDeployments({
       <RequireRole needs="deploy">
         <button
           aria-label={`Roll back to #${deployment.number}`}
-          disabled={isBusy(deed)}
+          disabled={isBusy(tracked)}
           onClick={() => setBackTo(deployment)}
         >
           Roll back

@@ -8,7 +8,7 @@ import type { NewVariable, VariableView } from "../../../operations/variables.ts
 type VariableFormProps = {
   readonly variables: readonly VariableView[];
   readonly edited: VariableView | undefined;
-  readonly isOff: boolean;
+  readonly isDisabled: boolean;
   /** If the name is empty, the value is a `.env` file. */
   readonly onSave: (variable: NewVariable, form: HTMLFormElement, onSaved: () => void) => void;
   readonly onCancel: () => void;
@@ -17,7 +17,13 @@ type VariableFormProps = {
 const ASSIGNED_NAME = /\b(?<=^\s*(?:export\s+)?)\w+(?=\s*[=:])/gm;
 const PLAIN_TEXT = { autocomplete: "off", autocapitalize: "off", spellcheck: false, dir: "ltr" } as const;
 
-export function VariableForm({ variables, edited, isOff, onSave, onCancel }: VariableFormProps): JSX.Element {
+export function VariableForm({
+  variables,
+  edited,
+  isDisabled,
+  onSave,
+  onCancel,
+}: VariableFormProps): JSX.Element {
   const { ask, dialog } = useConfirmation();
   const valueField = useRef<HTMLTextAreaElement>(null);
   const [names, setNames] = useState<readonly string[]>(edited === undefined ? [] : [edited.name]);
@@ -69,7 +75,7 @@ export function VariableForm({ variables, edited, isOff, onSave, onCancel }: Var
           <input type="checkbox" checked={isSecret} onChange={() => setSecretChoice(!isSecret)} /> Secret
           (hidden after saving)
         </label>
-        <button class="main" disabled={isOff}>
+        <button class="main" disabled={isDisabled}>
           Save
         </button>
         {edited === undefined ? (

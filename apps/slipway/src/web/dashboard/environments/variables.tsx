@@ -38,7 +38,7 @@ function Editor({ project, environment }: EnvironmentProps): JSX.Element {
     (api) => api.variables(target),
     ({ kind }) => kind === undefined || kind === "variable",
   );
-  const { deed, perform } = useAction(`variables ${project} ${environment}`);
+  const { tracked, perform } = useAction(`variables ${project} ${environment}`);
   const [note, setNote] = useState("");
   const { ask, dialog } = useConfirmation();
   const guard = { ifUnchangedSince: Math.max(0, ...(variables ?? []).map(({ changedAt }) => changedAt)) };
@@ -72,7 +72,13 @@ function Editor({ project, environment }: EnvironmentProps): JSX.Element {
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       <ul class="lines settings">
         {variables?.map((each) => (
-          <Row key={each.name} variable={each} isOff={isBusy(deed)} onEdit={setEdited} onRemove={remove} />
+          <Row
+            key={each.name}
+            variable={each}
+            isDisabled={isBusy(tracked)}
+            onEdit={setEdited}
+            onRemove={remove}
+          />
         ))}
       </ul>
       {variables?.length === 0 && <NoVariables />}
@@ -81,12 +87,12 @@ function Editor({ project, environment }: EnvironmentProps): JSX.Element {
           key={`${edited?.name} ${edited?.changedAt}`}
           variables={variables ?? []}
           edited={edited}
-          isOff={isBusy(deed)}
+          isDisabled={isBusy(tracked)}
           onSave={save}
           onCancel={() => setEdited(undefined)}
         />
       </RequireRole>
-      <ActionStatus deed={deed} />
+      <ActionStatus tracked={tracked} />
       {note !== "" && <p class="soft">{note}</p>}
       {dialog}
     </>
@@ -95,12 +101,12 @@ function Editor({ project, environment }: EnvironmentProps): JSX.Element {
 
 type RowProps = {
   readonly variable: VariableView;
-  readonly isOff: boolean;
+  readonly isDisabled: boolean;
   readonly onEdit: (variable: VariableView) => void;
   readonly onRemove: (variable: VariableView) => void;
 };
 
-function Row({ variable, isOff, onEdit, onRemove }: RowProps): JSX.Element {
+function Row({ variable, isDisabled, onEdit, onRemove }: RowProps): JSX.Element {
   const { name, value, isSecret, changedAt, isInherited = false } = variable;
   return (
     <li>
@@ -123,14 +129,14 @@ function Row({ variable, isOff, onEdit, onRemove }: RowProps): JSX.Element {
       <RequireRole needs="deploy">
         <div class="actions">
           <button
-            disabled={isOff || isInherited}
+            disabled={isDisabled || isInherited}
             aria-label={`Edit ${name}`}
             onClick={() => onEdit(variable)}
           >
             Edit…
           </button>
           <button
-            disabled={isOff || isInherited}
+            disabled={isDisabled || isInherited}
             aria-label={`Remove ${name}`}
             onClick={() => onRemove(variable)}
           >

@@ -1,8 +1,8 @@
 /** Reads and follows a log. */
-import { useEffect, useLayoutEffect, useMemo, useReducer, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 
 import type { LogEntries } from "../../../operations/logs.ts";
-import { useSession } from "../session/session.ts";
+import { useRerender, useSession } from "../session/session.ts";
 import { toLoadedLog, withNewerLines, withOlderLines, type LoadedLog } from "./loaded-log.ts";
 
 /** The number of lines in one request. */
@@ -37,7 +37,7 @@ export function useLog(
   const query = { source, lines: PAGE_LINES, ...(search === "" ? {} : { search }) };
   // Each selection has its own state, so neither old lines nor late responses can appear under a new selection.
   const state = useMemo<LogState>(() => ({}), [api, deployment, source, search]);
-  const [, render] = useReducer<number, void>((count) => count + 1, 0);
+  const render = useRerender();
   const update = (change: LogState): void => {
     Object.assign(state, { problem: undefined }, change);
     render();

@@ -1,5 +1,5 @@
 /** A form that deploys a directory on the machine that runs Slipway. */
-import { fieldValue, Form } from "@holdfast/ui";
+import { fieldValue, Form, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { performDeployment } from "../actions/actions.ts";
@@ -7,7 +7,7 @@ import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import { useAction } from "../session/session.ts";
 
 export function DeployFolderForm(): JSX.Element {
-  const { deed, perform } = useAction("folder");
+  const { tracked, perform } = useAction("folder");
   const deploy = (event: SubmitEvent): void => {
     const directory = fieldValue(event, "directory");
     performDeployment(perform, `Deploying ${directory}`, {
@@ -18,18 +18,16 @@ export function DeployFolderForm(): JSX.Element {
   return (
     <Form class="card deploy-folder" onSubmit={deploy}>
       <label for="directory">Deploy a directory on the Slipway server</label>
-      <input
+      <TextInput
         id="directory"
         name="directory"
         required
         placeholder="/home/me/my-app"
-        autocomplete="off"
         autocapitalize="off"
-        spellcheck={false}
         dir="ltr"
       />
-      <button disabled={isBusy(deed)}>Deploy</button>
-      <ActionStatus deed={deed} />
+      <button disabled={isBusy(tracked)}>Deploy</button>
+      <ActionStatus tracked={tracked} />
     </Form>
   );
 }

@@ -7,6 +7,7 @@ import {
   Icon,
   linkTo,
   StatusIcon,
+  TextLink,
   UserText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -40,11 +41,11 @@ export function ProjectsPage(): JSX.Element {
   if (projects.length === 0) return <GettingStarted />;
   const deleted = projects.filter(({ deletion }) => deletion !== undefined);
   const kept = projects.filter((project) => !deleted.includes(project));
-  const needy = kept.filter((project) => needOf(project) !== undefined);
+  const needAttention = kept.filter((project) => needOf(project) !== undefined);
   return (
-    <Page title="Projects" summary={summarize(needy.length, kept)} cli={["status"]}>
+    <Page title="Projects" summary={summarize(needAttention.length, kept)} cli={["status"]}>
       <ul class="projects">
-        {[...needy, ...kept.filter((project) => !needy.includes(project))].map((project) => (
+        {[...needAttention, ...kept.filter((project) => !needAttention.includes(project))].map((project) => (
           <ProjectCard key={project.id} project={project} need={needOf(project)} />
         ))}
       </ul>
@@ -59,10 +60,11 @@ export function ProjectsPage(): JSX.Element {
   );
 }
 
-function summarize(needy: number, projects: readonly ProjectView[]): string {
+function summarize(needAttention: number, projects: readonly ProjectView[]): string {
   const all = projects.length;
   if (all === 0) return "All projects are scheduled for deletion";
-  if (needy > 0) return needy === 1 ? "1 project needs attention" : `${needy} projects need attention`;
+  if (needAttention > 0)
+    return needAttention === 1 ? "1 project needs attention" : `${needAttention} projects need attention`;
   const running = projects.filter(({ environments }) =>
     environments.some(({ live, isStopped }) => live !== undefined && !isStopped),
   ).length;
@@ -105,9 +107,7 @@ function ProjectCard({ project: { name, environments }, need }: ProjectCardProps
         <p class="previews">
           <Icon name="branch" /> Previews:{" "}
           {previews.map((preview) => (
-            <a key={preview.id} href={linkTo(["projects", name, preview.name])}>
-              <UserText>{preview.name}</UserText>
-            </a>
+            <TextLink key={preview.id} href={linkTo(["projects", name, preview.name])} text={preview.name} />
           ))}
         </p>
       )}

@@ -13,7 +13,7 @@ it("two hundred clicks send one request, which is shown immediately", async () =
       return result.promise;
     });
   const presses = Array.from({ length: 200 }, press);
-  assert.equal(actions.get("shop")?.words, "Rolling back");
+  assert.equal(actions.get("shop")?.label, "Rolling back");
   result.resolve();
   assert.equal((await Promise.all(presses)).filter(Boolean).length, 1);
   assert.equal(requests, 1);

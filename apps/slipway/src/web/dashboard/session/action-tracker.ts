@@ -12,7 +12,7 @@ export type ActionOutcome = ObservedOutcome | "failed" | "cancelled" | "overtake
 
 export type TrackedAction = {
   /** A label without a final period, such as "Stopping it". */
-  readonly words: string;
+  readonly label: string;
   /** Undefined while the request is waiting for its response. */
   readonly outcome?: ActionOutcome;
   /** The error, if the action failed. */
@@ -53,19 +53,19 @@ export class ActionTracker {
    */
   async perform(
     target: string,
-    words: string,
+    label: string,
     work: () => Promise<unknown>,
     { check, reportsSuccess = false, ...note }: TrackingOptions = {},
   ): Promise<boolean> {
     const other = this.#actions.get(target);
     if (other !== undefined && other.outcome === undefined) return false;
-    this.#set(target, { words });
+    this.#set(target, { label });
     try {
       await work();
-      this.#set(target, reportsSuccess ? { words, ...note, outcome: "succeeded" } : undefined);
+      this.#set(target, reportsSuccess ? { label, ...note, outcome: "succeeded" } : undefined);
       return true;
     } catch (problem) {
-      const action = { words, ...note, outcome: toOutcome(problem), problem: problem ?? "Unknown error." };
+      const action = { label, ...note, outcome: toOutcome(problem), problem: problem ?? "Unknown error." };
       this.#set(target, action);
       if (action.outcome === "unknown" && check !== undefined) void this.#findOutcome(target, action, check);
       return false;

@@ -23,19 +23,19 @@ type Query = {
 };
 
 type Entry = {
-  question: Query;
-  answer: QueryResult<unknown>;
+  query: Query;
+  result: QueryResult<unknown>;
   readonly listeners: Set<() => void>;
   /** The in-flight request. */
-  asking: Promise<void> | undefined;
+  request: Promise<void> | undefined;
   /** True if something has changed since the in-flight request was sent. */
-  isOld: boolean;
+  isStale: boolean;
 };
 
 /** The delay between two requests for the same query, in milliseconds. It coalesces a burst of changes into a few requests. */
-const REST_MS = 250;
+const COOLDOWN_MS = 250;
 /** Unused entries are evicted once the cache reaches this size. */
-const KEPT = 60;
+const ENTRIES_MAX = 60;
 const NONE: QueryResult<never> = { value: undefined, error: undefined };
 
 export class QueryCache {
@@ -47,13 +47,13 @@ export class QueryCache {
   }
 
   get(key: string): QueryResult<unknown> {
-    return this.#entries.get(key)?.answer ?? NONE;
+    return this.#entries.get(key)?.result ?? NONE;
   }
 
   /** Runs the query, and reruns it after each relevant change until the returned function is called. */
   watch(key: string, query: Query, listener: () => void): () => void {
     const entry = this.#entries.get(key) ?? this.#add(key, query);
-    entry.question = query;
+    entry.query = query;
     const isFirst = entry.listeners.size === 0;
     entry.listeners.add(listener);
     if (isFirst) void this.#fetch(entry);
@@ -63,7 +63,7 @@ export class QueryCache {
   /** Refetches the affected queries. Resolves when the pages show the new data. */
   async changed(change?: ServerChange): Promise<void> {
     const requested = [...this.#entries.values()].filter(
-      ({ listeners, question }) => listeners.size > 0 && (change === undefined || question.concerns(change)),
+      ({ listeners, query }) => listeners.size > 0 && (change === undefined || query.concerns(change)),
     );
     await Promise.all(requested.map((entry) => this.#fetch(entry)));
   }
@@ -71,47 +71,38 @@ export class QueryCache {
   /** Refetches one query, unless a request for it is in flight. */
   refresh(key: string): void {
     const entry = this.#entries.get(key);
-    if (entry !== undefined && entry.asking === undefined) void this.#fetch(entry);
+    if (entry !== undefined && entry.request === undefined) void this.#fetch(entry);
   }
 
   #add(key: string, query: Query): Entry {
     for (const [old, { listeners }] of this.#entries) {
-      if (this.#entries.size < KEPT) break;
+      if (this.#entries.size < ENTRIES_MAX) break;
       if (listeners.size === 0) this.#entries.delete(old);
     }
-    const entry = {
-      question: query,
-      answer: NONE,
-      listeners: new Set<() => void>(),
-      asking: undefined,
-      isOld: false,
-    };
+    const entry: Entry = { query, result: NONE, listeners: new Set(), request: undefined, isStale: false };
     this.#entries.set(key, entry);
     return entry;
   }
 
   #fetch(entry: Entry): Promise<void> {
-    if (entry.asking === undefined) {
-      entry.asking = this.#fetchOnce(entry);
-      return entry.asking;
-    }
-    // The in-flight request may return data from before the change.
-    entry.isOld = true;
-    return entry.asking;
+    // An in-flight request may return data from before the change.
+    if (entry.request !== undefined) entry.isStale = true;
+    else entry.request = this.#fetchOnce(entry);
+    return entry.request;
   }
 
   async #fetchOnce(entry: Entry): Promise<void> {
     do {
-      entry.isOld = false;
+      entry.isStale = false;
       try {
-        entry.answer = { value: await entry.question.ask(), error: undefined };
+        entry.result = { value: await entry.query.ask(), error: undefined };
       } catch (error) {
-        entry.answer = { value: entry.answer.value, error };
+        entry.result = { value: entry.result.value, error };
         this.#onError(error);
       }
       for (const listener of entry.listeners) listener();
-      if (entry.isOld) await new Promise((resolve) => setTimeout(resolve, REST_MS));
-    } while (entry.isOld && entry.listeners.size > 0);
-    entry.asking = undefined;
+      if (entry.isStale) await new Promise((resolve) => setTimeout(resolve, COOLDOWN_MS));
+    } while (entry.isStale && entry.listeners.size > 0);
+    entry.request = undefined;
   }
 }

@@ -21,12 +21,8 @@ export function useHasRole(role: Role): boolean {
   return value === undefined ? error !== undefined : includesRole(value.role, role);
 }
 
-export function RequireRole({
-  needs,
-  children,
-}: {
-  readonly needs: Role;
-  readonly children: ComponentChildren;
-}): JSX.Element {
+type RequireRoleProps = { readonly needs: Role; readonly children: ComponentChildren };
+
+export function RequireRole({ needs, children }: RequireRoleProps): JSX.Element {
   return <>{useHasRole(needs) && children}</>;
 }

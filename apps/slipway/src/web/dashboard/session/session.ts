@@ -17,16 +17,15 @@ const STATUS_CONFLICT = 409;
 
 export type Session = {
   readonly api: SlipwayClient;
-  readonly answers: QueryCache;
-  readonly deeds: ActionTracker;
+  readonly queries: QueryCache;
+  readonly tracker: ActionTracker;
   readonly live: LiveUpdates;
   readonly hasToken: boolean;
   /** Discards the token and shows the sign-in form. */
   readonly end: () => void;
 };
 
-export const { SessionProvider, useSession, storedToken, storeToken } =
-  defineSession<Session>("slipway.token");
+export const { SessionProvider, useSession, useToken } = defineSession<Session>("slipway.token");
 
 /**
  * @param key The cache key. Queries with the same key share a response across all pages.
@@ -37,23 +36,20 @@ export function useQuery<Value>(
   ask: (api: SlipwayClient) => Promise<Value>,
   concerns: (change: ServerChange) => boolean = () => true,
 ): QueryResult<Value> {
-  const { api, answers } = useSession();
-  const renew = useRerender();
+  const { api, queries } = useSession();
+  const rerender = useRerender();
   const query = useRef({ ask, concerns });
   query.current = { ask, concerns };
   useEffect(
     () =>
-      answers.watch(
+      queries.watch(
         key,
-        {
-          ask: () => query.current.ask(api),
-          concerns: (change) => query.current.concerns(change),
-        },
-        renew,
+        { ask: () => query.current.ask(api), concerns: (change) => query.current.concerns(change) },
+        rerender,
       ),
-    [answers, key],
+    [queries, key],
   );
-  return answers.get(key) as QueryResult<Value>;
+  return queries.get(key) as QueryResult<Value>;
 }
 
 /**
@@ -66,14 +62,14 @@ export function usePolledQuery<Value>(
   ask: (api: SlipwayClient) => Promise<Value>,
   everyMs: number | undefined,
 ): QueryResult<Value> {
-  const { answers } = useSession();
+  const { queries } = useSession();
   useEffect(() => {
     if (everyMs === undefined) return undefined;
     const timer = setInterval(() => {
-      if (!document.hidden) answers.refresh(key);
+      if (!document.hidden) queries.refresh(key);
     }, everyMs);
     return () => clearInterval(timer);
-  }, [answers, key, everyMs]);
+  }, [queries, key, everyMs]);
   return useQuery(key, ask, () => false);
 }
 
@@ -124,45 +120,45 @@ export type ActionOptions = {
 };
 
 export type PerformAction = (
-  words: string,
+  label: string,
   work: (api: SlipwayClient) => Promise<unknown>,
   options?: ActionOptions,
 ) => void;
 
-type ActionHandle = { readonly deed: TrackedAction | undefined; readonly perform: PerformAction };
+type ActionHandle = { readonly tracked: TrackedAction | undefined; readonly perform: PerformAction };
 
 /** Tracks the action on one target, such as a deployment. */
 export function useAction(target: string): ActionHandle {
-  const { api, answers, deeds } = useSession();
-  const renew = useRerender();
-  useEffect(() => deeds.listen(renew), [deeds]);
-  const perform: PerformAction = (words, work, { onSuccess, check, ...report } = {}) => {
+  const { api, queries, tracker } = useSession();
+  const rerender = useRerender();
+  useEffect(() => tracker.listen(rerender), [tracker]);
+  const perform: PerformAction = (label, work, { onSuccess, check, ...report } = {}) => {
     const whole = async (): Promise<void> => {
       await work(api).catch(async (error: unknown) => {
         // A conflict means that the page is outdated. Reload its data, so that the user can decide again.
-        if (error instanceof SlipwayError && error.status === STATUS_CONFLICT) await answers.changed();
+        if (error instanceof SlipwayError && error.status === STATUS_CONFLICT) await queries.changed();
         throw error;
       });
       onSuccess?.();
       // The action stays pending until the page shows its result.
-      await answers.changed();
+      await queries.changed();
     };
     const find = async (): Promise<ObservedOutcome> => {
       // Without a check, wait until Slipway responds again.
       const found = await (check?.(api) ?? api.whoAmI().then(() => "unverified" as const));
-      await answers.changed();
+      await queries.changed();
       return found === true ? "succeeded" : found === false ? "no effect" : found;
     };
-    void deeds.perform(target, words, whole, { ...report, check: find });
+    void tracker.perform(target, label, whole, { ...report, check: find });
   };
-  return { deed: deeds.get(target), perform };
+  return { tracked: tracker.get(target), perform };
 }
 
 export function useEnvironmentAction(project: string, environment: string): ActionHandle {
   return useAction(`environment ${project} ${environment}`);
 }
 
-function useRerender(): () => void {
-  const [, renew] = useReducer<number, void>((count) => count + 1, 0);
-  return () => renew();
+export function useRerender(): () => void {
+  const [, rerender] = useReducer<number, void>((count) => count + 1, 0);
+  return () => rerender();
 }

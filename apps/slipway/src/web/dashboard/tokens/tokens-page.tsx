@@ -1,5 +1,14 @@
 /** The page for tokens, which give users and programs on other machines access to this Slipway. */
-import { CopyButton, EmptyState, errorText, fieldValue, Form, UserText, ConfirmDialog } from "@holdfast/ui";
+import {
+  CopyButton,
+  EmptyState,
+  errorText,
+  fieldValue,
+  Form,
+  TextInput,
+  useConfirmation,
+  UserText,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -23,9 +32,9 @@ export function TokensPage(): JSX.Element {
     (api) => api.tokens(),
     () => false, // Never refetch on events, because token changes do not produce any.
   );
-  const { deed, perform } = useAction("tokens");
+  const { tracked, perform } = useAction("tokens");
   const [made, setMade] = useState<NewToken>();
-  const [requested, setAsked] = useState<TokenView>();
+  const { ask, dialog } = useConfirmation();
   const create = (event: SubmitEvent): void => {
     const form = event.target as HTMLFormElement;
     const name = fieldValue(event, "name");
@@ -38,12 +47,17 @@ export function TokensPage(): JSX.Element {
       setMade(await submitAndClear(form, api.createToken({ name, role, ...limit }))),
     );
   };
-  const remove = ({ id, name }: TokenView): void => {
-    perform(`Revoking ${name}`, (api) => api.removeToken(id), {
-      onSuccess: () => setMade((last) => (last?.id === id ? undefined : last)),
-      check: async (api) => (await api.tokens()).every((token) => token.id !== id),
+  const remove = ({ id, name }: TokenView): void =>
+    ask({
+      title: `Revoke the token for ${name}?`,
+      text: "Requests that use this token will be rejected. Changes already made with it are not affected.",
+      yes: "Revoke token",
+      onYes: () =>
+        perform(`Revoking ${name}`, (api) => api.removeToken(id), {
+          onSuccess: () => setMade((last) => (last?.id === id ? undefined : last)),
+          check: async (api) => (await api.tokens()).every((token) => token.id !== id),
+        }),
     });
-  };
   return (
     <Page
       title="Tokens"
@@ -59,7 +73,7 @@ export function TokensPage(): JSX.Element {
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       <ul class="lines settings">
         {tokens?.map((token) => (
-          <Row key={token.id} token={token} isOff={isBusy(deed)} onRevoke={() => setAsked(token)} />
+          <Row key={token.id} token={token} isDisabled={isBusy(tracked)} onRevoke={() => remove(token)} />
         ))}
       </ul>
       {tokens?.length === 0 && (
@@ -67,31 +81,20 @@ export function TokensPage(): JSX.Element {
           Create a token below to give a person or a CI job access.
         </EmptyState>
       )}
-      {tokens !== undefined && <NewTokenForm isOff={isBusy(deed)} onSubmit={create} />}
-      <ActionStatus deed={deed} />
-      {requested !== undefined && (
-        <ConfirmDialog
-          title={`Revoke the token for ${requested.name}?`}
-          yes="Revoke token"
-          no="Cancel"
-          isFinal
-          onYes={() => remove(requested)}
-          onEnd={() => setAsked(undefined)}
-        >
-          <p>Requests that use this token will be rejected. Changes already made with it are not affected.</p>
-        </ConfirmDialog>
-      )}
+      {tokens !== undefined && <NewTokenForm isDisabled={isBusy(tracked)} onSubmit={create} />}
+      <ActionStatus tracked={tracked} />
+      {dialog}
     </Page>
   );
 }
 
 type RowProps = {
   readonly token: TokenView;
-  readonly isOff: boolean;
+  readonly isDisabled: boolean;
   readonly onRevoke: () => void;
 };
 
-function Row({ token: { name, role, projects, usedAt }, isOff, onRevoke }: RowProps): JSX.Element {
+function Row({ token: { name, role, projects, usedAt }, isDisabled, onRevoke }: RowProps): JSX.Element {
   return (
     <li>
       <strong>
@@ -107,7 +110,7 @@ function Row({ token: { name, role, projects, usedAt }, isOff, onRevoke }: RowPr
           </>
         )}
       </small>
-      <button disabled={isOff} aria-label={`Revoke ${name}`} onClick={onRevoke}>
+      <button disabled={isDisabled} aria-label={`Revoke ${name}`} onClick={onRevoke}>
         Revoke…
       </button>
     </li>
@@ -115,16 +118,16 @@ function Row({ token: { name, role, projects, usedAt }, isOff, onRevoke }: RowPr
 }
 
 type NewTokenFormProps = {
-  readonly isOff: boolean;
+  readonly isDisabled: boolean;
   readonly onSubmit: (event: SubmitEvent) => void;
 };
 
-function NewTokenForm({ isOff, onSubmit }: NewTokenFormProps): JSX.Element {
+function NewTokenForm({ isDisabled, onSubmit }: NewTokenFormProps): JSX.Element {
   return (
     <Form class="card setting" onSubmit={onSubmit}>
       <label>
         Name
-        <input name="name" required placeholder="ci" autocomplete="off" spellcheck={false} />
+        <TextInput name="name" required placeholder="ci" />
       </label>
       <label>
         Role
@@ -138,9 +141,9 @@ function NewTokenForm({ isOff, onSubmit }: NewTokenFormProps): JSX.Element {
       </label>
       <label>
         Limit to projects
-        <input name="projects" placeholder="shop, blog (empty: all)" autocomplete="off" spellcheck={false} />
+        <TextInput name="projects" placeholder="shop, blog (empty: all)" />
       </label>
-      <button class="main" disabled={isOff}>
+      <button class="main" disabled={isDisabled}>
         Create token
       </button>
     </Form>

@@ -1,25 +1,26 @@
 /** The charts of an environment's requests, errors and latency, with a marker for each switch of its traffic. */
 import {
+  bucketPoints,
   ChartGroup,
+  type ChartMarker,
   ChartPlaceholders,
+  type ChartSpec,
+  chooseRateUnit,
   compactNumber,
   compactPercent,
   errorText,
   failureRateColor,
-  toRates,
-  chooseRateUnit,
-  refreshIntervalMs,
-  Section,
-  toRatios,
   formatElapsed,
-  parseTimeRange,
-  TimeRangePicker,
-  sumValues,
-  bucketPoints,
-  ZoomBar,
-  type ChartSpec,
-  type Route,
   type IntervalValues,
+  parseTimeRange,
+  refreshIntervalMs,
+  type Route,
+  Section,
+  sumValues,
+  TimeRangePicker,
+  toRates,
+  toRatios,
+  ZoomBar,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -60,10 +61,7 @@ export function TrafficCharts({ project, environment, query }: TrafficChartsProp
   );
 }
 
-function toMarker({ at, deployment, number, kind }: TrafficSwitch): {
-  readonly at: number;
-  readonly name: string;
-} {
+function toMarker({ at, deployment, number, kind }: TrafficSwitch): ChartMarker {
   const name = number === undefined ? deployment : `#${number}`;
   return { at, name: kind === "rollback" ? `${name} (rollback)` : name };
 }
