@@ -9,6 +9,7 @@ export {
   backUpOffline,
   DirectoryDamagedError,
   DirectoryNotEmptyError,
+  packBackup,
   type PackedBackup,
   readManifest,
   restoreBackup,

@@ -3,10 +3,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { BackupDirectory, backupName, readManifest } from "@holdfast/server/backup";
+import { BackupDirectory, backupName, packBackup, readManifest } from "@holdfast/server/backup";
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { packBackup } from "../../../storage/src/backup.ts";
 import { openBackup } from "./open-backup.ts";
 
 test("the newest backup of another installation is not selected silently", async (t) => {
