@@ -1,6 +1,6 @@
+/** Prints the rows of a listing that the server returns page by page. */
 import type { Page } from "@holdfast/client";
 
-/** Prints the rows of a listing that the server returns page by page. */
 import type { OptionSpecs } from "../command.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { readCount } from "./read-option.ts";

@@ -69,6 +69,7 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
   const [change, setChange] = useState<DataChange>();
   const [result, setResult] = useState("");
   const mayAct = useHasRole("operator");
+  const cli = [section, "list", ...kind.cliArgs(filter)];
   const isWhole = cursor === undefined && value?.nextCursor === undefined;
   const confirm = (reason = ""): void =>
     void perform(async () => {
@@ -84,10 +85,7 @@ export function DataPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Elemen
           ? "Loading…"
           : countNoun(value.items.length, noun) + (isWhole ? "" : " on this page")
       }
-      commands={{
-        cli: [section, "list", ...kind.cliArgs(filter)],
-        path: `/${section}${toQueryString(filter)}`,
-      }}
+      commands={{ cli, path: `/${section}${toQueryString(filter)}` }}
     >
       <Filters key={toQueryString(filter)} kind={kind} filter={filter} />
       <p role="status">{result}</p>

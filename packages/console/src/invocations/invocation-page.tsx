@@ -185,6 +185,7 @@ function AuditLog({ detail, now }: AuditLogProps): JSX.Element | null {
 function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[] {
   const { createdAt, startedAt, completedAt, scheduledAt, attempt, deployment } = detail;
   const { id, invokedBy, restartedFrom, callees, calleeCount = callees.length, service, key, scope } = detail;
+  const calls = <a href={linkTo(["invocations"], { caller: id })}>{countNoun(calleeCount, "invocation")}</a>;
   const time = (at: string | undefined): JSX.Element | undefined =>
     at === undefined ? undefined : <Timestamp at={at} now={now} />;
   return [
@@ -224,12 +225,7 @@ function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[]
     ["Failure handler", detail.failureHandler && <Link id={detail.failureHandler} />],
     ["Restarted from", restartedFrom === undefined ? undefined : <Link id={restartedFrom} />],
     ["Restarted as", detail.restartedAs === undefined ? undefined : <Link id={detail.restartedAs} />],
-    [
-      "Outgoing calls",
-      callees.length === 0 ? undefined : (
-        <a href={linkTo(["invocations"], { caller: id })}>{countNoun(calleeCount, "invocation")}</a>
-      ),
-    ],
+    ["Outgoing calls", callees.length === 0 ? undefined : calls],
     [
       "Key",
       key === undefined ? undefined : (

@@ -17,13 +17,8 @@ type VariableFormProps = {
 const ASSIGNED_NAME = /\b(?<=^\s*(?:export\s+)?)\w+(?=\s*[=:])/gm;
 const PLAIN_TEXT = { autocomplete: "off", autocapitalize: "off", spellcheck: false, dir: "ltr" } as const;
 
-export function VariableForm({
-  variables,
-  edited,
-  isDisabled,
-  onSave,
-  onCancel,
-}: VariableFormProps): JSX.Element {
+export function VariableForm(props: VariableFormProps): JSX.Element {
+  const { variables, edited, isDisabled, onSave, onCancel } = props;
   const { ask, dialog } = useConfirmation();
   const valueField = useRef<HTMLTextAreaElement>(null);
   const [names, setNames] = useState<readonly string[]>(edited === undefined ? [] : [edited.name]);
