@@ -1,36 +1,39 @@
 /** Calls handlers over HTTP from any program. Runs wherever `fetch` is available. */
 import {
-  IngressHeader,
-  reasonText,
-  CANCEL_STREAM_OPTIONS,
-  durationOption,
-  EVENT_OPTIONS,
-  FLOW_OPTIONS,
-  headersOption,
-  idempotencyKeyOption,
-  limitOption,
-  READ_STREAM_OPTIONS,
-  STREAM_TOKEN_OPTIONS,
-  warnOfUnknownOptions,
   type AnyHandlerRef,
+  type AnyWorkflowRef,
   type ArgsOf,
-  type Duration,
+  CANCEL_STREAM_OPTIONS,
   type CancelStreamOptions,
+  type Duration,
+  durationOption,
   type EmitResponse,
   type EmitResult,
+  EVENT_OPTIONS,
   type EventList,
   type EventRef,
+  FLOW_OPTIONS,
+  type FlowControl,
+  headersOption,
+  idempotencyKeyOption,
+  IngressHeader,
+  type IngressHealth,
+  limitOption,
+  type OptionNames,
+  type OutputOfRef,
+  type PayloadOf,
+  type PromiseNames,
+  type QueuedResponse,
+  type QueueOptions,
+  READ_STREAM_OPTIONS,
   type ReadStreamOptions,
+  reasonText,
   type SendEventOptions,
+  type SendResponse,
+  STREAM_TOKEN_OPTIONS,
   type StreamEvent,
   type StreamTokenOptions,
-  type FlowControl,
-  type QueueOptions,
-  type IngressHealth,
-  type OutputOfRef,
-  type QueuedResponse,
-  type SendResponse,
-  type OptionNames,
+  warnOfUnknownOptions,
   warnOfWorkflowReplace,
 } from "@holdfast/protocol";
 
@@ -41,13 +44,7 @@ import { splitCallArgs, callPath, flowControlHeaders } from "./call-address.ts";
 import { queuedDeliveryError, runValidation } from "./errors.ts";
 import { emitEvent, emitEvents } from "./events.ts";
 import { InvocationHandle, WorkflowHandle } from "./invocation-handle.ts";
-import {
-  promisePath,
-  PromiseHandle,
-  type AnyWorkflowRef,
-  type PromiseNames,
-  type PayloadOf,
-} from "./promise-handle.ts";
+import { PromiseHandle, promisePath } from "./promise-handle.ts";
 import { ServerSelector } from "./server-selector.ts";
 import { cancelStream, createStreamToken, readStream } from "./streams.ts";
 import { bearerHeader, inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";

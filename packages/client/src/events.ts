@@ -1,21 +1,19 @@
 /** Sends events over HTTP. As with calls, a request is retried on another server only if IDs make that safe. */
 import {
+  type EmitResponse,
+  type EmitResult,
+  encodeBase64,
+  type EncodedEvent,
   encodeEvent,
+  type EventToSend,
   requireEventListLength,
   throwEventListError,
   validatePayload,
-  type EncodedEvent,
-  type EmitResponse,
-  type EmitResult,
-  type EventToSend,
 } from "@holdfast/protocol";
 
 import { scopedPath } from "./call-address.ts";
 import { asClientError } from "./errors.ts";
 import type { Transport } from "./transport.ts";
-
-/** The number of bytes that one call of `String.fromCharCode` takes as arguments. */
-const CHUNK_BYTES = 8_192;
 
 export async function emitEvent(transport: Transport, event: EventToSend): Promise<EmitResponse> {
   const { name, key, id, scope, value } = await encode(transport, event).catch(asClientError);
@@ -31,7 +29,7 @@ export async function emitEvent(transport: Transport, event: EventToSend): Promi
 export async function emitEvents(transport: Transport, list: readonly EventToSend[]): Promise<EmitResult[]> {
   const encoded = await encodeAll(transport, list).catch(asClientError);
   // Base64 preserves the exact bytes, which the server would otherwise parse and serialize again.
-  const events = encoded.map(({ value, ...address }) => ({ ...address, base64: toBase64(value) }));
+  const events = encoded.map(({ value, ...address }) => ({ ...address, base64: encodeBase64(value) }));
   const { results } = await transport.json<{ results: EmitResult[] }>(["restate", "events"], {
     method: "POST",
     body: new TextEncoder().encode(JSON.stringify({ events })),
@@ -55,11 +53,4 @@ async function encodeAll(transport: Transport, list: readonly EventToSend[]): Pr
       encode(transport, event).catch((error: unknown) => throwEventListError(error, index)),
     ),
   );
-}
-
-function toBase64(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
-    text += String.fromCharCode(...bytes.subarray(at, at + CHUNK_BYTES));
-  return btoa(text);
 }

@@ -8,14 +8,7 @@ export {
   type SendOptions,
 } from "./client.ts";
 export { InvocationHandle, WorkflowHandle, type AttachOptions } from "./invocation-handle.ts";
-export {
-  PromiseHandle,
-  type AnyWorkflowRef,
-  type PayloadOf,
-  type PromiseNames,
-  type PromisePeek,
-  type PromiseSettled,
-} from "./promise-handle.ts";
+export { PromiseHandle, type PromisePeek, type PromiseSettled } from "./promise-handle.ts";
 export { HoldfastClientError, InvocationFailedError, type ClientErrorDetails } from "./errors.ts";
 export { AdminClient } from "./admin/admin-client.ts";
 export type { Change, ChangeOptions } from "./admin/change-stream.ts";
@@ -25,6 +18,9 @@ export { StateAdmin } from "./admin/state-admin.ts";
 export { ListAdmin, StreamAdmin } from "./admin/stream-admin.ts";
 export { StreamItems } from "@holdfast/protocol";
 export type {
+  AnyWorkflowRef,
+  PayloadOf,
+  PromiseNames,
   CancelStreamOptions,
   EmitResponse,
   EmitResult,
@@ -38,8 +34,6 @@ export type {
   StreamEvent,
   StreamTokenOptions,
   StreamTokenSource,
-} from "@holdfast/protocol";
-export type {
   BlockedBy,
   Blocker,
   AuditEntry,

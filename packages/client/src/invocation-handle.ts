@@ -1,22 +1,19 @@
 /** Handles for existing invocations and workflow runs. */
 import {
-  warnOfUnknownOptions,
+  type AnyWorkflowRef,
   type FlowControl,
   type OutputOfRef,
+  type PayloadOf,
+  type PromiseNames,
   type SendResponse,
   type SubmitArgs,
+  warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
 import type { AdminClient } from "./admin/admin-client.ts";
 import { callPath, flowControlHeaders, scopedPath } from "./call-address.ts";
 import { HoldfastClientError } from "./errors.ts";
-import {
-  promisePath,
-  PromiseHandle,
-  type AnyWorkflowRef,
-  type PayloadOf,
-  type PromiseNames,
-} from "./promise-handle.ts";
+import { PromiseHandle, promisePath } from "./promise-handle.ts";
 import { inputBody, type Transport } from "./transport.ts";
 
 /** Options for `attach`. */

@@ -10,8 +10,6 @@ import { scopedPath } from "./call-address.ts";
 import { HoldfastClientError, decodeEmbeddedValue } from "./errors.ts";
 import type { RequestOptions, Transport } from "./transport.ts";
 
-export type { AnyWorkflowRef, PayloadOf, PromiseNames } from "@holdfast/protocol";
-
 /** The state of a promise: its value, its failure, or "pending". */
 export type PromisePeek<Value> =
   | { readonly ok: true; readonly value: Value }

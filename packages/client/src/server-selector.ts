@@ -9,13 +9,13 @@ import { canProbeLiveness } from "#default-fetch";
 import { HoldfastClientError, parseProblem } from "./errors.ts";
 
 /** The interval between liveness probes while requests are waiting for a server, in milliseconds. */
-const LOOK_MS = 5_000;
+const PROBE_INTERVAL_MS = 5_000;
 /** The timeout of a liveness probe, in milliseconds. */
-const ANSWER_MS_MAX = 5_000;
+const PROBE_TIMEOUT_MS = 5_000;
 /** The HTTP status codes that indicate an unavailable server. A proxy also returns them when its upstream does not respond. */
 const UNAVAILABLE = new Set([502, 503, 504]);
 /** Error codes that mean the server rejected the request before starting anything. */
-const TAKES_NOTHING = new Set(["not-ready", "shutting-down"]);
+const NOT_ACCEPTED_CODES = new Set(["not-ready", "shutting-down"]);
 
 export interface ServerRequest {
   /** Everything that follows the server's base URL, including the query string. */
@@ -57,7 +57,7 @@ export class ServerSelector {
       // applies to all servers.
       if (problem?.source === "invocation" || problem?.error === "paused") return response;
       this.#skipServer(url);
-      if (!request.isRepeatable && !TAKES_NOTHING.has(problem?.error ?? "")) return response;
+      if (!request.isRepeatable && !NOT_ACCEPTED_CODES.has(problem?.error ?? "")) return response;
     } catch (cause) {
       // Switch servers even if the caller aborted. Otherwise, calls with short timeouts would stay on a dead machine
       // forever.
@@ -106,9 +106,9 @@ export class ServerSelector {
     const poll = async (): Promise<void> => {
       try {
         // Any response counts as a successful probe, even a response from a proxy.
-        const { body } = await send(`${url}/livez`, { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
+        const { body } = await send(`${url}/livez`, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
         await body?.cancel();
-        if (watch.waiting > 0) lookLater();
+        if (watch.waiting > 0) schedulePoll();
       } catch {
         this.#end(url, watch);
         // Omit the cause. A connection error would suggest that the pending requests never reached the server, but they may
@@ -116,11 +116,11 @@ export class ServerSelector {
         watch.death.abort(new Error("The server has stopped responding"));
       }
     };
-    const lookLater = (): void => {
-      const timer = setTimeout(() => void poll(), LOOK_MS);
+    const schedulePoll = (): void => {
+      const timer = setTimeout(() => void poll(), PROBE_INTERVAL_MS);
       watch.stop = () => clearTimeout(timer);
     };
-    lookLater();
+    schedulePoll();
     this.#watches.set(url, watch);
     return watch;
   }

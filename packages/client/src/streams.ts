@@ -22,7 +22,7 @@ import type { Transport } from "./transport.ts";
 const EVENT_STREAM = "text/event-stream";
 const NO_CONTENT = 204;
 /** A connection that misses three heartbeats is dead, even if the network has not reported that. */
-const SILENCE_MS_MAX = 3 * STREAM_HEARTBEAT_MS;
+const IDLE_MS_MAX = 3 * STREAM_HEARTBEAT_MS;
 const [BACKOFF_MS_MIN, BACKOFF_MS_MAX] = [100, 5_000];
 /** A reader that has never connected gives up after this many retries, because its URL may be wrong. */
 const FIRST_RETRIES_MAX = 4;
@@ -74,7 +74,7 @@ export async function* readStream<Item>(
         token = undefined;
         continue;
       }
-      const isTransient = connection.isSilent || (failure !== undefined && isTransientFailure(failure));
+      const isTransient = connection.hasTimedOut || (failure !== undefined && isTransientFailure(failure));
       if (!isTransient || (!hasConnected && failures >= FIRST_RETRIES_MAX)) throw error;
       delayMs = failure?.retryAfterMs ?? 0;
     } finally {
@@ -92,14 +92,14 @@ class Connection {
   readonly #timer: ReturnType<typeof setInterval>;
   /** The number of heartbeat intervals that the current wait has lasted. Undefined while the consumer has the turn. */
   #waited: number | undefined = 0;
-  isSilent = false;
+  hasTimedOut = false;
 
   constructor(outer: AbortSignalLike | undefined) {
     this.#outer = outer;
     outer?.addEventListener("abort", this.close);
     this.#timer = setInterval(() => {
-      if (this.#waited === undefined || this.#waited++ * STREAM_HEARTBEAT_MS < SILENCE_MS_MAX) return;
-      this.isSilent = true;
+      if (this.#waited === undefined || this.#waited++ * STREAM_HEARTBEAT_MS < IDLE_MS_MAX) return;
+      this.hasTimedOut = true;
       this.close();
     }, STREAM_HEARTBEAT_MS);
     // An abandoned iterator must not keep a Node process alive after its connection has ended.

@@ -2,31 +2,32 @@
 export type {
   BulkProgress,
   BulkRequest,
-  InvocationActionResponse,
   InputChange,
+  InvocationActionResponse,
   RestartChoices,
   RestartPlan,
   RestartQuestion,
-  RestartStepCount,
+  RestartQuestionCount,
   RestartStep,
+  RestartStepCount,
 } from "./admin/actions.ts";
 export type {
   DeploymentInfo,
-  DeploymentReachability,
   HandlerInfo,
   RegisterDeploymentRequest,
   RegisterDeploymentResponse,
   ServiceChange,
   ServiceInfo,
-  TransportKind,
 } from "./admin/deployments.ts";
-export type {
-  CheckTriggersRequest,
-  CheckTriggersResponse,
-  TriggerChange,
-  TriggerKind,
+export {
+  type CheckTriggersRequest,
+  type CheckTriggersResponse,
+  formerTriggerName,
+  TRIGGER_KIND_LABELS,
+  type TriggerChange,
+  type TriggerKind,
+  triggerWarnings,
 } from "./admin/triggers.ts";
-export { formerTriggerName, TRIGGER_KIND_LABELS, triggerWarnings } from "./admin/triggers.ts";
 export type {
   BlockedBy,
   Blocker,
@@ -43,12 +44,13 @@ export type {
   ValuePreview,
   WaitInfo,
 } from "./admin/invocations.ts";
-export type {
-  LimitRuleInfo,
-  LimitRuleRequest,
-  LimitRuleUse,
-  PauseRequest,
-  ResumeResponse,
+export {
+  formatPause,
+  type LimitRuleInfo,
+  type LimitRuleRequest,
+  type LimitRuleUse,
+  type PauseRequest,
+  type ResumeResponse,
 } from "./admin/limit-rules.ts";
 export {
   SERIES_KINDS,
@@ -87,14 +89,13 @@ export type {
   StateKeyInfo,
 } from "./admin/state.ts";
 export {
-  STREAMS_PER_DELETE_MAX,
-  type DeleteStreamsRequest,
   type DeleteStreamsResponse,
   type ListFilter,
   type ListInfo,
   type ListItem,
   type StreamFilter,
   type StreamInfo,
+  STREAMS_PER_DELETE_MAX,
 } from "./admin/streams.ts";
 export {
   JOURNAL_EXPORT_END,
@@ -137,14 +138,12 @@ export {
   type UnservedCause,
 } from "./admin/code-versions.ts";
 export {
-  SCHEDULE_STATUSES,
   type BackfillRequest,
   type BackfillResponse,
-  type ScheduleCreation,
+  SCHEDULE_STATUSES,
   type ScheduleFilter,
   type ScheduleInfo,
   type Schedules,
-  type ScheduleTarget,
   type ScheduleTime,
 } from "./admin/schedules.ts";
 export {
@@ -155,26 +154,24 @@ export {
   type AlertTestResponse,
   type AlertTestResult,
 } from "./admin/alerts.ts";
-export { formatPause } from "./admin/limit-rules.ts";
 export {
   acknowledgementText,
-  incidentClosureReason,
-  INCIDENT_KINDS,
-  INCIDENT_SEVERITIES,
-  incidentCountsText,
-  needsAttention,
+  type AcknowledgeRequest,
+  type AffectedTag,
   formatIncidentPeriod,
   formatIncidentTime,
-  localizeTimes,
-  type AffectedTag,
-  type AcknowledgeRequest,
   type Incident,
-  type IncidentAcknowledgement,
-  type IncidentCounts,
+  INCIDENT_KINDS,
+  INCIDENT_SEVERITIES,
   type IncidentAction,
+  incidentClosureReason,
+  type IncidentCounts,
+  incidentCountsText,
   type IncidentKind,
   type IncidentReport,
   type IncidentSeverity,
+  localizeTimes,
+  needsAttention,
 } from "./admin/incidents.ts";
 export type {
   DeletedEvents,
@@ -228,7 +225,6 @@ export {
 } from "./invocation-filter.ts";
 export { REASON_HEADER, REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
 export { auditActionText } from "./audit-text.ts";
-export type { RestartQuestionCount } from "./admin/actions.ts";
 export {
   describeRestartAnswer,
   groupQuestions,

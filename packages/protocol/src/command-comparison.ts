@@ -5,6 +5,7 @@
  * of headers.
  */
 
+import { isSameBytes } from "./bytes.ts";
 import type { ExtensionCommand } from "./extension-messages.ts";
 import { messageTypeName } from "./message-codec.ts";
 import {
@@ -170,10 +171,7 @@ function differentId(a: number, b: number, field = "completionId"): CommandDiffe
 }
 
 function differentBytes(field: string, a: Uint8Array, b: Uint8Array): CommandDifference | undefined {
-  if (a === b) return undefined;
-  let same = a.length === b.length;
-  for (let index = 0; same && index < a.length; index++) same = a[index] === b[index];
-  if (same) return undefined;
+  if (a === b || isSameBytes(a, b)) return undefined;
   const recorded = previewDecoder.decode(a);
   const now = previewDecoder.decode(b);
   if (recorded === now) return { field, recorded: `${a.length} bytes`, now: `${b.length} different bytes` };

@@ -40,7 +40,7 @@ export type CommandMeta = {
   readonly waitsBeforeCancel?: number;
   /**
    * How many random values, awakeables and signals the handler had used before this command. Only the SDK interprets and compares
-   * the pairs (`Positions`). Older SDKs do not set this.
+   * the pairs (`CallPositions`). Older SDKs do not set this.
    */
   readonly positions?: readonly Header[];
   /**

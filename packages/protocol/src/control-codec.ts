@@ -1,6 +1,7 @@
 /** Encodes and decodes control messages, which start and end an attempt or report on its steps. */
 
 import { readAttemptTrace, writeAttemptTrace } from "./attempt-trace.ts";
+import { isSameBytes } from "./bytes.ts";
 import type { InvalidEvent } from "./events.ts";
 import { readExtension, writeExtension } from "./extension-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
@@ -27,11 +28,15 @@ import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
 import {
   EMPTY_BYTES,
+  type Mutable,
   readFailure,
+  readPair,
+  readTiming,
   requireCompletionId,
   VOID_RESULT,
   writeFailure,
-  type Mutable,
+  writePairs,
+  writeTiming,
 } from "./result-codec.ts";
 import type { Tags } from "./tags.ts";
 
@@ -42,7 +47,7 @@ import type { Tags } from "./tags.ts";
 const NATIVE_RESTATE_VERSION = 6;
 
 /** The Start field that holds the number of entries in a replay check. */
-const TRIAL_ENTRIES = 140;
+const REPLAY_CHECK_ENTRIES = 140;
 /** The Start field that holds the handler of a strict invocation. See `strict-cancellation.ts`. */
 const STRICT_HANDLER = 151;
 /** The Suspension fields that hold `SuspensionFlags`. */
@@ -72,7 +77,7 @@ export function writeControlMessage(writer: ProtobufWriter, message: ControlMess
     case MessageType.StepStopped:
       return writeExtension(writer, message);
     case MessageType.SetTags:
-      return writeTags(writer, message.tags);
+      return writePairs(writer, 1, Object.entries(message.tags));
     case MessageType.RunAck:
       return writer.uint32(1, message.completionId);
     case MessageType.Start:
@@ -116,7 +121,7 @@ export function readControlMessage(reader: ProtobufReader, type: number): Contro
     case MessageType.Start:
       return readStart(reader);
     case MessageType.Suspension:
-      return readSuspension(reader);
+      return { type, ...readAwaiting(reader, "Suspension") };
     case MessageType.Awaiting:
       return { type, ...readAwaiting(reader, "Awaiting") };
     case MessageType.Error:
@@ -146,7 +151,7 @@ export function writeRestateStart(writer: ProtobufWriter, start: StartMessage, v
   writer.presentString(2, start.invocationId);
   // Send the entry count of a replay check in a different field. An SDK that does not support replay checks then sees a
   // Start without entries and rejects it, instead of executing steps.
-  writer.uint32(start.isTrial === true ? TRIAL_ENTRIES : 3, start.knownEntries);
+  writer.uint32(start.isTrial === true ? REPLAY_CHECK_ENTRIES : 3, start.knownEntries);
   for (const [key, value] of start.state) {
     const mark = writer.begin(4);
     writer.string(1, key);
@@ -175,7 +180,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.isStrict === true) {
     writer.string(101, `${start.handler} (its strict cancellation needs a newer SDK)`);
     writer.presentString(STRICT_HANDLER, start.handler);
-    if (start.isTrial !== true) writer.uint32(TRIAL_ENTRIES, start.knownEntries);
+    if (start.isTrial !== true) writer.uint32(REPLAY_CHECK_ENTRIES, start.knownEntries);
   } else writer.string(101, start.handler);
   writer.uint32(102, start.attempt);
   for (const [completionId, count] of start.stepFailures) {
@@ -184,12 +189,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
     writer.uint32(2, count);
     writer.end(mark);
   }
-  for (const [completionId, ms] of start.stepDelays ?? []) {
-    const mark = writer.begin(108);
-    writer.uint32(1, completionId);
-    writer.uint64(2, ms);
-    writer.end(mark);
-  }
+  for (const delay of start.stepDelays ?? []) writeTiming(writer, 108, delay);
   if (start.idempotencyKey !== undefined) writer.presentString(104, start.idempotencyKey);
   if (start.keptKeys !== undefined) writeInheritedKeys(writer, 109, start.keptKeys);
   writer.uint32(110, start.firstAwakeable ?? 0);
@@ -208,7 +208,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.bool(128, start.mayBeReplaced === true);
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
-    writeTags(writer, start.tags);
+    writePairs(writer, 1, Object.entries(start.tags));
     writer.end(mark);
   }
   if (start.awaitedBefore !== undefined) {
@@ -244,7 +244,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     deployment: "",
   };
   let id: Uint8Array = EMPTY_BYTES;
-  let trialEntries = 0;
+  let checkEntries = 0;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) id = reader.bytes();
     else if (field === 2) start.invocationId = reader.string();
@@ -271,13 +271,13 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 105) start.recordedOn = reader.string();
     else if (field === 106) start.deployment = reader.string();
     else if (field === 107) start.fence = reader.uint64();
-    else if (field === 108) start.stepDelays = [...(start.stepDelays ?? []), readStepDelay(reader)];
+    else if (field === 108) start.stepDelays = [...(start.stepDelays ?? []), readTiming(reader)];
     else if (field === 121) start.acceptedBy = { promises: "", ...start.acceptedBy, input: reader.string() };
     else if (field === 122) start.acceptedBy = { input: "", ...start.acceptedBy, promises: reader.string() };
     else if (field === 124) start.passedEntries = reader.uint32();
     else if (field === 125) start.givenEntries = reader.uint32();
     else if (field === 130) start.tags = readNestedTags(reader);
-    else if (field === TRIAL_ENTRIES) trialEntries = reader.uint32();
+    else if (field === REPLAY_CHECK_ENTRIES) checkEntries = reader.uint32();
     else if (field === STRICT_HANDLER) Object.assign(start, { isStrict: true, handler: reader.string() });
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field === 142) start.lookAhead = readLookAhead(reader);
@@ -285,7 +285,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }
   start.invocationId = checkInvocationId(id, start.invocationId);
-  if (start.knownEntries === 0) Object.assign(start, { isTrial: true, knownEntries: trialEntries });
+  if (start.knownEntries === 0) Object.assign(start, { isTrial: true, knownEntries: checkEntries });
   if (start.knownEntries === 0)
     throw new ProtocolError("value-invalid", "The Start message declares no journal entries");
   return start;
@@ -311,27 +311,12 @@ function checkInvocationId(raw: Uint8Array, text: string): string {
   }
   if (text === "") return formatInvocationId(raw);
   const parsed = parseInvocationId(text);
-  let same = parsed !== undefined;
-  for (let index = 0; same && index < RAW_INVOCATION_ID_BYTES; index++) same = parsed?.[index] === raw[index];
-  if (!same)
+  if (parsed === undefined || !isSameBytes(parsed, raw))
     throw new ProtocolError(
       "value-invalid",
       "The binary and text invocation ids in the Start message differ",
     );
   return text;
-}
-
-function readStepDelay(reader: ProtobufReader): readonly [number, number] {
-  let completionId = 0;
-  let ms = 0;
-  const outer = reader.enter();
-  for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) completionId = reader.uint32();
-    else if (field === 2) ms = reader.uint64();
-    else reader.skip();
-  }
-  reader.leave(outer);
-  return [completionId, ms];
 }
 
 function readStateEntry(reader: ProtobufReader): readonly [string, Uint8Array] {
@@ -370,10 +355,6 @@ function writeAwaiting(writer: ProtobufWriter, awaiting: AwaitingSet): void {
     consumed.push(count);
   }
   writer.packedUint32(100, consumed);
-}
-
-function readSuspension(reader: ProtobufReader): SuspensionMessage {
-  return { type: MessageType.Suspension, ...readAwaiting(reader, "Suspension") };
 }
 
 function readInnerAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
@@ -544,21 +525,11 @@ function readRunAttemptFailed(reader: ProtobufReader): RunAttemptFailedMessage {
   return failed;
 }
 
-// Encodes tags in messages. Field 1 is repeated for each tag, and holds its name and value.
-
-function writeTags(writer: ProtobufWriter, tags: Tags): void {
-  for (const [name, value] of Object.entries(tags)) {
-    const mark = writer.begin(1);
-    writer.string(1, name);
-    writer.string(2, value);
-    writer.end(mark);
-  }
-}
-
+/** Field 1 is repeated for each tag, and holds its name and value. */
 function readTags(reader: ProtobufReader): Tags {
   const tags: Array<readonly [string, string]> = [];
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) tags.push(readTag(reader));
+    if (field === 1) tags.push(readPair(reader));
     else reader.skip();
   }
   return Object.fromEntries(tags);
@@ -569,16 +540,4 @@ function readNestedTags(reader: ProtobufReader): Tags {
   const tags = readTags(reader);
   reader.leave(outer);
   return tags;
-}
-
-function readTag(reader: ProtobufReader): readonly [string, string] {
-  let [name, value] = ["", ""];
-  const outer = reader.enter();
-  for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) name = reader.string();
-    else if (field === 2) value = reader.string();
-    else reader.skip();
-  }
-  reader.leave(outer);
-  return [name, value];
 }

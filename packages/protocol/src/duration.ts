@@ -11,38 +11,15 @@ const WEEK = 7 * DAY;
 
 const TEXT_LENGTH_MAX = 100;
 
-const unitMs = new Map<string, number>([
-  ["w", WEEK],
-  ["wk", WEEK],
-  ["wks", WEEK],
-  ["week", WEEK],
-  ["weeks", WEEK],
-  ["d", DAY],
-  ["day", DAY],
-  ["days", DAY],
-  ["h", HOUR],
-  ["hr", HOUR],
-  ["hrs", HOUR],
-  ["hour", HOUR],
-  ["hours", HOUR],
-  ["m", MINUTE],
-  ["min", MINUTE],
-  ["mins", MINUTE],
-  ["minute", MINUTE],
-  ["minutes", MINUTE],
-  ["s", SECOND],
-  ["sec", SECOND],
-  ["secs", SECOND],
-  ["second", SECOND],
-  ["seconds", SECOND],
-  ["ms", 1],
-  ["msec", 1],
-  ["msecs", 1],
-  ["milli", 1],
-  ["millis", 1],
-  ["millisecond", 1],
-  ["milliseconds", 1],
-]);
+const UNITS = [
+  { ms: WEEK, names: ["w", "wk", "wks", "week", "weeks"] },
+  { ms: DAY, names: ["d", "day", "days"] },
+  { ms: HOUR, names: ["h", "hr", "hrs", "hour", "hours"] },
+  { ms: MINUTE, names: ["m", "min", "mins", "minute", "minutes"] },
+  { ms: SECOND, names: ["s", "sec", "secs", "second", "seconds"] },
+  { ms: 1, names: ["ms", "msec", "msecs", "milli", "millis", "millisecond", "milliseconds"] },
+];
+const unitMs = new Map<string, number>(UNITS.flatMap(({ ms, names }) => names.map((name) => [name, ms])));
 
 /**
  * Parses "90s", "1h30m", "1h 30m", "60 sec", "1.5d" or ISO 8601 ("PT1H", "P1DT12H", "P2W") into milliseconds. Returns
@@ -94,7 +71,7 @@ export function parseStoredDuration(text: string): number | undefined {
 export function formatDuration(ms: number, parts: number = Number.POSITIVE_INFINITY): string {
   let rest = Math.max(0, Math.round(ms));
   const texts: string[] = [];
-  for (const [unit, size] of SHOWN_UNITS) {
+  for (const [unit, size] of FORMATTED_UNITS) {
     const count = Math.floor(rest / size);
     if (count === 0) {
       if (texts.length > 0) parts--;
@@ -107,7 +84,7 @@ export function formatDuration(ms: number, parts: number = Number.POSITIVE_INFIN
   return texts.length === 0 ? "0ms" : texts.join(" ");
 }
 
-const SHOWN_UNITS = [
+const FORMATTED_UNITS = [
   ["d", DAY],
   ["h", HOUR],
   ["m", MINUTE],

@@ -1,6 +1,6 @@
 /**
  * The catalog of all errors that users can receive. Codes are stable, but messages may change. `docs/errors.md` is generated
- * from this file and from the `*-errors.ts` files that it imports.
+ * from this file.
  *
  * A message starts with a capital letter, has no final period, states what failed, and quotes values. A placeholder such as
  * "{service}" is replaced by the error detail of that name. A hint is a sentence that says what to do. In a hint's command,
@@ -10,12 +10,15 @@
  * A 5xx status means that the server is at fault or unavailable. Errors that the caller can correct are 4xx.
  */
 
-import { actionErrors } from "./action-errors.ts";
-import { deploymentErrors } from "./deployment-errors.ts";
-import type { ErrorCatalogueEntry } from "./error-entry.ts";
-import { executionErrors } from "./execution-errors.ts";
-import { limitErrors } from "./limit-errors.ts";
-import { streamErrors } from "./stream-errors.ts";
+/** The origin of an error: the call itself, the handler that was called, or the admin API. */
+export type ErrorSource = "ingress" | "invocation" | "admin";
+
+export type ErrorCatalogueEntry = {
+  readonly status: number;
+  readonly source: ErrorSource;
+  readonly message: string;
+  readonly hint: string;
+};
 
 export const errorCatalogue = {
   // -- calls ---------------------------------------------------------------------------------------------------------
@@ -276,9 +279,234 @@ export const errorCatalogue = {
     hint: "The request may have succeeded. Check its status before retrying. A request with an idempotency key is safe to retry, unless the response has the header x-holdfast-final.",
   },
 
-  ...actionErrors,
+  // -- actions on invocations -----------------------------------------------------------------------------------------
+  "invocation-completed": {
+    status: 409,
+    source: "admin",
+    message: 'Invocation "{invocationId}" has already completed',
+    hint: "A completed invocation cannot be changed. To run it again as a new invocation: holdfast invocations restart <id>",
+  },
+  "invocation-runs-elsewhere": {
+    status: 409,
+    source: "admin",
+    message: 'Invocation "{invocationId}" is currently running on another deployment',
+    hint: "Pause it first: holdfast invocations pause <id> && holdfast invocations resume <id> --on <deployment>",
+  },
+  "invocation-id-ambiguous": {
+    status: 409,
+    source: "admin",
+    message: 'Several invocation ids start with "{prefix}"',
+    hint: "Use more characters of the id. The details list some of the matching ids.",
+  },
+  "bulk-action-not-found": {
+    status: 404,
+    source: "admin",
+    message: 'There is no bulk action "{id}"',
+    hint: "Only the most recent bulk actions are kept. To list them, run holdfast jobs list.",
+  },
+  "invocation-not-completed": {
+    status: 409,
+    source: "admin",
+    message: 'Invocation "{invocationId}" has not completed yet',
+    hint:
+      "Wait for the invocation to complete, or stop it first. holdfast invocations cancel <id> lets its handler clean up, and " +
+      "holdfast invocations kill <id> does not.",
+  },
+  "invocation-not-scheduled": {
+    status: 409,
+    source: "admin",
+    message: 'Invocation "{invocationId}" is not waiting for its start time',
+    hint: "You can reschedule only an invocation that was sent with a delay and has not started.",
+  },
+  "invocation-not-paused": {
+    status: 409,
+    source: "admin",
+    message: 'Invocation "{invocationId}" is not paused',
+    hint: "Pause the invocation first, so that the step is not executed in the meantime: holdfast invocations pause <id>",
+  },
+  "step-not-open": {
+    status: 409,
+    source: "admin",
+    message: "{reason}. Steps without a result: {open}",
+    hint: "You can set the result only of a ctx.run step that has started and has no result yet. To see the journal, describe the invocation.",
+  },
+  "step-ambiguous": {
+    status: 409,
+    source: "admin",
+    message: "Several steps have no result: {steps}",
+    hint: "Select the step by name with --step, or by number with --command.",
+  },
+  "outcome-not-recordable": {
+    status: 409,
+    source: "admin",
+    message: "The outcome cannot be recorded: {reason}",
+    hint: "Nothing was changed. To see the steps and their outcomes, describe the invocation.",
+  },
+  "invocation-not-started": {
+    status: 425,
+    source: "admin",
+    message: 'Invocation "{invocationId}" has not started yet',
+    hint: "Wait until the invocation has started, or cancel it: holdfast invocations cancel <id>",
+  },
+  "journal-gone": {
+    status: 410,
+    source: "admin",
+    message: 'The journal of invocation "{invocationId}" has been deleted',
+    hint: "To keep journals longer, raise journalRetention in the options of the service.",
+  },
+  "restart-point-invalid": {
+    status: 400,
+    source: "admin",
+    message: 'Invocation "{invocationId}" cannot be restarted from {from}: {reason}',
+    hint: "Choose a command such that all earlier commands have a result. Restarting from 0 repeats everything.",
+  },
+  "restart-unsafe": {
+    status: 409,
+    source: "admin",
+    message:
+      'Invocation "{invocationId}" cannot be restarted from its failed step, because work could be repeated or skipped: {reason}',
+    hint:
+      "Review the steps and choose a restart point. holdfast invocations restart <id> --from <n> keeps the journal up to that " +
+      "command and repeats the rest. Without --from, every step is repeated.",
+  },
+  "input-not-patchable": {
+    status: 409,
+    source: "admin",
+    message:
+      'The input of "{invocationId}" cannot be patched, because it is encrypted or is not a JSON object',
+    hint: "Replace the whole input instead: holdfast invocations restart <id> --input <json>",
+  },
+  "move-would-stop": {
+    status: 409,
+    source: "admin",
+    message: 'Invocation "{invocationId}" is incompatible with {deploymentId}: {reason}',
+    hint: "The invocation was not moved. Let it finish on its current deployment, or deploy compatible code and retry the move.",
+  },
+  "move-unchecked": {
+    status: 409,
+    source: "admin",
+    message: 'It is unknown whether "{invocationId}" is compatible with {deploymentId}: {reason}',
+    hint: "To move the invocation anyway: holdfast invocations move <id> --on <deployment> --unchecked.",
+  },
+  "restart-unsupported": {
+    status: 422,
+    source: "admin",
+    message: 'Invocation "{invocationId}" cannot be restarted: {reason}',
+    hint: "Restart the invocation from 0, which repeats everything. For a workflow, restart the most recent run.",
+  },
 
-  ...deploymentErrors,
+  // -- deployments ----------------------------------------------------------------------------------------------------
+  "deployment-not-found": {
+    status: 404,
+    source: "admin",
+    message: 'Deployment "{deploymentId}" does not exist',
+    hint: "To list all deployments, run holdfast deployments list.",
+  },
+  "no-earlier-deployment": {
+    status: 409,
+    source: "admin",
+    message: 'Service "{service}" has no earlier release',
+    hint: "Start the earlier code at an unused address, register it, and move the stuck invocations to it.",
+  },
+  "no-healthy-release": {
+    status: 409,
+    source: "admin",
+    message: 'Service "{service}" has no healthy earlier release that is still registered: {reason}',
+    hint: "Nothing was changed. Deploy a fix, or choose a release with --to. To list the releases: holdfast services releases <service>.",
+  },
+  "release-not-found": {
+    status: 404,
+    source: "admin",
+    message: '"{release}" does not identify a release of service "{service}"',
+    hint: "To list the names and IDs: holdfast services releases <service>.",
+  },
+  "release-not-served": {
+    status: 409,
+    source: "admin",
+    message: 'Release {release} of service "{service}" is no longer served: {reason}',
+    hint: "Start that code at an unused address, register it, and move the stuck invocations to it.",
+  },
+  "deployment-id-ambiguous": {
+    status: 409,
+    source: "admin",
+    message: 'Several deployment ids start with "{prefix}"',
+    hint: "Use more characters of the id. To list all deployments, run holdfast deployments list.",
+  },
+  "deployment-id-invalid": {
+    status: 400,
+    source: "admin",
+    message: '"{deploymentId}" is not a deployment id',
+    hint: "Deployment ids start with dp_1 and have 26 characters.",
+  },
+  "deployment-changed": {
+    status: 409,
+    source: "admin",
+    message: 'The services at "{url}" have changed since the deployment was registered',
+    hint:
+      "Serve the new version at a new URL, so that in-flight invocations can finish on the old version. Alternatively, replace " +
+      "the old version: holdfast deployments register <url> --force.",
+  },
+  "deployment-contended": {
+    status: 409,
+    source: "admin",
+    message: 'The deployment at "{url}" was changed by other requests while this one was in progress',
+    hint: "Check the current state of the deployment, then retry the request.",
+  },
+  "deployment-in-use": {
+    status: 409,
+    source: "admin",
+    message: 'Deployment "{deploymentId}" receives new calls or has {invocations} invocations in flight',
+    hint: "Wait until the deployment is drained: its last invocation has completed, and new calls go to other deployments.",
+  },
+  "deployment-address-denied": {
+    status: 422,
+    source: "admin",
+    message: 'This server does not connect to "{host}", {reason}',
+    hint: "Check the settings deployments.allowedNetworks and deployments.deniedNetworks. See docs/reference/admin-api.md#allowed-addresses.",
+  },
+  "deployment-unreachable": {
+    status: 422,
+    source: "admin",
+    message: 'The deployment at "{url}" cannot be reached: {reason}',
+    hint: "Check that the deployment is running and that this server can reach its address. Inside a container, localhost is the container itself.",
+  },
+  "deployment-incompatible": {
+    status: 422,
+    source: "admin",
+    message: 'The deployment at "{url}" cannot be registered: {reason}',
+    hint: "Check that an endpoint is served at this address, and that its SDK is compatible with this server.",
+  },
+  "protocol-version-mismatch": {
+    status: 400,
+    source: "admin",
+    message:
+      'Deployment "{deploymentId}" does not support version {version} of Restate\'s protocol, which this invocation uses',
+    hint: "Choose a deployment whose SDK supports this version. Alternatively, kill the invocation and restart it from the beginning.",
+  },
+  "runtime-unsupported": {
+    status: 422,
+    source: "admin",
+    message: 'The deployment at "{url}" runs on {runtime}, which its SDK does not support',
+    hint: "Run the deployment on a newer runtime. See docs/reference/sdk.md for the supported runtimes.",
+  },
+  "failure-handler-invalid": {
+    status: 400,
+    source: "admin",
+    message: "The onFailure option of a handler names a handler that cannot be started",
+    hint: "Correct the option, serve the failure handler from the same endpoint, or register its deployment first.",
+  },
+  "breaking-change": {
+    status: 409,
+    source: "admin",
+    message: 'The deployment at "{url}" would break running work: {reason}',
+    hint: "Keep serving the old handlers, or accept the changes listed in the details: holdfast deployments register <url> --force --breaking.",
+  },
+  "service-name-invalid": {
+    status: 400,
+    source: "admin",
+    message: '"{name}" is not a valid name: {reason}',
+    hint: "A name starts with a letter and contains letters, digits and underscores. A service name may also contain dots and hyphens.",
+  },
 
   // -- state and queries ---------------------------------------------------------------------------------------------
   "schedule-declared": {
@@ -502,9 +730,235 @@ export const errorCatalogue = {
     hint: "A newer attempt has replaced this attempt. The server ignores messages from the old attempt.",
   },
 
-  ...limitErrors,
-  ...streamErrors,
-  ...executionErrors,
+  // -- scopes, limit rules and pauses ---------------------------------------------------------------------------------
+  "scope-invalid": {
+    status: 400,
+    source: "ingress",
+    message: "The scope or limit key is invalid: {reason}",
+    hint: "Use short names, such as the name of a tenant. If you send a limit key, also send a scope.",
+  },
+  "queue-options-invalid": {
+    status: 400,
+    source: "ingress",
+    message: "The queue options of the call are invalid: {reason}",
+    hint: "Write the header like this: x-holdfast-queue: priority=3, expireAfter=5m.",
+  },
+  paused: {
+    status: 503,
+    source: "ingress",
+    message: "{what} is paused: {reason}",
+    hint: "No invocation was started. Retry after an operator has ended the pause.",
+  },
+  "limit-rule-invalid": {
+    status: 400,
+    source: "admin",
+    message: "The rule is invalid: {reason}",
+    hint: 'Examples of valid patterns are tenant-1, */builds, tenant-1/builds/eu and handler:mail/*. A "*" matches any one part.',
+  },
+  "limit-rule-not-found": {
+    status: 404,
+    source: "admin",
+    message: 'There is no rule "{pattern}"',
+    hint: "To list all rules, run holdfast rules list.",
+  },
+  "limit-rule-conflict": {
+    status: 409,
+    source: "admin",
+    message: "The rule does not have the expected version: {reason}",
+    hint: "Another request has changed the rule. Read the rule again, and retry with its current version.",
+  },
+
+  // -- streams and events ---------------------------------------------------------------------------------------------
+  "stream-trimmed": {
+    status: 410,
+    source: "ingress",
+    message: 'The stream "{name}" no longer has the items after this position',
+    hint: "Discard the position, and read the stream from its start. To keep items longer, raise the stream's retention or size limit.",
+  },
+  "stream-token-invalid": {
+    status: 401,
+    source: "ingress",
+    message: "The stream token {reason}",
+    hint: "Get a new token from your backend, with the same name and scope as in the request.",
+  },
+  "stream-token-insufficient": {
+    status: 403,
+    source: "ingress",
+    message: "The stream token does not allow {action}",
+    hint: "Check the options cancel and invocationId with which your backend creates the token.",
+  },
+  "list-not-found": {
+    status: 404,
+    source: "admin",
+    message: '{service}/{key} has no list "{name}"',
+    hint: "Check the name and the scope. A list exists only while it has items.",
+  },
+  "backend-required": {
+    status: 403,
+    source: "ingress",
+    message: 'The caller "{principal}" is not allowed to {action}',
+    hint: "If the caller is one of your own programs, add its name to ingress.backends. For an end user, create a stream token in your backend, or send the event from a handler.",
+  },
+  "event-invalid": {
+    status: 400,
+    source: "ingress",
+    message: "The event cannot be sent: {reason}",
+    hint: "See docs/guides/events.md for the rules on names, keys and sizes.",
+  },
+
+  // -- failures of attempts and handlers, which appear in an invocation's details -------------------------------------
+  "invocation-failed": {
+    status: 500,
+    source: "invocation",
+    message: "{reason}",
+    hint:
+      "The handler failed with this error. Calling the handler again starts a new invocation, unless you use the same " +
+      "idempotency key or workflow key.",
+  },
+  "handler-error": {
+    status: 500,
+    source: "invocation",
+    message: "The handler threw an error: {reason}",
+    hint: "The handler's retry policy determines when the next attempt starts. To fail the invocation without a retry, throw a TerminalError.",
+  },
+  "step-outcome-unknown": {
+    status: 500,
+    source: "invocation",
+    message: "The step {step} may have taken effect, and is not retried because of atMostOnce",
+    hint:
+      "The step was interrupted, or threw an error that is not a TerminalError. Check the external system. Then record what " +
+      "happened with holdfast invocations record-outcome <id> <step> <outcome>, and run holdfast invocations restart <id> --from failed.",
+  },
+  "journal-mismatch": {
+    status: 500,
+    source: "invocation",
+    message: "The code no longer matches the journal: entry {index} was {recorded}, now it is {now}",
+    hint:
+      "Serve the code that started the invocation, then resume the invocation. Alternatively, repeat its steps in a new " +
+      "invocation: holdfast invocations kill <id> && holdfast invocations restart <id>. Put all nondeterministic code inside " +
+      "ctx.run.",
+  },
+  "incompatible-code": {
+    status: 500,
+    source: "invocation",
+    message: "The deployed code cannot continue the invocation: {reason}",
+    hint: "The handler no longer exists, or its schema rejects a stored value. Deploy compatible code and resume the invocation, or cancel it.",
+  },
+  "protocol-violation": {
+    status: 500,
+    source: "invocation",
+    message: "The deployment broke the protocol: {reason}",
+    hint: "Update the deployment's SDK. If the error persists, please report it as a bug.",
+  },
+  "endpoint-refused": {
+    status: 503,
+    source: "invocation",
+    message: "The endpoint did not run the handler: {reason}",
+    hint: "The server retries according to the handler's retry policy. Check the endpoint and any proxy between the endpoint and this server.",
+  },
+  "abort-timeout": {
+    status: 500,
+    source: "invocation",
+    message: "The attempt was aborted: it made no progress for {timeout} after it was asked to suspend",
+    hint:
+      "Put long-running work into a step. A step has no timeout unless abortTimeout is set for the handler, its service or the " +
+      "server (in Go: restate.WithAbortTimeout). If abortTimeout is set, raise it.",
+  },
+  "engine-crashed": {
+    status: 500,
+    source: "invocation",
+    message: "The engine crashed while this attempt ran",
+    hint: "No recorded progress is lost, and a new attempt starts. An invocation that is running during several consecutive crashes is paused.",
+  },
+  "crash-loop": {
+    status: 500,
+    source: "invocation",
+    message:
+      "The invocation was running in each of the last {crashes} crashes of the engine, without finishing a step in between",
+    hint: "Check the server's last output and its memory usage. Then resume the invocation (holdfast invocations resume <id>) or kill it.",
+  },
+  "deployment-unavailable": {
+    status: 503,
+    source: "invocation",
+    message: 'Deployment "{deploymentId}" cannot be reached: {reason}',
+    hint: "Check that the deployment is running. The invocation resumes when the deployment is reachable again.",
+  },
+  "message-too-large": {
+    status: 413,
+    source: "invocation",
+    message: "A value of {size} bytes is larger than the limit of {limit} bytes",
+    hint: "Store large data elsewhere and keep a reference in the journal.",
+  },
+  "future-too-deep": {
+    status: 500,
+    source: "invocation",
+    message: "The handler awaits promises that are nested more than {limit} levels deep",
+    hint:
+      "An earlier version of the server paused the invocation because of this limit. The limit no longer exists, so you can " +
+      "resume the invocation.",
+  },
+  "value-not-storable": {
+    status: 500,
+    source: "invocation",
+    message: "{path}: {problem} cannot be stored in the journal",
+    hint: "Return plain data. The journal can store JSON values, dates, maps, sets, big integers, bytes and errors.",
+  },
+  "step-exhausted": {
+    status: 500,
+    source: "invocation",
+    message: 'Step "{step}" failed {attempts} times: {reason}',
+    hint: "The step's retry policy allows no more attempts. To continue without the step's result, catch the error.",
+  },
+  "queue-expired": {
+    status: 429,
+    source: "invocation",
+    message: "Expired: the call could not start {when}",
+    hint:
+      "The handler did not run. The call waited longer than the expireAfter of the call or of its rule. To see which limits " +
+      "are reached, run holdfast rules list.",
+  },
+  superseded: {
+    status: 409,
+    source: "invocation",
+    message: "Superseded by {invocationId}",
+    hint:
+      "The handler did not run. A newer call in the same group replaced this call because of debounce or singleton. Attach to " +
+      "the newer invocation.",
+  },
+  dropped: {
+    status: 409,
+    source: "invocation",
+    message: "Dropped: invocation {invocationId} in the same group is still in flight",
+    hint:
+      "The handler did not run, because the call is a singleton and its group already has an invocation in flight. Attach to " +
+      "that invocation, or call again after it completes.",
+  },
+  deadlock: {
+    status: 409,
+    source: "invocation",
+    message: "The invocation waits for itself: {cycle}",
+    hint: "Break the cycle of calls between exclusive handlers: use ctx.send instead of ctx.call, or call a shared handler.",
+  },
+  cancelled: {
+    status: 409,
+    source: "invocation",
+    message: "The invocation was cancelled",
+    hint: "A timeout, an event, an operator, a caller or another handler cancelled the invocation. The invocation's events show when.",
+  },
+  killed: {
+    status: 409,
+    source: "invocation",
+    message: "The invocation was killed",
+    hint: "An operator killed the invocation. Its undo steps did not run.",
+  },
+  "journal-too-long": {
+    status: 500,
+    source: "invocation",
+    message: "The journal has reached the limit of {limit} entries",
+    hint:
+      "Split the work: let the handler process one batch and send the rest to itself. For this invocation, raise the limit and " +
+      "resume it, or cancel it. The journal reserves room for cleanup and undo steps.",
+  },
 } as const satisfies Readonly<Record<string, ErrorCatalogueEntry>>;
 
 export type ErrorCode = keyof typeof errorCatalogue;

@@ -3,8 +3,7 @@ import { test } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { errorCatalogue } from "./error-catalogue.ts";
-import type { ErrorCatalogueEntry } from "./error-entry.ts";
+import { errorCatalogue, type ErrorCatalogueEntry } from "./error-catalogue.ts";
 import { HoldfastError, isErrorCode, problemJson } from "./errors.ts";
 import { errorDocumentation } from "./testing/error-documentation.ts";
 

@@ -3,8 +3,13 @@
  * `error-catalogue.ts`.
  */
 
-import { errorCatalogue, type ErrorCode } from "./error-catalogue.ts";
-import type { ErrorCatalogueEntry, ErrorSource } from "./error-entry.ts";
+import {
+  errorCatalogue,
+  type ErrorCatalogueEntry,
+  type ErrorCode,
+  type ErrorSource,
+} from "./error-catalogue.ts";
+import { stringifyFiniteJson } from "./finite-json.ts";
 
 /** The details of one error. They fill the `{name}` placeholders in its message. */
 export type ErrorDetails = Readonly<Record<string, unknown>>;
@@ -104,4 +109,12 @@ function fillTemplate(template: string, details: ErrorDetails): string {
     if (value === undefined) return "?";
     return typeof value === "string" ? value : JSON.stringify(value);
   });
+}
+
+/** Serializes a request. Throws `request-invalid` for a value that JSON would turn into null. */
+export function stringifyRequest(request: object): string {
+  return stringifyFiniteJson(
+    request,
+    (details, hint) => new HoldfastError("request-invalid", details, { hint }),
+  );
 }

@@ -20,6 +20,7 @@
  * drops later frames of that session, because they were already in flight when it ended.
  */
 
+import { concatBytes, readUint32 } from "./bytes.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
 import { writeMessage } from "./message-codec.ts";
 import type { Message } from "./message.ts";
@@ -242,7 +243,7 @@ export class FrameWriter {
    * fields that were not copied.
    */
   #chunks: Uint8Array[] = [];
-  #pieceBytes = 0;
+  #chunkBytes = 0;
   readonly #bodyBytesMax: number;
 
   /** @param options.copiedBytesMax Tests lower this so that more byte fields are sent without copying. */
@@ -260,7 +261,7 @@ export class FrameWriter {
 
   /** The number of bytes that are waiting for `take` or `writeTo`. */
   get length(): number {
-    return this.#pieceBytes + this.#writer.length;
+    return this.#chunkBytes + this.#writer.length;
   }
 
   /** Appends a frame with an encoded body. Returns the body length, which counts against the session's credit. */
@@ -326,14 +327,7 @@ export class FrameWriter {
 
   /** Returns everything appended since the last `take`. The caller owns the bytes. */
   take(): Uint8Array {
-    if (this.#chunks.length === 0) return this.#writer.take();
-    const taken = new Uint8Array(this.length);
-    let at = 0;
-    for (const chunk of this.#takeChunks()) {
-      taken.set(chunk, at);
-      at += chunk.length;
-    }
-    return taken;
+    return this.#chunks.length === 0 ? this.#writer.take() : concatBytes(this.#takeChunks());
   }
 
   /** Writes everything appended since the last `take`. Returns what the last `write` returned. */
@@ -349,7 +343,7 @@ export class FrameWriter {
   #takeChunks(): readonly Uint8Array[] {
     const chunks = this.#chunks;
     this.#chunks = [];
-    this.#pieceBytes = 0;
+    this.#chunkBytes = 0;
     if (this.#writer.length > 0) chunks.push(this.#writer.take());
     return chunks;
   }
@@ -377,7 +371,7 @@ export class FrameWriter {
     this.#writer.patchUint32(start + 12, frameHeaderChecksum(length, typeAndFlags, session));
     if (reference !== undefined) {
       this.#chunks.push(this.#writer.takeReference(reference), reference.bytes);
-      this.#pieceBytes += reference.at + reference.bytes.length;
+      this.#chunkBytes += reference.at + reference.bytes.length;
     }
     return length;
   }
@@ -430,9 +424,4 @@ export function decodeAtWorkFrame(body: Uint8Array): {
 function invocationIdOf(raw: Uint8Array): string {
   if (raw.length === RAW_INVOCATION_ID_BYTES) return formatInvocationId(raw);
   throw new ProtocolError("value-invalid", `An invocation id has an invalid length of ${raw.length} bytes`);
-}
-
-function readUint32(bytes: Uint8Array, at: number): number {
-  const high = ((bytes[at] ?? 0) << 24) | ((bytes[at + 1] ?? 0) << 16);
-  return (high | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0)) >>> 0;
 }

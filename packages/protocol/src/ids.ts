@@ -12,6 +12,7 @@
 
 import { readBase62, writeBase62 } from "./base62.ts";
 import { decodeBase64Url, encodeBase64Url } from "./base64url.ts";
+import { readUint32 } from "./bytes.ts";
 import { xxh3 } from "./xxh3.ts";
 
 export const RAW_INVOCATION_ID_BYTES = 24;
@@ -172,11 +173,6 @@ function writeUint32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 1] = value >>> 16;
   bytes[at + 2] = value >>> 8;
   bytes[at + 3] = value;
-}
-
-function readUint32(bytes: Uint8Array, at: number): number {
-  const high = ((bytes[at] ?? 0) << 24) | ((bytes[at + 1] ?? 0) << 16);
-  return (high | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0)) >>> 0;
 }
 
 function requireLength(bytes: Uint8Array, length: number, what: string): void {

@@ -35,23 +35,13 @@ export {
   type StepRole,
 } from "./step-role.ts";
 export {
-  awakeableSchemaSubject,
-  CANCEL_SIGNAL,
-  INPUT_REJECTED,
-  SCHEMA_SIGNAL,
-  stepStartSubject,
-  parseSinceName,
-  mayHaveCodeChanged,
-  sinceSubject,
-  ErrorBehavior,
-  FIRST_AWAKEABLE_SIGNAL,
-  MessageType,
-  endsAttempt,
-  isCommandType,
-  isNotificationType,
   type AttachInvocationCommand,
+  attemptError,
+  type AwaitingMessage,
+  type AwaitingSet,
+  awakeableSchemaSubject,
   type CallCommand,
-  type ClearAllStateCommand,
+  CANCEL_SIGNAL,
   type ClearStateCommand,
   type Command,
   type CommandMeta,
@@ -59,49 +49,56 @@ export {
   type CompletePromiseCommand,
   type CompletionNotification,
   type CompletionType,
-  type EndMessage,
+  type EarlySuspension,
+  endsAttempt,
   type EngineMessage,
+  ErrorBehavior,
   type ErrorMessage,
-  type FlowControl,
   type Failure,
-  type GetEagerStateCommand,
-  type GetEagerStateKeysCommand,
+  FIRST_AWAKEABLE_SIGNAL,
+  type FlowControl,
   type GetInvocationOutputCommand,
   type GetLazyStateCommand,
   type GetLazyStateKeysCommand,
   type GetPromiseCommand,
   type Header,
+  INPUT_REJECTED,
   type InputCommand,
   type InvocationTarget,
+  isCommandType,
+  isNotificationType,
   type JournalMessage,
+  type LookAhead,
+  mayHaveCodeChanged,
   type Message,
+  MessageType,
   type Notification,
   type NotificationResult,
   type OneWayCallCommand,
   type OutputCommand,
+  parseSinceName,
   type PeekPromiseCommand,
   type ProposeRunCompletionMessage,
+  type ProposeSchemaNoteMessage,
   type RescheduleCommand,
   type Result,
   type RunAckMessage,
-  type ProposeSchemaNoteMessage,
   type RunAttemptFailedMessage,
+  type RunCommand,
+  SCHEMA_SIGNAL,
   type SchemaFingerprints,
   type SchemaNote,
-  type RunCommand,
   type SdkMessage,
   type SendSignalCommand,
   type SetStateCommand,
   type SignalNotification,
+  sinceSubject,
   type SleepCommand,
-  type LookAhead,
   type StartMessage,
-  type SuspendRequestMessage,
+  stepStartSubject,
+  type SuspensionFlags,
   type SuspensionMessage,
-  type AwaitingMessage,
-  type AwaitingSet,
 } from "./message.ts";
-export type { EarlySuspension, SuspensionFlags } from "./suspend-options.ts";
 export type {
   AnyHandlerRef,
   ArgsOf,
@@ -131,23 +128,24 @@ export {
 export type { AttemptTrace } from "./attempt-trace.ts";
 export type { AttemptInfo, AttemptOutcome, Interceptor, StepInfo } from "./interceptor.ts";
 export {
-  INSTANCE_HEADER,
-  FRAMES_MEDIA_TYPE,
-  MANIFEST_MEDIA_TYPE,
-  NATIVE_TRANSPORT_PATH,
-  NATIVE_UPGRADE_TOKEN,
-  isRestateEndpoint,
-  type ServerSchema,
-  type ServerSchemas,
   type EndpointManifest,
+  type FailureTarget,
+  FRAMES_MEDIA_TYPE,
   type HandlerKind,
   type HandlerManifest,
   type InputRule,
+  INSTANCE_HEADER,
+  isRestateEndpoint,
+  LEADER_TERM_HEADER,
+  MANIFEST_MEDIA_TYPE,
+  NATIVE_TRANSPORT_PATH,
+  NATIVE_UPGRADE_TOKEN,
   type OutputRule,
   type RestateEndpoint,
+  type ServerSchema,
+  type ServerSchemas,
   type ServiceKind,
   type ServiceManifest,
-  LEADER_TERM_HEADER,
 } from "./manifest.ts";
 export {
   HANDLER_DURATIONS,
@@ -181,46 +179,42 @@ export {
 export { decodeBase64, decodeBase64Url, encodeBase64, encodeBase64Url } from "./base64url.ts";
 
 export {
-  getCompletionId,
-  getCompletionIds,
-  getCompletionType,
   decodeJournalMessage,
   decodeMessage,
   encodeMessage,
   encodeRestateStart,
+  getCompletionId,
+  getCompletionIds,
+  getCompletionType,
   messageTypeName,
-  type ControlMessage,
 } from "./message-codec.ts";
 export { commandDifference, type CommandDifference } from "./command-comparison.ts";
 export {
-  FLOW_PART_CHARACTERS_MAX,
-  pickFlowControl,
-  HANDLER_RULE_PREFIX,
-  serviceOfRule,
-  formatPattern,
-  FLOW_VIOLATION_MESSAGES,
   findFlowViolation,
+  FLOW_VIOLATION_MESSAGES,
   flowControlProblem,
   type FlowViolation,
-  isFlowPart,
-  normalizeLimitPattern,
+  formatPattern,
+  HANDLER_RULE_PREFIX,
   limitPatternProblem,
+  normalizeLimitPattern,
+  pickFlowControl,
+  serviceOfRule,
 } from "./flow-control.ts";
 export { ProtobufWriter } from "./protobuf-writer.ts";
 export { readRestateFuture, readRestateSuspension } from "./restate-future.ts";
 export { ProtocolError, type ProtocolErrorReason } from "./protocol-error.ts";
 export {
+  decodeAtWorkFrame,
+  decodeCloseReason,
+  decodeCredit,
+  type Frame,
   FRAME_BODY_BYTES_MAX,
-  FRAME_HEADER_BYTES,
   FrameDecoder,
   type FrameSink,
   FrameType,
   FrameWriter,
   INITIAL_SESSION_CREDIT_BYTES,
-  decodeAtWorkFrame,
-  decodeCredit,
-  decodeCloseReason,
-  type Frame,
 } from "./frame.ts";
 
 export {
@@ -274,7 +268,7 @@ export {
 } from "./webhook-verification.ts";
 export { toLegacyEncoding } from "./value-type-markers.ts";
 export { VALUE_TAGS } from "./value-tags.ts";
-export { QUERY_EXAMPLES, type QueryExample } from "./query-examples.ts";
+export { QUERY_EXAMPLES } from "./query-examples.ts";
 export { toCsv, formatQueryValue, rowsAsObjects } from "./query-result-format.ts";
 export { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "./change-feed.ts";
 export { errorCauses, errorMessage, describeError, withCauses } from "./error-causes.ts";
@@ -283,9 +277,8 @@ export {
   attemptPeriods,
   TIME_KIND_LABELS,
   TIMED_ENTRIES_MAX,
-  timeSpent,
   type TimeKind,
-  type TimeSpent,
+  timeSpent,
 } from "./time-breakdown.ts";
 export { formatLogLine } from "./log-line.ts";
 export { explainTlsError } from "./tls-errors.ts";
@@ -306,23 +299,21 @@ export {
 export { parseInstant } from "./parse-instant.ts";
 export { decodeTextFile } from "./decode-text-file.ts";
 
-export { errorCatalogue, type ErrorCode } from "./error-catalogue.ts";
-export type { ErrorCatalogueEntry, ErrorSource } from "./error-entry.ts";
+export { errorCatalogue, type ErrorCode, type ErrorSource } from "./error-catalogue.ts";
 export {
-  HoldfastError,
   errorDocsLink,
+  HoldfastError,
   isErrorCode,
   problemJson,
-  reasonText,
-  type ErrorDetails,
   type ProblemJson,
+  reasonText,
+  stringifyRequest,
 } from "./errors.ts";
 
 export {
-  IngressHeader,
   type CompletionResponse,
+  IngressHeader,
   type IngressHealth,
-  type InvocationAddress,
   type LookupResponse,
   type PromiseState,
   type QueuedResponse,
@@ -331,15 +322,14 @@ export {
 } from "./ingress.ts";
 export {
   ACTION_NAMES,
-  actionFields,
-  actionInfo,
   type ActionField,
   type ActionFieldKinds,
+  actionFields,
+  actionInfo,
   type ActionOffer,
   type ActionValues,
   type InvocationAction,
   type InvocationActionRequest,
-  type RestartFrom,
 } from "./admin/invocation-actions.ts";
 export { isRole, roleCovers, ROLES, type Identity, type Role } from "./roles.ts";
 export {
@@ -351,17 +341,10 @@ export {
   oversizedNumbers,
   parseExactJson,
   stringifyExactJson,
-  type ExactNumber,
 } from "./exact-json.ts";
 export { findRoundedInteger, roundedIntegerMessage } from "./rounded-integer.ts";
 export { invocationStatusNote } from "./invocation-status-note.ts";
-export {
-  compareRuns,
-  differenceText,
-  type ComparedSide,
-  type ComparedStep,
-  type StepDifference,
-} from "./run-comparison.ts";
+export { type ComparedSide, type ComparedStep, compareRuns, differenceText } from "./run-comparison.ts";
 export { HighChurnMap } from "./high-churn-map.ts";
 export { redactAddress, redactAddresses } from "./redact-address.ts";
 export {
@@ -397,9 +380,16 @@ export {
   type ReplayBaseline,
   toBaseline,
 } from "./replay-check-baseline.ts";
-export type { ErrorPathStep, LookAheadResult, LookAheadFailure } from "./look-ahead-result.ts";
-export { EVENT_LOOKUP_ROUNDS_MAX, eventQueryKey, toEventQuery, isEventQuery } from "./look-ahead-data.ts";
-export type { EventLookup, EventQuery, ListTail } from "./look-ahead-data.ts";
+export type { LookAheadFailure, LookAheadResult } from "./look-ahead-result.ts";
+export {
+  EVENT_LOOKUP_ROUNDS_MAX,
+  type EventLookup,
+  type EventQuery,
+  eventQueryKey,
+  isEventQuery,
+  type ListTail,
+  toEventQuery,
+} from "./look-ahead-data.ts";
 export {
   COMPATIBLE,
   missingHandlerFinding,
@@ -416,15 +406,14 @@ export {
 } from "./replay-check-verdict.ts";
 export { usesStrictCancellation, STRICT_CANCEL_UNSUPPORTED } from "./strict-cancellation.ts";
 export {
+  type DeclaredSchedule,
   declaredScheduleName,
+  type Overlap,
   OVERLAP_POLICIES,
   SCHEDULE_DUE_HEADER,
   SCHEDULE_HEADER,
-  scheduleJson,
-  type DeclaredSchedule,
-  type Overlap,
-  type ScheduleChanges,
   type ScheduleFields,
+  scheduleJson,
   type ScheduleOptions,
   type ScheduleSettings,
 } from "./schedules.ts";
@@ -551,7 +540,6 @@ export {
   UNLIMITED,
   type NumberRule,
 } from "./number-option.ts";
-export { stringifyRequest } from "./request-json.ts";
 export { ACTION_HELP } from "./admin/action-help.ts";
 export { closestName } from "./closest-name.ts";
 export { stringifyFiniteJson } from "./finite-json.ts";
@@ -570,5 +558,6 @@ export {
 } from "./cancellation.ts";
 export { FAILURE_HEADER, failureTargetProblem, type FailureHeader } from "./failure-handler.ts";
 export { ACCEPTS_OPTIONS_HEADER, NEGOTIATED_OPTIONS } from "./negotiated-options.ts";
-export type { FailureTarget } from "./manifest.ts";
 export { activeSchedules, FORMER_NAMES_MAX, hasRenamedSubscriber, withoutSuperseded } from "./renames.ts";
+
+export { concatBytes, isSameBytes, toHex } from "./bytes.ts";

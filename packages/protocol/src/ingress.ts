@@ -32,18 +32,6 @@ export type SendResponse = {
   readonly executionTime?: string;
 };
 
-/** Identifies an invocation in the body of `POST /restate/attach`, `/restate/output` and `/restate/lookup`. */
-export type InvocationAddress =
-  | { readonly target: "invocation"; readonly invocationId: string }
-  | {
-      readonly target: "idempotentInvocation";
-      readonly service: string;
-      readonly key?: string;
-      readonly handler: string;
-      readonly idempotencyKey: string;
-    }
-  | { readonly target: "workflow"; readonly workflowName: string; readonly workflowKey: string };
-
 /** The response to a lookup. The id is derived from the address, so the invocation might not exist. */
 export type LookupResponse = { readonly invocationId: string };
 

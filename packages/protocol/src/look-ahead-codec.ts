@@ -4,7 +4,7 @@ import type { EventLookup, ListTail, LookAheadData } from "./look-ahead-data.ts"
 import type { LookAhead, Result } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
-import { readResult, VOID_RESULT, writeResult } from "./result-codec.ts";
+import { readResult, readTiming, VOID_RESULT, writeResult, writeTiming } from "./result-codec.ts";
 
 const RESULT_FIELDS = { void: 2, value: 3, failure: 4 };
 
@@ -22,12 +22,7 @@ export function writeLookAhead(
     writeResult(writer, RESULT_FIELDS, result);
     writer.end(inner);
   }
-  for (const [completionId, startedAt] of sleeps ?? []) {
-    const inner = writer.begin(4);
-    writer.uint32(1, completionId);
-    writer.uint64(2, startedAt);
-    writer.end(inner);
-  }
+  for (const sleep of sleeps ?? []) writeTiming(writer, 4, sleep);
   writeRetained(writer, retained);
   writer.end(outer);
 }
@@ -67,7 +62,7 @@ export function readLookAhead(reader: ProtobufReader): LookAhead {
     if (field === 1) now = reader.uint64();
     else if (field === 2) hasPromises = reader.bool();
     else if (field === 3) promises.push(readPromise(reader));
-    else if (field === 4) sleeps.push(readSleep(reader));
+    else if (field === 4) sleeps.push(readTiming(reader));
     else if (field === 5) hasEvents = reader.bool();
     else if (field === 6) events.push(readEvent(reader));
     else if (field === 7) hasLists = reader.bool();
@@ -125,17 +120,4 @@ function readPromise(reader: ProtobufReader): readonly [string, Result] {
   }
   reader.leave(outer);
   return [name, result];
-}
-
-function readSleep(reader: ProtobufReader): readonly [number, number] {
-  let completionId = 0;
-  let startedAt = 0;
-  const outer = reader.enter();
-  for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) completionId = reader.uint32();
-    else if (field === 2) startedAt = reader.uint64();
-    else reader.skip();
-  }
-  reader.leave(outer);
-  return [completionId, startedAt];
 }

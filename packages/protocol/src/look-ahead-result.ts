@@ -79,21 +79,9 @@ const ENDS: ReadonlySet<unknown> = new Set(["return", "error", "wait", "step"]);
 
 /** Validates an outlook that another program has sent. */
 export function isLookAheadResult(value: unknown): value is LookAheadResult {
-  const {
-    end,
-    current,
-    waits,
-    ahead,
-    untaken,
-    failure,
-    doubt,
-    detour,
-    nextWork = [],
-    rejected = [],
-    eventQueries = [],
-  } = {
-    ...(value as object),
-  } as Record<string, unknown>;
+  const fields = { ...(value as object) } as Record<string, unknown>;
+  const { end, current, waits, ahead, untaken, failure, doubt, detour } = fields;
+  const { nextWork = [], rejected = [], eventQueries = [] } = fields;
   return (
     ENDS.has(end) &&
     [current, waits, ahead, nextWork, rejected].every(

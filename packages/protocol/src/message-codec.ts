@@ -8,12 +8,7 @@
 
 import { readCommand } from "./command-decoder.ts";
 import { writeCommand } from "./command-encoder.ts";
-import {
-  readControlMessage,
-  writeControlMessage,
-  writeRestateStart,
-  type ControlMessage,
-} from "./control-codec.ts";
+import { readControlMessage, writeControlMessage, writeRestateStart } from "./control-codec.ts";
 import {
   MessageType,
   isCommandType,
@@ -48,12 +43,9 @@ export function encodeRestateStart(start: StartMessage, version: number): Uint8A
 
 /** Appends the body of a message to `writer`. */
 export function writeMessage(writer: ProtobufWriter, message: Message): void {
-  if (isJournalMessage(message)) {
-    if (isCommand(message)) writeCommand(writer, message);
-    else writeNotification(writer, message);
-  } else {
-    writeControlMessage(writer, message);
-  }
+  if (!isJournalMessage(message)) writeControlMessage(writer, message);
+  else if (isCommand(message)) writeCommand(writer, message);
+  else writeNotification(writer, message);
 }
 
 /** Decodes a body. Throws only ProtocolError. */
@@ -65,7 +57,8 @@ export function decodeMessage(type: number, body: Uint8Array): Message {
       ? readNotification(sharedReader, type)
       : readControlMessage(sharedReader, type);
   sharedReader.close();
-  if (message === undefined) throw unknownType(type);
+  if (message === undefined)
+    throw new ProtocolError("message-type-unknown", `Message type ${hex(type)} is unknown`);
   return message;
 }
 
@@ -153,12 +146,6 @@ function isCommand(
   return isCommandType(message.type);
 }
 
-function unknownType(type: number): ProtocolError {
-  return new ProtocolError("message-type-unknown", `Message type ${hex(type)} is unknown`);
-}
-
 function hex(type: number): string {
   return `0x${type.toString(16).padStart(4, "0")}`;
 }
-
-export type { ControlMessage };

@@ -23,7 +23,6 @@ import type { InheritedCommand } from "./inherited-commands.ts";
 import type { LookAheadData } from "./look-ahead-data.ts";
 import type { Queueing } from "./queue-options.ts";
 import type { InheritedStepKeys } from "./step-keys.ts";
-import type { SuspendOptions, SuspensionFlags } from "./suspend-options.ts";
 import type { Tags } from "./tags.ts";
 
 /** Numeric type code of every message. Commands are 0x0400-0x7fff, notifications 0x8000-0xfbff, the rest is control. */
@@ -329,7 +328,30 @@ export type RunAttemptFailedMessage = {
   readonly nextDelayMs: number;
 };
 
-export type SuspendRequestMessage = SuspendOptions & { readonly type: typeof MessageType.SuspendRequest };
+/**
+ * A request to suspend before the inactivity timeout. It applies only until the next notification.
+ *
+ * - "if-blocked": suspend only if the handler has awaited a pending operation since it last received a result. Otherwise all
+ *   pending operations may have lost a race, and the handler may be awaiting a promise that is not from `ctx`.
+ * - "provisional": suspend in that case too.
+ */
+export type EarlySuspension = "if-blocked" | "provisional";
+export type SuspendRequestMessage = {
+  readonly type: typeof MessageType.SuspendRequest;
+  /** If set, the attempt must not start any more steps. Older SDKs ignore this, and suspend only when the handler waits. */
+  readonly drains?: true;
+  /** Sent only to SDKs that announce their session limit, because older SDKs would ignore the field. */
+  readonly early?: EarlySuspension;
+};
+
+/** Holdfast's extensions to a Suspension message. */
+export type SuspensionFlags = {
+  /** The handler may not need any listed notification, so the invocation also resumes after a delay. */
+  readonly isProvisional?: true;
+  /** At least one branch of the handler needs a listed notification, so that delay can be long. */
+  readonly isBlocked?: true;
+};
+
 export type AwaitingRequestMessage = { readonly type: typeof MessageType.AwaitingRequest };
 export type AwaitingMessage = AwaitingSet & { readonly type: typeof MessageType.Awaiting };
 
@@ -585,6 +607,11 @@ export type SdkMessage =
   | EndMessage;
 
 export type Message = EngineMessage | SdkMessage;
+
+/** Creates an Error message that has no stack trace. */
+export function attemptError(code: number, message: string): ErrorMessage {
+  return { type: MessageType.Error, code, message, stacktrace: "", behavior: ErrorBehavior.Retry };
+}
 
 /** Returns true if this is the last message of an attempt. */
 export function endsAttempt({ type }: SdkMessage): boolean {

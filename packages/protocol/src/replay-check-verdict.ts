@@ -7,10 +7,10 @@ import type { HandlerEndpoint } from "./endpoint.ts";
 import { isLookAheadResult, type LookAheadResult } from "./look-ahead-result.ts";
 import type { EndpointManifest, HandlerKind } from "./manifest.ts";
 import {
-  ErrorBehavior,
-  MessageType,
+  attemptError,
   type ErrorMessage,
   type JournalMessage,
+  MessageType,
   type SdkMessage,
   type StartMessage,
 } from "./message.ts";
@@ -95,14 +95,7 @@ export const VERDICT_CODE = 572;
 const TEXT_MAX = 1_000;
 
 export function verdictMessage(verdict: Verdict): ErrorMessage {
-  const message = JSON.stringify(verdict);
-  return {
-    type: MessageType.Error,
-    code: VERDICT_CODE,
-    message,
-    stacktrace: "",
-    behavior: ErrorBehavior.Retry,
-  };
+  return attemptError(VERDICT_CODE, JSON.stringify(verdict));
 }
 
 /** Extracts and validates the verdict from the response to a replay check, which comes from another program. */

@@ -81,27 +81,12 @@ export function signedText(request: SignedRequest, claims: SignatureClaims): str
     request.method,
     request.authority.toLowerCase(),
     request.path,
-    claims.deployment || NONE,
-    String(claims.issuedAt),
-    String(claims.expiresAt),
-    claims.nonce,
-    claims.bodyHash,
-    claims.channel || NONE,
+    ...claimFields(claims),
   ].join("\n");
 }
 
 export function formatSignature(claims: SignatureClaims, signature: Uint8Array): string {
-  return [
-    VERSION,
-    claims.key,
-    claims.deployment || NONE,
-    String(claims.issuedAt),
-    String(claims.expiresAt),
-    claims.nonce,
-    claims.bodyHash,
-    claims.channel || NONE,
-    encodeBase64Url(signature),
-  ].join(".");
+  return [VERSION, claims.key, ...claimFields(claims), encodeBase64Url(signature)].join(".");
 }
 
 /**
@@ -113,17 +98,8 @@ export function parseSignature(
 ): { readonly claims: SignatureClaims; readonly signature: Uint8Array } | undefined {
   const parts = text.split(".");
   if (parts.length !== 9) return undefined;
-  const [version, key, deployment, issued, expires, nonce, bodyHash, channel, signed] = parts as [
-    string,
-    string,
-    string,
-    string,
-    string,
-    string,
-    string,
-    string,
-    string,
-  ];
+  const [version, key = "", deployment = "", issued = "", expires = "", ...encoded] = parts;
+  const [nonce = "", bodyHash = "", channel = "", signed = ""] = encoded;
   const signature = decodeBytes(signed, SIGNATURE_BYTES);
   const isWellFormed =
     version === VERSION &&
@@ -147,6 +123,12 @@ export function parseSignature(
     },
     signature,
   };
+}
+
+/** The claims that end the signed text, and that the header repeats in the same order. */
+function claimFields(claims: SignatureClaims): string[] {
+  const { deployment, issuedAt, expiresAt, nonce, bodyHash, channel } = claims;
+  return [deployment || NONE, String(issuedAt), String(expiresAt), nonce, bodyHash, channel || NONE];
 }
 
 function decodeBytes(text: string, length: number): Uint8Array | undefined {

@@ -10,7 +10,7 @@ export const REREAD_STATE_HELP =
 
 type Descriptions = { readonly keep?: string; readonly rerun?: string };
 
-const MEANINGS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
+const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   "after-failure": {
     keep: "It was regular work, and is not repeated.",
     rerun: "It handled the error, and runs if the handler reaches it again.",
@@ -31,8 +31,8 @@ const MEANINGS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
 /** Returns what the operator states with an answer. `kind` can be unknown, because the server can be newer. */
 export function describeRestartAnswer(kind: RestartQuestion["kind"], answer: RestartAnswer): string {
   if (answer === "reread-state") return REREAD_STATE_HELP;
-  const meanings = MEANINGS[kind] as Descriptions | undefined;
-  return meanings?.[answer] ?? (answer === "keep" ? "Its result is kept." : "It runs again.");
+  const descriptions = DESCRIPTIONS[kind] as Descriptions | undefined;
+  return descriptions?.[answer] ?? (answer === "keep" ? "Its result is kept." : "It runs again.");
 }
 
 /** Returns the open questions of a rejected restart. Returns an empty list for any other error. */

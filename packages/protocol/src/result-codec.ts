@@ -176,3 +176,26 @@ export function readCommandMeta(reader: ProtobufReader, field: number, meta: Mut
 export function requireCompletionId(id: number, message: string): void {
   if (id === 0) throw new ProtocolError("field-missing", `${message} has no completion id`);
 }
+
+/** The delay or start time of an operation. */
+type Timing = readonly [completionId: number, ms: number];
+
+export function writeTiming(writer: ProtobufWriter, field: number, [completionId, ms]: Timing): void {
+  const mark = writer.begin(field);
+  writer.uint32(1, completionId);
+  writer.uint64(2, ms);
+  writer.end(mark);
+}
+
+export function readTiming(reader: ProtobufReader): Timing {
+  let completionId = 0;
+  let ms = 0;
+  const outer = reader.enter();
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) completionId = reader.uint32();
+    else if (field === 2) ms = reader.uint64();
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return [completionId, ms];
+}

@@ -2,36 +2,24 @@
 
 import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
 
-export const TIME_KINDS = [
+export const TIME_KIND_LABELS = {
   /** Executing steps. For a step with its own `retry`, this includes the delays between executions. */
-  "steps",
-  /** Waiting for the next attempt to become due. */
-  "retry",
-  /** Waiting for the key's lock, or for capacity under the scope's limits. */
-  "queue",
-  "call",
-  "decision",
-  /** A sleep or a delayed start. */
-  "sleep",
-  "paused",
-  /** The handler's own code between steps, replays, and the latency between the server and the handler's process. */
-  "other",
-  /** The time after the last entry that was read. */
-  "unread",
-] as const;
-export type TimeKind = (typeof TIME_KINDS)[number];
-
-export const TIME_KIND_LABELS: Readonly<Record<TimeKind, string>> = {
   steps: "steps",
+  /** Waiting for the next attempt to become due. */
   retry: "retry delays",
+  /** Waiting for the key's lock, or for capacity under the scope's limits. */
   queue: "queue and limits",
   call: "calls",
   decision: "promises, signals and events",
+  /** A sleep or a delayed start. */
   sleep: "sleeps",
   paused: "paused",
+  /** The handler's own code between steps, replays, and the latency between the server and the handler's process. */
   other: "outside steps",
+  /** The time after the last entry that was read. */
   unread: "not analyzed",
-};
+} as const;
+export type TimeKind = keyof typeof TIME_KIND_LABELS;
 
 /** The maximum number of journal entries to read. The time after them is reported as "not analyzed". */
 export const TIMED_ENTRIES_MAX = 20_000;

@@ -4,7 +4,7 @@
  * responds with one message. Nothing of the session is stored.
  */
 
-import { ErrorBehavior, MessageType, type ErrorMessage, type SdkMessage } from "./message.ts";
+import { attemptError, type ErrorMessage, MessageType, type SdkMessage } from "./message.ts";
 
 /**
  * Appended to the handler's name in Start. No handler can have the resulting name, so an SDK without support for verifiers
@@ -54,13 +54,7 @@ export function toVerification(result: unknown): Verification | undefined {
 
 /** `verification` is undefined if the verifier failed. */
 export function verificationMessage(verification: Verification | undefined): ErrorMessage {
-  return {
-    type: MessageType.Error,
-    code: VERIFICATION_CODE,
-    message: JSON.stringify(verification ?? {}),
-    stacktrace: "",
-    behavior: ErrorBehavior.Retry,
-  };
+  return attemptError(VERIFICATION_CODE, JSON.stringify(verification ?? {}));
 }
 
 /** Returns true if the SDK has processed a verification, with or without a result. */

@@ -20,7 +20,7 @@ export interface Change {
 }
 
 /** If no line arrives for this long, the connection is lost or a proxy is buffering the stream. */
-const SILENT_MS = 2.5 * CHANGE_FEED_HEARTBEAT_MS;
+const IDLE_MS_MAX = 2.5 * CHANGE_FEED_HEARTBEAT_MS;
 
 export async function* followChanges(
   transport: Transport,
@@ -62,7 +62,7 @@ async function* readLines({ body }: Response): AsyncGenerator<ChangeFeedLine, vo
 async function withTimeout<Value>(promise: Promise<Value>): Promise<Value> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(connectionLost("it timed out")), SILENT_MS);
+    timer = setTimeout(() => reject(connectionLost("it timed out")), IDLE_MS_MAX);
   });
   try {
     return await Promise.race([promise, late]);

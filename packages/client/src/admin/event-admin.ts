@@ -9,6 +9,7 @@ import type {
 } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
+import { allItems } from "./list-response.ts";
 
 /** Manages the events that the server retains. */
 export class EventAdmin {
@@ -27,13 +28,8 @@ export class EventAdmin {
   }
 
   /** Iterates over the events of all pages. */
-  async *each(filter: EventFilter = {}): AsyncGenerator<EventInfo, void, void> {
-    let cursor: string | undefined;
-    do {
-      const page = await this.list(filter, { cursor });
-      yield* page.items;
-      cursor = page.nextCursor;
-    } while (cursor !== undefined);
+  each(filter: EventFilter = {}): AsyncGenerator<EventInfo, void, void> {
+    return allItems((cursor) => this.list(filter, { cursor }));
   }
 
   /**

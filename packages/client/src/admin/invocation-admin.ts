@@ -1,30 +1,32 @@
-import type {
-  BulkProgress,
-  BulkRequest,
-  CallTree,
-  CallTreeOptions,
-  CountedBy,
-  Duration,
-  FailureReport,
-  InvocationAction,
-  InvocationActionRequest,
-  InvocationActionResponse,
-  InvocationCounts,
-  InvocationDetail,
-  InvocationFilter,
-  InvocationSort,
-  InvocationSummary,
-  JournalEntryInfo,
-  JournalExportOptions,
-  Page,
-  SortDirection,
-  StepOutput,
-  Tags,
+import {
+  type BulkProgress,
+  type BulkRequest,
+  type CallTree,
+  type CallTreeOptions,
+  type CountedBy,
+  type Duration,
+  type FailureReport,
+  formatTagFilter,
+  type InvocationAction,
+  type InvocationActionRequest,
+  type InvocationActionResponse,
+  type InvocationCounts,
+  type InvocationDetail,
+  type InvocationFilter,
+  type InvocationSort,
+  type InvocationSummary,
+  type JournalEntryInfo,
+  type JournalExportOptions,
+  type Page,
+  type SortDirection,
+  type StepOutput,
+  type Tags,
+  UNLIMITED,
 } from "@holdfast/protocol";
-import { formatTagFilter, UNLIMITED } from "@holdfast/protocol";
 
+import { sleep } from "../overload-retry.ts";
 import { jsonBody, type RequestOptions, type Transport } from "../transport.ts";
-import { listItems, type ListResponse } from "./list-response.ts";
+import { allItems, listItems, type ListResponse } from "./list-response.ts";
 import { toBodyStream } from "./response-body.ts";
 
 const POLL_MS_MIN = 50;
@@ -81,16 +83,8 @@ export class InvocationAdmin implements ActionMethods {
    *
    * @example for await (const { id } of admin.invocations.each({ status: ["paused"] })) console.log(id);
    */
-  async *each(filter: Omit<ListOptions, "cursor"> = {}): AsyncGenerator<InvocationSummary, void, undefined> {
-    let cursor: string | undefined;
-    do {
-      const page: Page<InvocationSummary> = await this.list({
-        ...filter,
-        ...(cursor === undefined ? {} : { cursor }),
-      });
-      yield* page.items;
-      cursor = page.nextCursor;
-    } while (cursor !== undefined);
+  each(filter: Omit<ListOptions, "cursor"> = {}): AsyncGenerator<InvocationSummary, void, undefined> {
+    return allItems((cursor) => this.list(cursor === undefined ? filter : { ...filter, cursor }));
   }
 
   /**
@@ -290,9 +284,7 @@ export class InvocationAdmin implements ActionMethods {
     let pauseMs = POLL_MS_MIN;
     yield progress;
     while (!progress.finished) {
-      await new Promise<void>((resolve) => {
-        setTimeout(resolve, pauseMs);
-      });
+      await sleep(pauseMs);
       pauseMs = Math.min(POLL_MS_MAX, pauseMs * 2);
       progress = await this.bulkProgress(progress.id);
       yield progress;

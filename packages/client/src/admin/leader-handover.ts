@@ -2,10 +2,11 @@
 import type { ClusterInfo } from "@holdfast/protocol";
 
 import { HoldfastClientError } from "../errors.ts";
+import { sleep } from "../overload-retry.ts";
 import type { Transport } from "../transport.ts";
 
 /** The interval between polls for the leader, in milliseconds. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /**
  * The time to wait for a new leader, in milliseconds. It is long enough for the old leader to first make all accepted work
  * durable.
@@ -20,8 +21,8 @@ export async function handOver(transport: Transport): Promise<ClusterInfo> {
   const hasMoved = (now: ClusterInfo): boolean =>
     now.epoch > before.epoch && own.every(({ id, epoch = 0 }) => (now.partitions?.[id]?.epoch ?? 0) > epoch);
   if (hasMoved(await pollCluster(transport, LEAD_MS_MAX, hasMoved))) {
-    const isWhole = (now: ClusterInfo): boolean => now.servers.length >= before.servers.length;
-    return pollCluster(transport, FOLLOW_MS_MAX, isWhole);
+    const hasAllServers = (now: ClusterInfo): boolean => now.servers.length >= before.servers.length;
+    return pollCluster(transport, FOLLOW_MS_MAX, hasAllServers);
   }
   throw new HoldfastClientError("The leader did not change within one minute of the handover request", {
     code: "not-ready",
@@ -31,18 +32,16 @@ export async function handOver(transport: Transport): Promise<ClusterInfo> {
   });
 }
 
-/** Polls the cluster's state, and returns it as soon as `isWanted` accepts it or `ms` has elapsed. */
+/** Polls the cluster's state, and returns it as soon as `isDone` accepts it or `ms` has elapsed. */
 async function pollCluster(
   transport: Transport,
   ms: number,
-  isWanted: (now: ClusterInfo) => boolean,
+  isDone: (now: ClusterInfo) => boolean,
 ): Promise<ClusterInfo> {
   const until = Date.now() + ms;
   for (;;) {
     const now = await transport.json<ClusterInfo>(["cluster"]);
-    if (isWanted(now) || Date.now() > until) return now;
-    await new Promise((resolve) => {
-      setTimeout(resolve, LOOK_MS);
-    });
+    if (isDone(now) || Date.now() > until) return now;
+    await sleep(POLL_MS);
   }
 }

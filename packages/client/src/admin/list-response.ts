@@ -6,3 +6,15 @@ export type ListResponse<Item> = readonly Item[] | Page<Item>;
 export function listItems<Item>(list: ListResponse<Item>): readonly Item[] {
   return "items" in list ? list.items : list;
 }
+
+/** Yields the items of every page. */
+export async function* allItems<Item>(
+  read: (cursor: string | undefined) => Promise<Page<Item>>,
+): AsyncGenerator<Item, void, undefined> {
+  let cursor: string | undefined;
+  do {
+    const page = await read(cursor);
+    yield* page.items;
+    cursor = page.nextCursor;
+  } while (cursor !== undefined);
+}

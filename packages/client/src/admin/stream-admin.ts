@@ -12,6 +12,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
+import { allItems } from "./list-response.ts";
 
 type Paging = { readonly limit?: number | undefined; readonly cursor?: string | undefined };
 type ListAddress = Pick<ListInfo, "service" | "key" | "name"> & { readonly scope?: string | undefined };
@@ -87,15 +88,4 @@ export class ListAdmin {
     const query = { name, scope, expectedVersion };
     return this.#transport.json(["services", service, "lists", key], { method: "DELETE", query });
   }
-}
-
-async function* allItems<Item>(
-  read: (cursor: string | undefined) => Promise<Page<Item>>,
-): AsyncGenerator<Item, void, undefined> {
-  let cursor: string | undefined;
-  do {
-    const page = await read(cursor);
-    yield* page.items;
-    cursor = page.nextCursor;
-  } while (cursor !== undefined);
 }

@@ -1,6 +1,7 @@
-import type { Page, QueuedDelivery, WebhookQueueChange, WebhookQueueFilter } from "@holdfast/protocol";
+import type { QueuedDelivery, WebhookQueueChange, WebhookQueueFilter } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
+import { allItems } from "./list-response.ts";
 
 /** Manages the webhook deliveries that could not be verified when they arrived. */
 export class WebhookQueueAdmin {
@@ -11,15 +12,8 @@ export class WebhookQueueAdmin {
   }
 
   /** Iterates over the matching deliveries, oldest first. */
-  async *each(filter: WebhookQueueFilter = {}): AsyncGenerator<QueuedDelivery, void, undefined> {
-    let cursor: string | undefined;
-    do {
-      const page = await this.#transport.json<Page<QueuedDelivery>>(["webhook-queue"], {
-        query: { ...filter, cursor },
-      });
-      yield* page.items;
-      cursor = page.nextCursor;
-    } while (cursor !== undefined);
+  each(filter: WebhookQueueFilter = {}): AsyncGenerator<QueuedDelivery, void, undefined> {
+    return allItems((cursor) => this.#transport.json(["webhook-queue"], { query: { ...filter, cursor } }));
   }
 
   /** Verifies the matching rejected deliveries again. */

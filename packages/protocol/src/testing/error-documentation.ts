@@ -1,7 +1,6 @@
 /** Generates docs/errors.md from the catalogue. */
 
-import { errorCatalogue } from "../error-catalogue.ts";
-import type { ErrorCatalogueEntry, ErrorSource } from "../error-entry.ts";
+import { errorCatalogue, type ErrorCatalogueEntry, type ErrorSource } from "../error-catalogue.ts";
 
 const SECTIONS: ReadonlyArray<readonly [ErrorSource, string]> = [
   ["ingress", "Calling handlers"],

@@ -111,13 +111,13 @@ export class EventWaits {
   wait(
     session: Session,
     input: unknown,
-    givenKey: unknown,
+    rawKey: unknown,
     options: WaitForOptions | undefined,
     entry: EntryFunction,
   ): Operation {
     const { name, schema } = requireEvent(input, "ctx.waitFor");
     const key = toStoredString(
-      givenKey,
+      rawKey,
       "The key passed to ctx.waitFor",
       'ctx.waitFor(event, key), with "" if the event has no key',
     );

@@ -69,11 +69,11 @@ import {
   toStoredString,
 } from "./validate-arguments.ts";
 
-let requireItself: (context: HandlerContext | undefined, what: string) => Session;
+let requireSession: (context: HandlerContext | undefined, what: string) => Session;
 
 /** Must be called first in every method of `ctx`. Returns the session. */
 function enter(context: HandlerContext | undefined, what: string): Session {
-  const session = requireItself(context, what);
+  const session = requireSession(context, what);
   session.assertOutsideStep(what);
   return session;
 }
@@ -121,7 +121,7 @@ export class HandlerContext implements Context {
   }
 
   static {
-    requireItself = (context, what) => {
+    requireSession = (context, what) => {
       if (context !== undefined && #session in context) return context.#session;
       throw new UsageError(
         `${what} must be called as a method of the original ctx. It does not work after \`const { … } = ctx\`, or on a copy or Proxy of ctx.`,
@@ -238,18 +238,18 @@ export class HandlerContext implements Context {
 
   sleepUntil(moment: Date | string | number, name?: string): Promise<void> {
     enter(this, "ctx.sleepUntil");
-    const shownName = optionalString(name, "The name passed to ctx.sleepUntil");
-    return this.#waits.sleepUntil(moment, shownName, this.sleepUntil).promise;
+    const sleepName = optionalString(name, "The name passed to ctx.sleepUntil");
+    return this.#waits.sleepUntil(moment, sleepName, this.sleepUntil).promise;
   }
 
   call<Ref extends AnyHandlerRef>(handler: Ref, ...args: readonly unknown[]): CallPromise<Ref["~output"]> {
     const session = enter(this, "ctx.call");
     const address = splitCallArgs<CallOptions>(session, handler, args);
-    const { service, handler: name, key, flow, options } = address;
+    const { service, handler: name, key, flow, input, options } = address;
     const parameter = session.values.encode(
-      address.input,
+      input,
       `input of ${service}/${name}`,
-      inputLocation(address, address.flow),
+      inputLocation(address, flow),
     );
     const headers = toHeaders(options?.headers);
     const idempotencyKey = parseIdempotencyKey(options?.idempotencyKey, "idempotencyKey");
@@ -308,11 +308,11 @@ export class HandlerContext implements Context {
   #issueSend(handler: AnyHandlerRef, args: readonly unknown[]): Operation {
     const session = this.#session;
     const address = splitCallArgs<SendOptions>(session, handler, args);
-    const { service, handler: name, key, flow, options } = address;
+    const { service, handler: name, key, flow, input, options } = address;
     const parameter = session.values.encode(
-      address.input,
+      input,
       `input of ${service}/${name}`,
-      inputLocation(address, address.flow),
+      inputLocation(address, flow),
     );
     checkOptionNames(session, options, SEND_OPTIONS, "ctx.send");
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
@@ -477,7 +477,7 @@ export class HandlerContext implements Context {
   }
 
   stream<Item>(name: string, options?: StreamOptions): StreamWriter<Item> {
-    return handlerStream(requireItself(this, "ctx.stream"), name, options);
+    return handlerStream(requireSession(this, "ctx.stream"), name, options);
   }
 
   sendSignal(invocationId: string, name: string, value?: unknown): void {
@@ -507,7 +507,7 @@ export class HandlerContext implements Context {
   }
 
   promise(input: string): NamedPromise<never, never> {
-    requireItself(this, "ctx.promise");
+    requireSession(this, "ctx.promise");
     const name = toStoredString(input, "The name passed to ctx.promise");
     const { promises, service } = this.#handler;
     const schema = promises !== undefined && Object.hasOwn(promises, name) ? promises[name] : undefined;
@@ -545,13 +545,10 @@ export class HandlerContext implements Context {
 }
 
 function toTarget(invocation: InvocationRef, what: string): InvocationTarget {
-  if (typeof invocation !== "object" || invocation === null)
-    return { kind: "invocation", id: toStoredString(invocation, `The invocation ID passed to ${what}`) };
-  if ("invocationId" in invocation)
-    return {
-      kind: "invocation",
-      id: toStoredString(invocation.invocationId, `The invocation ID passed to ${what}`),
-    };
+  if (typeof invocation !== "object" || invocation === null || "invocationId" in invocation) {
+    const id = typeof invocation === "object" && invocation !== null ? invocation.invocationId : invocation;
+    return { kind: "invocation", id: toStoredString(id, `The invocation ID passed to ${what}`) };
+  }
   const scope = scopeField(requireFlowControl(scopeField(invocation)));
   if ("workflow" in invocation) {
     requireHandlerRef(invocation.workflow, `workflow of ${what}`);

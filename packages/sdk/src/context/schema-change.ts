@@ -31,9 +31,9 @@ export interface ExtendedValue {
   readonly value: unknown;
   readonly added: StandardIssue[];
   /** Undeclared fields that exist only in the new output. They may differ between runs, like the random keys of a record. */
-  readonly leftOut: StandardIssue[];
+  readonly omitted: StandardIssue[];
   /** Fields that have a different type in the new output. */
-  readonly misfits: StandardIssue[];
+  readonly mismatches: StandardIssue[];
 }
 
 /**
@@ -45,18 +45,18 @@ export function addNewFields(
   output: unknown,
   isDeclared: (path: Path) => boolean,
 ): ExtendedValue {
-  const leftOut: StandardIssue[] = [];
+  const omitted: StandardIssue[] = [];
   const added: StandardIssue[] = [];
-  const misfits: StandardIssue[] = [];
+  const mismatches: StandardIssue[] = [];
   const visit = (old: unknown, now: unknown, path: Path): unknown => {
     if (now === undefined || now === null || old === null) return old;
     if (old === undefined) {
       const isField = isDeclared(path);
-      (isField ? added : leftOut).push({ path, message: "is new" });
+      (isField ? added : omitted).push({ path, message: "is new" });
       return isField ? now : old;
     }
     const [was, is] = [typeName(old), typeName(now)];
-    if (was !== is) misfits.push({ path, message: `was recorded as ${was}, but is now ${is}` });
+    if (was !== is) mismatches.push({ path, message: `was recorded as ${was}, but is now ${is}` });
     if (was !== is || (is !== "Object" && is !== "Array")) return old;
     const fields = old as Fields;
     const keys = Array.isArray(old) ? [...old.keys()] : Object.keys(now).filter((key) => key !== "__proto__");
@@ -67,7 +67,7 @@ export function addNewFields(
     }
     return old;
   };
-  return { value: visit(recorded, output, []), added, leftOut, misfits };
+  return { value: visit(recorded, output, []), added, omitted, mismatches };
 }
 
 function typeName(value: NonNullable<unknown>): string {

@@ -85,7 +85,7 @@ export class SchemaReaders {
         if (session.isCancelAhead || session.isCancelDelivered) return { value: decode() };
         const detail = describeIssues(issues);
         const message = `${what} does not match its output schema: ${detail}. Change the schema to accept the recorded result, and resume the invocation.`;
-        session.notes.misfit ??= { what, detail, message };
+        session.notes.mismatch ??= { what, detail, message };
         session.failWith(markIncompatible(new PauseError(message)));
         throw new AttemptOver();
       };
@@ -178,10 +178,10 @@ export class SchemaReaders {
     const session = this.#session;
     if (!session.notes.isReplaying || session.isCancelAhead) {
       const result = wasOther();
-      const misfits = result === "no" ? [] : shapeIssues(issues, value, result === "yes");
+      const mismatches = result === "no" ? [] : shapeIssues(issues, value, result === "yes");
       // Leave the wait pending, so that the cancellation interrupts it.
-      if (misfits.length > 0 && session.isCancelAhead) throw new AttemptOver();
-      if (misfits.length > 0) pauseForMismatch(session, what, misfits);
+      if (mismatches.length > 0 && session.isCancelAhead) throw new AttemptOver();
+      if (mismatches.length > 0) pauseForMismatch(session, what, mismatches);
     }
     // Earlier SDKs recorded no note, so only the replay can show whether the original schema also rejected the value.
     if (session.notes.isReplaying) session.notes.suspicion = toSchemaMismatch(session, what, issues);

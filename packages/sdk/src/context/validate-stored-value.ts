@@ -3,7 +3,7 @@
  * recorded in a note that later attempts reuse. The value is validated again only if the schema may have changed
  * (docs/guides/schemas.md).
  */
-import { encodeValue, type Failure, type Result, type SchemaNote } from "@holdfast/protocol";
+import { encodeValue, type Failure, isSameBytes, type Result, type SchemaNote } from "@holdfast/protocol";
 
 import { declaredFields } from "../definition/declared-fields.ts";
 import { schemaTraits, type SchemaTraits } from "../definition/schema-traits.ts";
@@ -16,7 +16,7 @@ import {
   markIncompatible,
   errorText,
 } from "../replay/error-conversion.ts";
-import { NoAnswer, type SchemaMismatch, type RecordedSchemaNote } from "../replay/schema-notes.ts";
+import { ValidationTimeout, type SchemaMismatch, type RecordedSchemaNote } from "../replay/schema-notes.ts";
 import type { Session } from "../replay/session.ts";
 import {
   describeIssues,
@@ -51,7 +51,7 @@ export interface ValueToValidate {
  * encoding.
  */
 const COPIED_BYTES_MAX = 256;
-const AS_IT_WAS: Result = { kind: "void" };
+const UNCHANGED: Result = { kind: "void" };
 /** The failure message that is recorded when a cancellation interrupts a pending schema. */
 const GAVE_WAY = "Cancelled before a schema had answered";
 
@@ -72,7 +72,7 @@ export function pauseForMismatch(
   more = "",
 ): never {
   const mismatch = toSchemaMismatch(session, what, issues);
-  session.notes.misfit ??= mismatch;
+  session.notes.mismatch ??= mismatch;
   session.failWith(markIncompatible(new PauseError(mismatch.message + more)));
   throw new AttemptOver();
 }
@@ -148,7 +148,7 @@ class Validation {
     yieldsToCancel: boolean,
   ): unknown {
     const value = this.#stored.decode();
-    this.#session.notes.hasJudged = true;
+    this.#session.notes.hasValidated = true;
     let checked: ReturnType<typeof validate>;
     try {
       checked = this.#session.notes.validate(this.#stored.schema, value);
@@ -177,9 +177,9 @@ class Validation {
    * cancellation is delivered, so that the handler sees the cancellation only once.
    */
   #recordedError(failure: Failure): unknown {
-    const { isCancelAhead, isCancelDelivered: isCancelBehind } = this.#session;
+    const { isCancelAhead, isCancelDelivered } = this.#session;
     const staysOpen =
-      failure.message === GAVE_WAY && this.#stored.isAwaited && isCancelAhead && !isCancelBehind;
+      failure.message === GAVE_WAY && this.#stored.isAwaited && isCancelAhead && !isCancelDelivered;
     return staysOpen ? new AttemptOver() : failureToError(failure);
   }
 
@@ -194,13 +194,13 @@ class Validation {
    * recorded and the schema runs again.
    */
   #onError(error: unknown): never {
-    if (error instanceof NoAnswer) return this.#giveUp(error);
+    if (error instanceof ValidationTimeout) return this.#giveUp(error);
     const terminal = asTerminalError(error);
     if (terminal !== undefined) this.#record({ kind: "failure", failure: toFailure(terminal) }, true);
     throw error;
   }
 
-  #giveUp(error: NoAnswer): never {
+  #giveUp(error: ValidationTimeout): never {
     if (!error.isForCancel) {
       this.#session.failWith(error);
       throw new AttemptOver();
@@ -214,7 +214,7 @@ class Validation {
   #failed(error: unknown): never {
     const [{ what }, detail] = [this.#stored, errorText(error)];
     const message = `${what} was accepted earlier, and the current schema throws an error: ${detail}`;
-    this.#session.notes.misfit ??= { what, detail, message };
+    this.#session.notes.mismatch ??= { what, detail, message };
     this.#session.failWith(markIncompatible(new Error(message, { cause: error })));
     throw new AttemptOver();
   }
@@ -223,7 +223,7 @@ class Validation {
   #accept(output: unknown): unknown {
     const { callsUser, hasDefaults } = this.#traits;
     if (this.#isUnchanged(output)) {
-      this.#record(AS_IT_WAS, callsUser);
+      this.#record(UNCHANGED, callsUser);
       return output;
     }
     const { what, place, schema } = this.#stored;
@@ -236,7 +236,7 @@ class Validation {
           `the schema runs again in every attempt, because its output cannot be recorded: ${errorText(error)}`,
         );
       warnedOf.add(schema);
-      this.#record(AS_IT_WAS, true, { isUnstorable: true });
+      this.#record(UNCHANGED, true, { isUnstorable: true });
       return output;
     }
     this.#record({ kind: "value", value }, callsUser || hasDefaults);
@@ -247,9 +247,9 @@ class Validation {
     const { bytes } = this.#stored;
     try {
       const plain = encodeValue(output);
-      if (isSame(plain, bytes)) return true;
+      if (isSameBytes(plain, bytes)) return true;
       // The sender may have encoded the value with whitespace, or encrypted it.
-      return bytes.length > COPIED_BYTES_MAX && isSame(plain, encodeValue(this.#stored.decode()));
+      return bytes.length > COPIED_BYTES_MAX && isSameBytes(plain, encodeValue(this.#stored.decode()));
     } catch {
       return false; // The default codec cannot encode the value, although a custom codec might.
     }
@@ -297,16 +297,17 @@ class Validation {
     const isOtherSchema = this.#isOtherThan(note);
     const recorded = this.#recorded(result);
     if (checked.issues !== undefined) {
-      const misfits = shapeIssues(checked.issues, this.#stored.decode(), isOtherSchema);
-      if (misfits.length > 0) return pauseForMismatch(session, what, misfits);
+      const mismatches = shapeIssues(checked.issues, this.#stored.decode(), isOtherSchema);
+      if (mismatches.length > 0) return pauseForMismatch(session, what, mismatches);
       return this.#keep(recorded, describeIssues(checked.issues));
     }
     if (!isOtherSchema) return recorded;
-    const { value, added, leftOut, misfits } = addNewFields(recorded, checked.value, declaredFields(schema));
-    if (misfits.length > 0) return pauseForMismatch(session, what, misfits);
-    if (leftOut.length > 0)
+    const isDeclared = declaredFields(schema);
+    const { value, added, omitted, mismatches } = addNewFields(recorded, checked.value, isDeclared);
+    if (mismatches.length > 0) return pauseForMismatch(session, what, mismatches);
+    if (omitted.length > 0)
       session.warn(
-        `${what} keeps its recorded value, without the undeclared fields that its schema now adds: ${describeIssues(leftOut)}`,
+        `${what} keeps its recorded value, without the undeclared fields that its schema now adds: ${describeIssues(omitted)}`,
       );
     if (added.length > 0) {
       const detail = describeIssues(added);
@@ -315,10 +316,4 @@ class Validation {
     }
     return this.#accept(value);
   }
-}
-
-function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false;
-  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
-  return true;
 }

@@ -19,7 +19,7 @@ import {
 import { formatValue } from "../errors.ts";
 import type { SchemaRecord, StandardSchema } from "../standard-schema.ts";
 import { parseEvents, parseSubscription, type BatchOptions, type EventSubscription } from "./event.ts";
-import { manifestOptions, type ExecutionOptions } from "./execution-options.ts";
+import { type ExecutionOptions, manifestOptions, withoutUndefined } from "./execution-options.ts";
 import { failureManifest } from "./failure-options.ts";
 import { listFormerNames } from "./former-names.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
@@ -254,8 +254,7 @@ export function serviceManifest(definition: Definition): ServiceManifest {
     ...manifestOptions(definition.options),
     name: definition.name,
     kind: definition.kind,
-    ...(documentation === undefined ? {} : { documentation }),
-    ...(metadata === undefined ? {} : { metadata }),
+    ...withoutUndefined({ documentation, metadata }),
     handlers: [...definition.handlers.values()].map((handler) => handlerManifest(handler, definition)),
   };
 }
@@ -275,11 +274,7 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
     ...(handler.isRaw ? { isRaw: true } : {}),
     name: handler.name,
     kind: handler.kind,
-    ...(documentation === undefined ? {} : { documentation }),
-    ...(metadata === undefined ? {} : { metadata }),
-    ...(inputSchema === undefined ? {} : { inputSchema }),
-    ...(outputSchema === undefined ? {} : { outputSchema }),
-    ...(serverSide === undefined ? {} : { certain: serverSide }),
+    ...withoutUndefined({ documentation, metadata, inputSchema, outputSchema, certain: serverSide }),
     ...(schedules.length === 0 ? {} : { schedules }),
     ...(renamedFrom.length === 0 ? {} : { renamedFrom }),
     ...(subscription === undefined ? {} : { on: subscription.events.map(({ name }) => name) }),

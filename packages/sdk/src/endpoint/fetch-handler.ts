@@ -7,22 +7,23 @@
  * response is streamed, so the engine records the messages it has received even if the response never completes.
  */
 import {
+  ACCEPTS_OPTIONS_HEADER,
   ACCEPTS_RELEASE_HEADER,
+  concatBytes,
   decodeMessage,
+  type EndpointManifest,
+  type EngineMessage,
   FRAME_BODY_BYTES_MAX,
   FrameDecoder,
   FRAMES_MEDIA_TYPE,
+  limitOption,
   MANIFEST_MEDIA_TYPE,
   MessageType,
+  type OptionNames,
   ProtocolError,
-  limitOption,
-  warnOfUnknownOptions,
-  ACCEPTS_OPTIONS_HEADER,
-  type EndpointManifest,
-  type EngineMessage,
   type Servable,
   type StartMessage,
-  type OptionNames,
+  warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
 import { toDefinitions } from "../definition/definition.ts";
@@ -81,7 +82,7 @@ const OPTIONS: OptionNames<FetchHandlerOptions> = {
 
 const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/;
 /** Matches the route at the end of a request path, so that the handler can be mounted under any prefix. */
-const PLACE = /\/(?:discover|health|invoke\/[^/]+\/[^/]+)$/;
+const ROUTE = /\/(?:discover|health|invoke\/[^/]+\/[^/]+)$/;
 
 /**
  * Serves definitions as a fetch handler. The routes are `GET /discover`, `GET /health` and `POST
@@ -98,7 +99,7 @@ export function fetchHandler(
 ): (request: Request) => Promise<Response> {
   warnOfUnknownOptions(options, OPTIONS, "fetchHandler");
   const endpoint = new FetchEndpoint(definitions, options);
-  return (request) => endpoint.answer(request);
+  return (request) => endpoint.respond(request);
 }
 
 class FetchEndpoint {
@@ -128,7 +129,7 @@ class FetchEndpoint {
         : new RequestVerifier(identityKeys, identityAuthorities, Date.now);
   }
 
-  async answer(request: Request): Promise<Response> {
+  async respond(request: Request): Promise<Response> {
     const route = this.#routePath(new URL(request.url).pathname);
     const isRead = request.method === "GET";
     if (isRead && route === "/health") return json(200, { status: "ok" });
@@ -141,7 +142,7 @@ class FetchEndpoint {
 
   #routePath(path: string): string {
     const basePath = this.#basePath;
-    if (basePath === undefined) return PLACE.exec(path)?.[0] ?? "";
+    if (basePath === undefined) return ROUTE.exec(path)?.[0] ?? "";
     return path.startsWith(basePath) ? path.slice(basePath.length) : "";
   }
 
@@ -227,13 +228,7 @@ async function readBody(request: Request, bytesMax: number): Promise<Uint8Array<
     await reader?.cancel();
     return undefined;
   }
-  const body = new Uint8Array(size);
-  let at = 0;
-  for (const chunk of chunks) {
-    body.set(chunk, at);
-    at += chunk.length;
-  }
-  return body;
+  return concatBytes(chunks);
 }
 
 function readMessages(body: Uint8Array, bytesMax: number): EngineMessage[] {

@@ -33,7 +33,7 @@ import { CallSites } from "../replay/command-tracker.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
 import { markIncompatible } from "../replay/error-conversion.ts";
 import { collectHooks, type InterceptorHooks } from "../replay/interceptors/interceptor-options.ts";
-import { scopeField } from "../replay/session-codec.ts";
+import { inputLocation } from "../replay/session-codec.ts";
 import { type HandlerProgram, Session } from "../replay/session.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 import { decodeFailedInvocation, readFailureHeader } from "./failure-handler-input.ts";
@@ -91,7 +91,7 @@ export class HandlerTable {
     start: StartMessage,
     engine: EngineSessionPort,
     environment: Environment,
-    waitForTrialTurn?: () => Promise<void>,
+    waitForTick?: () => Promise<void>,
   ): SdkSessionPort {
     const program = this.#programs.get(start.service)?.get(start.handler);
     if (start.isTrial !== true) {
@@ -111,7 +111,7 @@ export class HandlerTable {
       program === undefined
         ? missingHandlerFinding(start)
         : await runReplayCheck({ start, program, environment, services: this.#programs }, journal);
-    return openReplayCheck(start, engine, decide, waitForTrialTurn);
+    return openReplayCheck(start, engine, decide, waitForTick);
   }
 }
 
@@ -127,14 +127,14 @@ function missingHandler({ service, handler }: StartMessage): HandlerProgram {
   };
 }
 
-const CANNOT_TELL =
+const UNKNOWN_CAUSE_HINT =
   " The input may also have been invalid from the start. The handlers were restarted or re-registered while the call was waiting, and " +
   "changes to a schema without `~standard.jsonSchema` cannot be detected. If so, cancel the invocation, which also unlocks its key.";
 
 function schemaAdvice(schema: StandardSchema, hasStarted: boolean, isBatched: boolean): string {
   if (isBatched)
     return " The input is a batch of events. To process the valid ones, kill the invocation and restart it with an edited input.";
-  return hasStarted || schemaTraits(schema).isDescribed ? "" : CANNOT_TELL;
+  return hasStarted || schemaTraits(schema).isDescribed ? "" : UNKNOWN_CAUSE_HINT;
 }
 
 function toProgram(
@@ -152,8 +152,8 @@ function toProgram(
     input: handler.input,
     invoke(session, input): unknown {
       if (handler.options.verify !== undefined) requireVerified(session, input);
-      const { service, handler: name, key } = session.start;
-      const place = { kind: "input", service, handler: name, key, ...scopeField(session.start) } as const;
+      const { service, handler: name } = session.start;
+      const place = inputLocation(session.start, session.start);
       const failed = readFailureHeader(input);
       const events = failed === undefined ? triggerEvents(input) : undefined;
       const decode = (): unknown =>

@@ -3,11 +3,12 @@
  * compatible.
  */
 import {
-  MessageType,
-  isUndoStep,
+  type CallCommand,
   type Command,
-  type ReplayFinding,
+  isUndoStep,
   type LookAheadResult,
+  MessageType,
+  type ReplayFinding,
   type Verdict,
 } from "@holdfast/protocol";
 
@@ -39,13 +40,7 @@ const MOVE = "holdfast invocations move ID --unchecked";
  * "unknown" for two reasons: the handler may catch the deadlock error, and the lock also depends on the invocation's scope,
  * which the SDK does not know.
  */
-export function selfDeadlock({
-  service,
-  handler,
-}: {
-  service: string;
-  handler: string;
-}): NonNullable<LookAheadResult["doubt"]> {
+export function selfDeadlock({ service, handler }: CallCommand): NonNullable<LookAheadResult["doubt"]> {
   return {
     kind: "cannot-tell",
     cause: "throws",
@@ -102,18 +97,10 @@ export function rejectedValues(rejected: ReadonlyArray<Omit<SchemaMismatch, "mes
   };
 }
 
-/** Information about the new code, in addition to its commands. */
-export interface NewCodeInfo {
-  /**
-   * Returns true if the invocation has already evaluated `ctx.since` with this name. The result for that name is then fixed,
-   * so the name cannot guard another change.
-   */
-  readonly hasMet: (name: string) => boolean;
-}
-
 export function mismatchFinding(
   { recorded, later, now, callSite }: JournalMismatch,
-  code: NewCodeInfo,
+  /** Whether `ctx.since` was already evaluated with this name. Its result is then fixed, so it cannot guard another change. */
+  isNameUsed: (name: string) => boolean,
 ): ReplayFinding {
   const was = formatCommand(recorded);
   const stop = (cause: ReplayFinding["cause"], reason: string, edit: string): ReplayFinding => ({
@@ -124,7 +111,7 @@ export function mismatchFinding(
     reason,
     edit,
   });
-  const since = (name: string): string => sinceCall(name, code);
+  const since = (name: string): string => sinceCall(name, isNameUsed);
   const newOrOld = (name: string): string => `if (${since(name)}) { new } else { old }`;
   const kept = `if (!${since(`no-${commandName(recorded)}`)}) { … }`;
   const keep = `Keep ${was} for invocations that have recorded it: ${kept}`;
@@ -162,8 +149,8 @@ export function mismatchFinding(
       `${keep}. If it only moved: ${order}`,
     );
   }
-  const asked = since(commandName(command));
-  const guard = `if (${asked}) { … }`;
+  const condition = since(commandName(command));
+  const guard = `if (${condition}) { … }`;
   const areSteps = recorded.type === MessageType.Run && command.type === MessageType.Run;
   if (recorded.type !== MessageType.Run && recorded.type !== command.type)
     return stop(
@@ -172,7 +159,7 @@ export function mismatchFinding(
       `If ${is} is new, skip it for invocations that are past this point: ${guard}. If the code now skips ${was}, keep it for them: ${kept}`,
     );
   const instead = areSteps
-    ? `If ${is} is the new name of ${was}: ctx.run(${asked} ? ${JSON.stringify(command.name)} : ${JSON.stringify(recorded.name)}, …)`
+    ? `If ${is} is the new name of ${was}: ctx.run(${condition} ? ${JSON.stringify(command.name)} : ${JSON.stringify(recorded.name)}, …)`
     : `If ${is} replaces ${was}: ${newOrOld(commandName(command))}`;
   const fix = `${instead}. If ${is} was added: ${guard}`;
   return stop("replaced", `the new code calls ${is} instead of ${was}`, fix);
@@ -206,10 +193,10 @@ export function unconfirmedWait(
   };
 }
 
-function sinceCall(requested: string, { hasMet }: NewCodeInfo): string {
+function sinceCall(requested: string, isNameUsed: (name: string) => boolean): string {
   const base = requested.slice(0, NAME_LENGTH_MAX) || "change";
   let name = base;
-  for (let number = 2; hasMet(name); number++) name = `${base}-${number}`;
+  for (let number = 2; isNameUsed(name); number++) name = `${base}-${number}`;
   return `ctx.since(${JSON.stringify(name)})`;
 }
 

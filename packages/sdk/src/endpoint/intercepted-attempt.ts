@@ -21,6 +21,7 @@ import {
   type SdkMessage,
   type SdkSessionPort,
   type StartMessage,
+  toHex,
 } from "@holdfast/protocol";
 
 import { retryAfterMs } from "../definition/retry-policy.ts";
@@ -70,11 +71,8 @@ function ownTrace(id: string, headers: ReadonlyMap<string, string>): AttemptTrac
   const [traceparent, traceId] = TRACE_PARENT.exec(headers.get("traceparent") ?? "") ?? [];
   if (traceId !== undefined)
     return { traceId, traceparent, tracestate: headers.get("tracestate"), isNewTrace: false };
-  const bytes = parseInvocationId(id)?.subarray(-TRACE_ID_BYTES) ?? [];
-  return {
-    traceId: Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(""),
-    isNewTrace: true,
-  };
+  const bytes = parseInvocationId(id)?.subarray(-TRACE_ID_BYTES) ?? new Uint8Array(0);
+  return { traceId: toHex(bytes), isNewTrace: true };
 }
 
 export class InterceptedAttempt implements SdkSessionPort {

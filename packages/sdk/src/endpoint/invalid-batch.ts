@@ -34,7 +34,7 @@ export function failInvalidEvents(
     invalid.push(invalidEvent(index, `invalid input for ${service}/${handler}: ${detail}`));
   }
   if (invalid.length === 0) return;
-  session.notes.misfit ??= toSchemaMismatch(session, what, issues);
+  session.notes.mismatch ??= toSchemaMismatch(session, what, issues);
   session.failWith(markIncompatible(batchError(events, invalid, describeIssues(issues))));
   throw new AttemptOver();
 }

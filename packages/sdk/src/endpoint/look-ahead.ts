@@ -129,7 +129,7 @@ export class LookAheadRun {
   }
 
   /** Call once, after the attempt has ended. */
-  outlook(hasReturned: boolean, thrown: ThrownErrorInfo | undefined): LookAheadResult {
+  result(hasReturned: boolean, thrown: ThrownErrorInfo | undefined): LookAheadResult {
     const { attempt, awaitedBefore } = this.#session.start;
     const hasEnded = hasReturned || thrown !== undefined;
     const awaited = hasEnded ? [] : this.#awaited();
@@ -169,16 +169,10 @@ export class LookAheadRun {
   }
 
   #nextWork(): Pick<LookAheadResult, "detour" | "nextWork"> {
-    const {
-      firstNewSend,
-      firstNewWork,
-      start,
-      isCancelAhead,
-      isCancelDelivered: isCancelBehind,
-    } = this.#session;
+    const { firstNewSend, firstNewWork, start, isCancelAhead, isCancelDelivered } = this.#session;
     const next = firstNewSend?.block === "catch" ? firstNewSend : (firstNewWork ?? firstNewSend);
     // A cancelled invocation is expected to run cleanup code.
-    if (next === undefined || start.lookAhead === undefined || isCancelAhead || isCancelBehind) return {};
+    if (next === undefined || start.lookAhead === undefined || isCancelAhead || isCancelDelivered) return {};
     const { command, block: kind } = next;
     const nextWork = [firstNewSend, firstNewWork].flatMap((work) =>
       work ? [formatCommand(work.command)] : [],

@@ -107,7 +107,7 @@ export class NativeConnection {
    * Spreads replay checks over event-loop ticks. Hundreds can arrive in one read, and running them together would block real
    * attempts for seconds.
    */
-  readonly #waitForTrialTurn = createTickQueue();
+  readonly #waitForTick = createTickQueue();
   /** The payload of the most recent unanswered ping. Only one is kept, so that a ping flood uses no additional memory. */
   #owedPong: Uint8Array | undefined = undefined;
   #isWriteScheduled = false;
@@ -285,7 +285,7 @@ export class NativeConnection {
         closed: (reason: string) => this.#abortSession(session, reason),
       };
       const { programs, environment } = this.#options;
-      session.sdk = programs.open(start, engine, environment, this.#waitForTrialTurn);
+      session.sdk = programs.open(start, engine, environment, this.#waitForTick);
     } catch (error) {
       this.#abortSession(session, errorMessage(error));
     }

@@ -60,7 +60,7 @@ import {
 import { SimulatedEngine } from "./simulated-engine.ts";
 
 /** How long a handler may wait for something that does not come from `ctx`, in milliseconds. */
-const PATIENCE_MS = 2_000;
+const TIMEOUT_MS = 2_000;
 /** A replay check ends if the handler issues more new commands than this without waiting. */
 const NEW_COMMANDS_MAX = 100_000;
 
@@ -136,7 +136,7 @@ class Replay implements EngineSessionPort {
     this.#engine = new SimulatedEngine(start.lookAhead, journal, environment.now);
     const { trialTimers: timers, elapsed, codec } = environment;
     // Real attempts of the same invocation may be in flight in this process, so the replay check shares no state with them.
-    const apart: Environment = {
+    const isolated: Environment = {
       ...environment,
       now: () => this.#engine.now,
       timers,
@@ -150,11 +150,11 @@ class Replay implements EngineSessionPort {
       onMismatch: (mismatch) => (this.#mismatch ??= mismatch),
       wake: () => this.#failed === undefined && this.#lookAhead.wake(),
     };
-    this.#stopTimer = timers.set(PATIENCE_MS, () => this.#cutOff(HANDLER_HANGS));
+    this.#stopTimer = timers.set(TIMEOUT_MS, () => this.#cutOff(HANDLER_HANGS));
     this.#session = new ObservedSession(
       { ...start, stepDelays: [] },
       this,
-      apart,
+      isolated,
       this.#observeProgram(program),
     );
     this.#lookAhead = new LookAheadRun(this.#session, this.#engine, journal);
@@ -278,25 +278,21 @@ class Replay implements EngineSessionPort {
       // If the handler has thrown, the mismatched command is only a consequence of that error.
       if (this.#failed?.isEarly === true && !isFinalCommand(mismatch.recorded)) return this.#failed.certain;
       const renamed = "waitsFor" in mismatch.now ? this.#renamedSignal() : undefined;
-      return (
-        renamed ??
-        mismatchFinding(mismatch, {
-          hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
-        })
-      );
+      const isNameUsed = (name: string): boolean => this.#session.notes.get(sinceSubject(name)) !== undefined;
+      return renamed ?? mismatchFinding(mismatch, isNameUsed);
     }
-    const failed = attemptFailure(message, this.#session.failure?.error, this.#session.notes.misfit);
+    const failed = attemptFailure(message, this.#session.failure?.error, this.#session.notes.mismatch);
     if (mismatch !== undefined || this.#session.peekRecorded() !== undefined) return failed.certain;
     this.#failed = { ...failed, isEarly: false };
     return this.#conclusion(false);
   }
 
   /**
-   * Returns an objection if the new code appears to have renamed a signal. Such a replay keeps waiting for the new name, and
+   * Returns a finding if the new code appears to have renamed a signal. Such a replay keeps waiting for the new name, and
    * never reaches the commands that followed the original signal.
    */
   #renamedSignal(): ReplayFinding | undefined {
-    const forecast = this.#lookAhead.outlook(false, undefined);
+    const forecast = this.#lookAhead.result(false, undefined);
     const untaken = forecast.untaken.filter(([wait]) => !forecast.ahead.includes(wait));
     if (untaken.length === 0 || forecast.waits.length === 0) return undefined;
     return removedWaitFinding({ ...forecast, untaken }, { current: [], waits: [], untaken: [] });
@@ -315,24 +311,23 @@ class Replay implements EngineSessionPort {
     if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
       return failed.certain;
     if (failed === undefined && this.#engine.lacksData) return MISSING_STORED_DATA;
-    const forecast = this.#lookAhead.outlook(hasEnded, failed?.thrown);
+    const forecast = this.#lookAhead.result(hasEnded, failed?.thrown);
     if (awaitedBefore !== undefined) {
       const waits = listWaitIds(awaitedBefore);
       const finding = removedWaitFinding(forecast, { current: waits, waits, untaken: forecast.untaken });
       if (finding !== undefined && failed?.alone.kind !== "stops") return finding;
     }
     if (failed === undefined && this.#lookAhead.hasDisplacedSleep(hasEnded)) return DISPLACED_SLEEP;
-    let objection: ReplayFinding | undefined = failed?.alone;
+    let problem: ReplayFinding | undefined = failed?.alone;
     const isCancelled = session.isCancelAhead || session.isCancelDelivered;
     const { rejected = [] } = session.notes;
-    if (rejected.length > 0 && !isCancelled && objection?.kind !== "stops")
-      objection = rejectedValues(rejected);
+    if (rejected.length > 0 && !isCancelled && problem?.kind !== "stops") problem = rejectedValues(rejected);
     // A cancelled invocation terminates regardless of what its code throws.
-    if (failed?.isThrown === true && isCancelled) objection = undefined;
+    if (failed?.isThrown === true && isCancelled) problem = undefined;
     else if (lookAhead !== undefined)
-      objection ??= unconfirmedWait(forecast, awaitedBefore && listWaitIds(awaitedBefore));
+      problem ??= unconfirmedWait(forecast, awaitedBefore && listWaitIds(awaitedBefore));
     const doubt = (session.positions.doubt && inconclusiveFinding(session.positions.doubt)) ?? this.#deadlock;
-    return { ...(objection ?? doubt ?? COMPATIBLE), outlook: { ...forecast, ...(doubt && { doubt }) } };
+    return { ...(problem ?? doubt ?? COMPATIBLE), outlook: { ...forecast, ...(doubt && { doubt }) } };
   }
 
   #cutOff(verdict: Verdict): void {

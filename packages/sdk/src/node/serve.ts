@@ -11,24 +11,25 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 
 import {
+  ACCEPTS_OPTIONS_HEADER,
   ACCEPTS_RELEASE_HEADER,
   CHANNEL_HEADER,
+  type Duration,
   encodeBase64Url,
+  type EndpointManifest,
   errorMessage,
+  formatLine,
   FRAME_BODY_BYTES_MAX,
   INSTANCE_HEADER,
+  LEADER_TERM_HEADER,
+  limitOption,
   MANIFEST_MEDIA_TYPE,
   NATIVE_TRANSPORT_PATH,
   NATIVE_UPGRADE_TOKEN,
-  formatLine,
-  SIGNATURE_HEADER,
-  LEADER_TERM_HEADER,
-  limitOption,
-  warnOfUnknownOptions,
-  ACCEPTS_OPTIONS_HEADER,
-  type Duration,
-  type EndpointManifest,
   type OptionNames,
+  SIGNATURE_HEADER,
+  type SignedRequest,
+  warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
 import { toDefinitions } from "../definition/definition.ts";
@@ -52,7 +53,7 @@ const SESSIONS_MAX = 10_000;
 const DRAIN_TIMEOUT: Duration = "10s";
 const NODE_MAJOR_MIN = 20;
 /** A connection that is silent for this long is considered lost. The engine pings every ten seconds. */
-const SILENCE_MS_MAX = 60_000;
+const IDLE_MS_MAX = 60_000;
 
 /**
  * Serves handlers to a Holdfast server.
@@ -127,8 +128,8 @@ class NodeEndpoint implements ServedEndpoint {
 
   get url(): string {
     const host = this.#options.host ?? HOST;
-    const shown = host === "0.0.0.0" || host === "::" ? "localhost" : host.includes(":") ? `[${host}]` : host;
-    return `http://${shown}:${this.port}${this.#options.basePath ?? ""}`;
+    const name = host === "0.0.0.0" || host === "::" ? "localhost" : host.includes(":") ? `[${host}]` : host;
+    return `http://${name}:${this.port}${this.#options.basePath ?? ""}`;
   }
 
   listen(): Promise<void> {
@@ -169,7 +170,7 @@ class NodeEndpoint implements ServedEndpoint {
   #respond(request: IncomingMessage, response: ServerResponse): void {
     const path = routePath(request, this.#options.basePath ?? "");
     if (request.method !== "GET" && request.method !== "HEAD") {
-      sendJson(response, 405, "application/json", {
+      sendJson(response, 405, {
         message:
           "This endpoint serves handlers to a Holdfast server and does not accept calls. " +
           "Send calls to the server's ingress (port 8080 by default).",
@@ -177,20 +178,17 @@ class NodeEndpoint implements ServedEndpoint {
     } else if (path === "/discover") {
       const verdict = this.#identity?.verify(toSignedRequest(request), readSignature(request));
       const manifest = discoveryManifest(this.#manifest, ACCEPTS_RELEASE_HEADER in request.headers);
-      if (verdict?.ok === false)
-        sendJson(response, 401, "application/json", unauthorizedBody(verdict.reason));
+      if (verdict?.ok === false) sendJson(response, 401, unauthorizedBody(verdict.reason));
       else {
         const rejection = rejectOlderServer(manifest, String(request.headers[ACCEPTS_OPTIONS_HEADER] ?? ""));
-        if (rejection === undefined) sendJson(response, 200, MANIFEST_MEDIA_TYPE, manifest);
-        else sendJson(response, 426, "application/json", rejection);
+        if (rejection === undefined) sendJson(response, 200, manifest, MANIFEST_MEDIA_TYPE);
+        else sendJson(response, 426, rejection);
       }
     } else if (path === "/health") {
-      sendJson(response, this.#isClosing ? 503 : 200, "application/json", {
-        status: this.#isClosing ? "closing" : "ok",
-      });
+      sendJson(response, this.#isClosing ? 503 : 200, { status: this.#isClosing ? "closing" : "ok" });
     } else {
       const message = `not found. This is a Holdfast endpoint: it serves /discover, /health, and the native protocol at ${NATIVE_TRANSPORT_PATH}`;
-      sendJson(response, 404, "application/json", { message });
+      sendJson(response, 404, { message });
     }
   }
 
@@ -267,7 +265,7 @@ class NodeEndpoint implements ServedEndpoint {
     };
     if (hasTimeout(socket)) {
       socket.setNoDelay(true);
-      socket.setTimeout(SILENCE_MS_MAX, () => socket.destroy());
+      socket.setTimeout(IDLE_MS_MAX, () => socket.destroy());
     }
     socket.on("data", receive);
     socket.on("drain", () => connection.resume());
@@ -328,11 +326,7 @@ function warnOfConnection(message: string): void {
   console.warn(`holdfast: closed a connection: ${formatLine(message)}`);
 }
 
-function toSignedRequest({ method, headers, url }: IncomingMessage): {
-  readonly method: string;
-  readonly authority: string;
-  readonly path: string;
-} {
+function toSignedRequest({ method, headers, url }: IncomingMessage): SignedRequest {
   return { method: method ?? "", authority: headers.host ?? "", path: url ?? "" };
 }
 
@@ -378,8 +372,8 @@ function routePath(request: IncomingMessage, basePath: string): string | undefin
   return path.startsWith(basePath) ? path.slice(basePath.length) : undefined;
 }
 
-function sendJson(response: ServerResponse, status: number, mediaType: string, body: object): void {
-  response.writeHead(status, { "content-type": mediaType, "x-content-type-options": "nosniff" });
+function sendJson(response: ServerResponse, status: number, body: object, type = "application/json"): void {
+  response.writeHead(status, { "content-type": type, "x-content-type-options": "nosniff" });
   response.end(JSON.stringify(body));
 }
 

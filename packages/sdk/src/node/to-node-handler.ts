@@ -21,9 +21,9 @@ type AppRequest = IncomingMessage & {
  * @example app.use("/api/holdfast", toNodeHandler(fetchHandler([mail, counter])));
  */
 export function toNodeHandler(handle: (request: Request) => Promise<Response>): NodeHandler {
-  return async (provided, givenResponse) => {
+  return async (nodeRequest, nodeResponse) => {
     // The node:http2 types have all the members that are used here.
-    const [request, response] = [provided as AppRequest, givenResponse as ServerResponse];
+    const [request, response] = [nodeRequest as AppRequest, nodeResponse as ServerResponse];
     const { status, headers, body } = await handleRequest(request, handle);
     response.writeHead(status, Object.fromEntries(headers));
     if (body === null) {
@@ -39,15 +39,15 @@ async function handleRequest(
   request: AppRequest,
   handle: (request: Request) => Promise<Response>,
 ): Promise<Response> {
-  let asked: Request;
+  let converted: Request;
   try {
-    asked = fetchRequest(request);
+    converted = fetchRequest(request);
   } catch (error) {
     // The method, the Host header or the path is invalid for the Fetch API.
     return Response.json({ message: errorMessage(error) }, { status: 400 });
   }
   try {
-    return await handle(asked);
+    return await handle(converted);
   } catch (error) {
     console.error(error);
     return new Response(undefined, { status: 500 });

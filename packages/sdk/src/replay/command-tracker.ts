@@ -7,9 +7,9 @@ import {
   type Command,
   commandDifference,
   type CommandDifference,
+  type CommandMeta,
   type ErrorMessage,
   hash32,
-  type Header,
   type InputCommand,
   MessageType,
   type StartMessage,
@@ -136,26 +136,26 @@ export class CommandTracker {
 
   /** Counts a new command, and adds the fields that replays, restarts and operators read. */
   add(command: IssuedCommand, entry: EntryFunction | undefined): void {
+    const meta: { -readonly [Field in keyof CommandMeta]: CommandMeta[Field] } = command;
     const delivered = this.#delivered;
     this.#delivered = undefined;
     this.#index += 1;
     if (command.type === MessageType.Call) this.pendingCalls += 1;
-    if (this.kept?.count(command) === true) (command as { isKept?: true }).isKept = true;
+    if (this.kept?.count(command) === true) meta.isKept = true;
     if (this.cancellation !== undefined && (this.#index === 1 || command.type === MessageType.Call))
-      (command as { cancellation?: CancellationRule }).cancellation = this.cancellation;
-    if (delivered === undefined) (command as { isAlongside?: true }).isAlongside = true;
-    else if (delivered > 0) (command as { afterResult?: number }).afterResult = delivered;
+      meta.cancellation = this.cancellation;
+    if (delivered === undefined) meta.isAlongside = true;
+    else if (delivered > 0) meta.afterResult = delivered;
     if (delivered === 0 || this.cancels > 0 || command.type === MessageType.Call)
-      (command as { cancelsBefore?: number }).cancelsBefore = this.cancels;
-    if (this.waitsBeforeCancel > 0)
-      (command as { waitsBeforeCancel?: number }).waitsBeforeCancel = this.waitsBeforeCancel;
+      meta.cancelsBefore = this.cancels;
+    if (this.waitsBeforeCancel > 0) meta.waitsBeforeCancel = this.waitsBeforeCancel;
     if (this.#environment.callSites && entry !== undefined) addCallSite(command, this.#callSites, entry);
     // Do not record positions for commands that the SDK issues itself, such as undo steps. They can follow a failure that a
     // replay does not reproduce.
     const positions = entry === undefined ? undefined : this.#positions.record();
-    if (positions !== undefined) (command as { positions?: readonly Header[] }).positions = positions;
+    if (positions !== undefined) meta.positions = positions;
     const hash = inputHash(command);
-    if (hash !== undefined) (command as { inputHash?: number }).inputHash = hash;
+    if (hash !== undefined) meta.inputHash = hash;
   }
 
   /**
@@ -245,12 +245,7 @@ function withPayloadOf(recorded: Command, now: Command): Command {
     return { ...now, value: recorded.value };
   if ("items" in recorded && "items" in now && recorded.items.length === now.items.length)
     return { ...now, items: recorded.items };
-  if (recorded.type === MessageType.Call && now.type === MessageType.Call) {
-    return { ...now, parameter: recorded.parameter };
-  }
-  if (recorded.type === MessageType.OneWayCall && now.type === MessageType.OneWayCall) {
-    return { ...now, parameter: recorded.parameter };
-  }
+  if ("parameter" in recorded && "parameter" in now) return { ...now, parameter: recorded.parameter };
   if (
     "result" in recorded &&
     "result" in now &&

@@ -3,14 +3,13 @@
  * and log lines.
  */
 import {
-  readAbandonedSteps,
   ABORTED_KEY,
+  attemptError,
   CANCEL_REASON_KEY,
-  errorMessage,
-  toStopDetails,
   decodeValue,
   encodeValue,
   ErrorBehavior,
+  errorMessage,
   type ErrorMessage,
   type FailedStepOutcome,
   type Failure,
@@ -23,9 +22,11 @@ import {
   nearestErrorClass,
   OUTCOME_KEY,
   PROTOCOL_VIOLATION,
+  readAbandonedSteps,
   registeredErrorClass,
   type StartMessage,
   TICKET_USED_CODE,
+  toStopDetails,
   UnstorableValueError,
   withCauses,
 } from "@holdfast/protocol";
@@ -272,13 +273,7 @@ export function withNote(error: ErrorMessage, note: string | undefined): ErrorMe
 }
 
 export function protocolViolation(what: string): ErrorMessage {
-  return {
-    type: MessageType.Error,
-    code: PROTOCOL_VIOLATION,
-    message: `protocol violation: ${what}`,
-    stacktrace: "",
-    behavior: ErrorBehavior.Retry,
-  };
+  return attemptError(PROTOCOL_VIOLATION, `protocol violation: ${what}`);
 }
 
 /**
@@ -286,13 +281,8 @@ export function protocolViolation(what: string): ErrorMessage {
  * the invocation pauses.
  */
 export function messageTooLarge(cause: unknown): ErrorMessage {
-  return {
-    type: MessageType.Error,
-    code: USER_ERROR_CODE,
-    message: `MessageTooLargeError: ${errorMessage(cause)}`,
-    stacktrace: "",
-    behavior: ErrorBehavior.Pause,
-  };
+  const error = attemptError(USER_ERROR_CODE, `MessageTooLargeError: ${errorMessage(cause)}`);
+  return { ...error, behavior: ErrorBehavior.Pause };
 }
 
 // -- logging (retried failures are reported nowhere else) --------------------------------------------------------------
@@ -365,16 +355,7 @@ const FOREIGN_FRAME = /[/\\]holdfast[/\\]dist[/\\]|\bnode:|<anonymous>/;
 function log({ start, environment }: LogContext, message: string, level: LogEntry["level"] = "error"): void {
   const { invocationId, service, handler, key, attempt } = start;
   try {
-    environment.log({
-      level,
-      message,
-      fields: undefined,
-      invocationId,
-      service,
-      handler,
-      key,
-      attempt,
-    });
+    environment.log({ level, message, fields: undefined, invocationId, service, handler, key, attempt });
   } catch {
     // The user's log sink threw. That must not affect the invocation.
   }

@@ -206,7 +206,9 @@ export class InvocationFinalizer {
     // An attempt may have been lost between its output and its End message. Schemas may give different results now, and a
     // cancellation may arrive at a different point, so keep the recorded output.
     const mayDiffer =
-      this.#options.output !== undefined || host.notes.hasJudged || (strict && this.#cancelled) !== undefined;
+      this.#options.output !== undefined ||
+      host.notes.hasValidated ||
+      (strict && this.#cancelled) !== undefined;
     const recorded = mayDiffer ? this.#commands.peek() : undefined;
     if (recorded?.type === MessageType.Output) {
       host.issue(recorded);

@@ -3,17 +3,17 @@
  * contains.
  */
 import {
-  ErrorBehavior,
-  JOURNAL_MISMATCH,
-  MessageType,
-  messageTypeName,
+  attemptError,
   type Command,
   type CommandDifference,
   type ErrorMessage,
+  JOURNAL_MISMATCH,
+  MessageType,
+  messageTypeName,
   type StartMessage,
 } from "@holdfast/protocol";
 
-/** How the code differs from the `Positions` of a recorded command. */
+/** How the code differs from the `CallPositions` of a recorded command. */
 export interface PositionShift {
   /** Completes the sentence "the new code …". It contains no data from the invocation. */
   readonly change: string;
@@ -44,14 +44,10 @@ export interface JournalMismatch {
 export function mismatchError(mismatch: JournalMismatch): ErrorMessage {
   const { recorded, commandIndex } = mismatch;
   return {
-    type: MessageType.Error,
-    code: JOURNAL_MISMATCH,
-    message: describeMismatch(mismatch),
-    stacktrace: "",
+    ...attemptError(JOURNAL_MISMATCH, describeMismatch(mismatch)),
     relatedCommandIndex: commandIndex,
     ...(recorded.name === undefined ? {} : { relatedCommandName: recorded.name }),
     relatedCommandType: recorded.type,
-    behavior: ErrorBehavior.Retry,
   };
 }
 

@@ -1,21 +1,17 @@
 import {
-  isFirstWarning,
-  warnOfUnknownOptions,
-  type OptionNames,
-  type StartMessage,
-  warnOfWorkflowReplace,
   type AnyHandlerRef,
+  isFirstWarning,
+  type OptionNames,
   type QueueOptions,
+  warnOfUnknownOptions,
+  warnOfWorkflowReplace,
 } from "@holdfast/protocol";
 
-import type { Environment } from "./environment.ts";
-import { logWarning } from "./error-conversion.ts";
-
-type Attempt = { readonly start: StartMessage; readonly environment: Environment };
+import { type LogContext, logWarning } from "./error-conversion.ts";
 
 /** Logs a warning about each unknown option of a `ctx` method, once for all the invocations that share a log. */
 export function checkOptionNames(
-  attempt: Attempt,
+  attempt: LogContext,
   options: unknown,
   names: OptionNames<Record<string, unknown>>,
   where: string,
@@ -31,7 +27,7 @@ export function checkOptionNames(
 }
 
 export function checkSingleton(
-  attempt: Attempt,
+  attempt: LogContext,
   handler: AnyHandlerRef,
   options: QueueOptions | undefined,
 ): void {
@@ -43,7 +39,7 @@ export function checkSingleton(
  * Warns once per handler about an idempotency key that unrelated operations would share. It is not rejected, because the
  * journal of an in-flight invocation can contain it.
  */
-export function warnOfSharedKey(attempt: Attempt, key: unknown, where: string): void {
+export function warnOfSharedKey(attempt: LogContext, key: unknown, where: string): void {
   if (typeof key !== "boolean" && (typeof key !== "number" || Number.isFinite(key))) return;
   const { service, handler } = attempt.start;
   const message =

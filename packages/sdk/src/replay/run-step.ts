@@ -564,7 +564,7 @@ interface StepDefinition<Step> {
   readonly place: ValuePlace;
   readonly completionId: number;
   readonly commandIndex: number;
-  /** The value of `Receipts.position` when the handler started the step. */
+  /** The value of `ReceiptCounter.position` when the handler started the step. */
   readonly receivedPosition: number;
   readonly undoIfUnknown: boolean;
   /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */

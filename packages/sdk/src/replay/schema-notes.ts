@@ -46,16 +46,16 @@ export interface SchemaMismatch {
 }
 
 /** How long an asynchronous schema may take, and how often it is polled in the meantime, in milliseconds. */
-const ANSWER_MS_MAX = 60_000;
-const LOOK_MS = 250;
+const TIMEOUT_MS = 60_000;
+const POLL_MS = 250;
 
 /** Thrown when the SDK stops waiting for an asynchronous schema. */
-export class NoAnswer extends Error {
+export class ValidationTimeout extends Error {
   readonly isForCancel: boolean;
 
   constructor(what: string, isForCancel: boolean) {
     super(
-      `schema validation of ${what} did not finish ${isForCancel ? "before the cancellation" : `within ${ANSWER_MS_MAX / 1_000} s`}`,
+      `schema validation of ${what} did not finish ${isForCancel ? "before the cancellation" : `within ${TIMEOUT_MS / 1_000} s`}`,
     );
     this.isForCancel = isForCancel;
   }
@@ -69,14 +69,14 @@ export function isSchemaNote(message: EngineMessage): message is NoteSignal {
 
 export class SchemaNotes {
   /** True if a schema has run in this attempt. */
-  hasJudged = false;
+  hasValidated = false;
   /**
    * Set if a schema's result in this attempt may differ from its result in earlier attempts. Used to explain a journal
    * mismatch.
    */
   suspicion: SchemaMismatch | undefined = undefined;
   /** Set if a schema has failed the attempt. */
-  misfit: SchemaMismatch | undefined = undefined;
+  mismatch: SchemaMismatch | undefined = undefined;
   /** In a replay check, the values that a schema has rejected after the end of the journal. */
   rejected: Array<Omit<SchemaMismatch, "message">> | undefined = undefined;
   readonly #start: StartMessage;
@@ -130,24 +130,24 @@ export class SchemaNotes {
   }
 
   /**
-   * Waits for an asynchronous schema. Rejects with `NoAnswer` if the schema takes too long, or if `yieldsToCancel` reports
+   * Waits for an asynchronous schema. Rejects with `ValidationTimeout` if the schema takes too long, or if `yieldsToCancel` reports
    * that a cancellation is waiting.
    */
   withTimeout<Value>(result: Promise<Value>, what: string, yieldsToCancel?: () => boolean): Promise<Value> {
     const { timers, elapsed, awaitedSchemas } = this.#environment;
-    const end = elapsed() + ANSWER_MS_MAX;
+    const end = elapsed() + TIMEOUT_MS;
     awaitedSchemas?.add(result);
     return new Promise((resolve, reject) => {
       const poll = (): void => {
         const isForCancel = yieldsToCancel?.() === true;
         if (!this.#isClosed && !isForCancel && elapsed() < end) {
-          stopTimer = timers.set(LOOK_MS, poll);
+          stopTimer = timers.set(POLL_MS, poll);
           return;
         }
         stop();
-        if (!this.#isClosed) reject(new NoAnswer(what, isForCancel));
+        if (!this.#isClosed) reject(new ValidationTimeout(what, isForCancel));
       };
-      let stopTimer = timers.set(LOOK_MS, poll);
+      let stopTimer = timers.set(POLL_MS, poll);
       const stop = (): void => {
         stopTimer();
         awaitedSchemas?.delete(result);
@@ -224,7 +224,7 @@ export class SchemaNotes {
     if (error.code !== JOURNAL_MISMATCH) return error;
     this.#unsent = [];
     if (this.suspicion === undefined) return error;
-    this.misfit = this.suspicion;
+    this.mismatch = this.suspicion;
     const other = `If this schema has not changed, other code no longer matches the journal at command ${error.relatedCommandIndex}.`;
     return {
       ...handlerError(markIncompatible(new PauseError(`${this.suspicion.message} ${other}`)), undefined),

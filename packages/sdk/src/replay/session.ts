@@ -794,7 +794,7 @@ export class Session implements SdkSessionPort {
 
   readonly #triggers = new AttemptEndTriggers();
   #isDecisionScheduled = false;
-  #stopPatience: (() => void) | undefined = undefined;
+  #stopDecisionTimer: (() => void) | undefined = undefined;
 
   /** Call when a wait starts. `until` is its end, on the `elapsed` clock. A long wait is a reason to end the attempt. */
   #onWaitStarted(until: number): void {
@@ -847,7 +847,7 @@ export class Session implements SdkSessionPort {
     if (decision.kind === "suspend") this.#suspend(this.#operations.awaitingSet(awaited), awaited, flags);
     else if (decision.kind === "hand over") this.#handOver(awaited);
     else if (decision.kind === "end") this.#endForStep(decision);
-    else if (decision.lookAgainMs !== undefined) this.#decideIn(decision.lookAgainMs);
+    else if (decision.recheckMs !== undefined) this.#decideIn(decision.recheckMs);
     else if (awaited.length === 0) {
       // The handler is awaiting a non-`ctx` promise. This hook is the only way to detect when it awaits an operation again.
       for (const { promise } of this.#operations.unsettled()) promise.onAwaited = () => this.#reconsiderEnd();
@@ -855,8 +855,8 @@ export class Session implements SdkSessionPort {
   }
 
   #decideIn(ms: number): void {
-    this.#stopPatience ??= this.environment.timers.set(ms, () => {
-      this.#stopPatience = undefined;
+    this.#stopDecisionTimer ??= this.environment.timers.set(ms, () => {
+      this.#stopDecisionTimer = undefined;
       this.#decideWhenQuiet();
     });
   }
@@ -883,10 +883,10 @@ export class Session implements SdkSessionPort {
     this.#close(SUSPENDED);
   }
 
-  #endForStep({ error, others, isNews }: Extract<AttemptEndDecision, { readonly kind: "end" }>): void {
+  #endForStep({ error, others, shouldLog }: Extract<AttemptEndDecision, { readonly kind: "end" }>): void {
     const awaiting = others.length === 0 ? {} : { awaiting: this.#operations.awaitingSet(others) };
     this.#end({ ...error, ...awaiting });
-    if (isNews) logFailedAttempt(this, error);
+    if (shouldLog) logFailedAttempt(this, error);
   }
 
   // -- 7. failure and closing -----------------------------------------------------------------------------------------
@@ -958,7 +958,7 @@ export class Session implements SdkSessionPort {
     this.notes.close();
     this.strict?.close();
     this.#ending.stopWaiting?.();
-    this.#stopPatience?.();
+    this.#stopDecisionTimer?.();
     this.#steps.close(abortReason ?? HANDLER_RETURNED, blocks);
     if (abortReason === undefined) return;
     this.#abortReason = abortReason;

@@ -206,7 +206,7 @@ export class Execution implements StepContext {
   }
 }
 
-function isThenable(value: unknown): value is PromiseLike<unknown> {
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
   if (value === null || (typeof value !== "object" && typeof value !== "function")) return false;
   return typeof (value as { readonly then?: unknown }).then === "function";
 }

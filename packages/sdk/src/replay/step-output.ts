@@ -4,11 +4,11 @@
  * The engine withdraws an execution's items when its attempt ends. The execution itself can outlive the attempt, and a later
  * attempt can adopt it. The items are therefore also kept here, so that they can be sent again.
  */
-import type { StartMessage, StreamWrite } from "@holdfast/protocol";
+import type { StreamWrite } from "@holdfast/protocol";
 
 import { STREAM_OPTIONS } from "../definition/option-names.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
-import type { Environment } from "./environment.ts";
+import type { LogContext } from "./error-conversion.ts";
 import { checkOptionNames } from "./option-warnings.ts";
 import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-items.ts";
 import type { SessionCodec } from "./session-codec.ts";
@@ -23,11 +23,7 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** The approximate memory that an item needs in addition to its value, in bytes. */
 const ITEM_OVERHEAD = 100;
 
-type Attempt = {
-  readonly start: StartMessage;
-  readonly environment: Environment;
-  readonly values: SessionCodec;
-};
+type Attempt = LogContext & { readonly values: SessionCodec };
 
 export class StepOutput implements ExecutionOutput {
   /** The attempt that started the execution. */

@@ -10,6 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import { toMilliseconds } from "../definition/durations.ts";
+import { requireBoolean } from "../definition/execution-options.ts";
 import { MessageTooLargeError, formatValue, UsageError } from "../errors.ts";
 import type { StreamOptions } from "../stream-types.ts";
 import type { SessionCodec } from "./session-codec.ts";
@@ -35,11 +36,9 @@ export function streamAddress(start: StartMessage, name: unknown, options?: Stre
       `bytesMax must be an integer from 1 to ${STREAM_BYTES_MAX}, but is ${formatValue(bytesMax)}.`,
     );
   const address = { key: name.toWellFormed(), scope, retentionMs: retentionMs ?? 0, bytesMax: bytesMax ?? 0 };
-  const keepFailed: unknown = options?.keepFailed ?? undefined;
-  if (keepFailed === undefined) return address;
-  if (typeof keepFailed !== "boolean")
-    throw new UsageError(`keepFailed must be true or false, but is ${formatValue(keepFailed)}.`);
-  return { ...address, keepFailed };
+  const keepFailed = options?.keepFailed ?? undefined;
+  requireBoolean(keepFailed, "keepFailed");
+  return keepFailed === undefined ? address : { ...address, keepFailed };
 }
 
 /** Returns a function that encodes an item of the stream. */

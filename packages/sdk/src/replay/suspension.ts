@@ -24,10 +24,10 @@ export interface AttemptWaitState {
 
 export type AttemptEndDecision =
   /**
-   * The attempt continues. If `lookAgainMs` is set, the decision must be reevaluated after that delay even if no event
+   * The attempt continues. If `recheckMs` is set, the decision must be reevaluated after that delay even if no event
    * occurs.
    */
-  | { readonly kind: "stay"; readonly lookAgainMs?: number }
+  | { readonly kind: "stay"; readonly recheckMs?: number }
   | { readonly kind: "suspend" }
   /** A step was deferred, so the next attempt is due immediately. */
   | { readonly kind: "hand over" }
@@ -38,7 +38,7 @@ export type AttemptEndDecision =
       /** The other operations that the handler is awaiting. Their notifications also start the next attempt. */
       readonly others: readonly Operation[];
       /** True if the failure has not been logged yet. */
-      readonly isNews: boolean;
+      readonly shouldLog: boolean;
     };
 
 /** Call when all runnable code has run. */
@@ -99,14 +99,13 @@ function decideOnFailure(
     : error.behavior === ErrorBehavior.Pause
       ? PAUSE_DELAY_MS
       : Math.max(FAILURE_DELAY_MS, nextRetryDelayMs ?? 0);
-  if ((isBusy || mayBeNeedless) && waitedMs < delayMs)
-    return { kind: "stay", lookAgainMs: delayMs - waitedMs };
-  if (nextRetryDelayMs === undefined) return { kind: "end", error, others, isNews: true };
+  if ((isBusy || mayBeNeedless) && waitedMs < delayMs) return { kind: "stay", recheckMs: delayMs - waitedMs };
+  if (nextRetryDelayMs === undefined) return { kind: "end", error, others, shouldLog: true };
   return {
     kind: "end",
     error: { ...error, nextRetryDelayMs: Math.max(0, nextRetryDelayMs - waitedMs) },
     others,
-    isNews: true,
+    shouldLog: true,
   };
 }
 
@@ -129,7 +128,7 @@ function decideOnLongWait({ awaited, active, environment }: AttemptWaitState): A
     kind: "end",
     error: retryLater(first, first.retryAt - environment.elapsed()),
     others: [],
-    isNews: false,
+    shouldLog: false,
   };
 }
 
@@ -138,12 +137,12 @@ function decideOnRequest({ awaited, active, environment, isDraining }: AttemptWa
   const first = earliest(active.filter(({ state }) => state === "backing off"));
   // A result was sent, but its acknowledgement cannot arrive in this attempt. The handler receives the result in the next
   // attempt.
-  const hasNews = awaited.some(({ step }) => (step as RunStep | undefined)?.state === "proposed");
-  if (first === undefined || hasNews) return { kind: "suspend" };
+  const hasProposal = awaited.some(({ step }) => (step as RunStep | undefined)?.state === "proposed");
+  if (first === undefined || hasProposal) return { kind: "suspend" };
   const backOffMs = first.retryAt - environment.elapsed();
   if (!environment.acknowledges && !isDraining && backOffMs < environment.suspendSleepMs) return STAY;
   const others = awaited.filter(({ step }) => step === undefined);
-  return { kind: "end", error: retryLater(first, backOffMs), others, isNews: false };
+  return { kind: "end", error: retryLater(first, backOffMs), others, shouldLog: false };
 }
 
 function earliest(steps: readonly RunStep[]): RunStep | undefined {

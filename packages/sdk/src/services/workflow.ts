@@ -9,6 +9,7 @@ import {
   toHandlerRef,
   type Definition,
 } from "../definition/definition.ts";
+import { withoutUndefined } from "../definition/execution-options.ts";
 import type { InputArgs, References } from "../definition/handler-references.ts";
 import type { AnyHandler, HandlerFunction, HandlerSpec } from "../definition/handler.ts";
 import { requireSchema } from "../definition/require-schema.ts";
@@ -146,10 +147,7 @@ export function workflow(
   });
   const all = new Map([main, ...others].map((handler) => [handler.name, handler]));
   const { documentation, metadata } = options;
-  const about = {
-    ...(documentation === undefined ? {} : { documentation }),
-    ...(metadata === undefined ? {} : { metadata }),
-  };
+  const about = withoutUndefined({ documentation, metadata });
   const definition: Definition = { name, kind: "workflow", options: about, handlers: all };
   return toServable({
     ...toHandlerRef(main, options.key),

@@ -6,7 +6,7 @@
  * A row's ID contains no name from the code, so a renamed step still finds it. The row names the step that wrote it. Another step
  * pauses, because a rename cannot be distinguished from two transactions that share a key by mistake.
  */
-import { decodeBase64, encodeBase64 } from "@holdfast/protocol";
+import { decodeBase64, encodeBase64, toHex } from "@holdfast/protocol";
 
 import { PauseError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
@@ -59,8 +59,7 @@ export class CommitRecord {
     const { scope = "", key: objectKey } = session.start;
     const identity = new TextEncoder().encode(JSON.stringify([scope, objectKey, options.key]));
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", identity));
-    const id = Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
-    return new CommitRecord(plan, table, id, options);
+    return new CommitRecord(plan, table, toHex(digest), options);
   }
 
   /** Waits for other transactions with this key, and blocks later ones until `tx` ends. A missing row is inserted as expired. */

@@ -126,7 +126,7 @@ export class TicketTable {
       state = toState(await this.db.query(text, tx));
     } else {
       await this.db.query(
-        `UPDATE ${table} SET result = '${mark}' WHERE ${among([ticket])} AND result IS NULL`,
+        `UPDATE ${table} SET result = '${mark}' WHERE ${matchesTicket(ticket)} AND result IS NULL`,
         tx,
       );
       state = await this.read(ticket, tx);
@@ -145,7 +145,7 @@ export class TicketTable {
       const text = `${upsertPrefix(table, ticket)} ${set} WHERE old_row.result = '${mark}' RETURNING left(result, 1) AS result`;
       return toState(await this.db.query(text, tx)).kind === "committed";
     }
-    const mine = `${among([ticket])} AND result = '${mark}'`;
+    const mine = `${matchesTicket(ticket)} AND result = '${mark}'`;
     if ((await this.db.query(`SELECT id FROM ${table} WHERE ${mine}`, tx)).length === 0) return false;
     await this.db.query(`UPDATE ${table} ${set} WHERE ${mine}`, tx);
     return true;
@@ -157,7 +157,7 @@ export class TicketTable {
    */
   async read(ticket: string, tx?: unknown): Promise<TicketState> {
     const lock = tx === undefined || this.db.dialect === "sqlite" ? "" : " FOR UPDATE";
-    const text = `SELECT result FROM ${await this.#table(ticket)} WHERE ${among([ticket])}${lock}`;
+    const text = `SELECT result FROM ${await this.#table(ticket)} WHERE ${matchesTicket(ticket)}${lock}`;
     return toState(await this.db.query(text, tx));
   }
 
@@ -261,6 +261,6 @@ function ticketSchema(ticket: string): string | undefined {
   return ticket.length > ID_LENGTH ? ticket.slice(ID_LENGTH + 1) : undefined;
 }
 
-function among(tickets: readonly string[]): string {
-  return `id IN (${tickets.map((ticket) => `'${ticketId(ticket)}'`).join(", ")})`;
+function matchesTicket(ticket: string): string {
+  return `id IN ('${ticketId(ticket)}')`;
 }

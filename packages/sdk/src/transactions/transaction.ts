@@ -279,17 +279,17 @@ function cleanUp(session: Session, remove: () => Promise<void>): void {
 }
 
 function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["undo"]>): StepUndo {
-  const { run: takeBack, ...limits } = typeof input === "function" ? { run: input } : input;
+  const { run: undo, ...limits } = typeof input === "function" ? { run: input } : input;
   const { session, tickets, name } = plan;
   const { ticket } = one;
   const prepare = async (tx: unknown, earlier: CommitState | undefined): Promise<Plan["work"]> => {
     const state = await tickets.revoke(ticket, tx);
     return async (handle, step) => {
       if (earlier?.kind === "undone") return;
-      if (earlier?.kind === "committed") await takeBack(handle, earlier.value, step);
-      else if (one.recorded !== undefined) await takeBack(handle, one.recorded.value, step);
+      if (earlier?.kind === "committed") await undo(handle, earlier.value, step);
+      else if (one.recorded !== undefined) await undo(handle, one.recorded.value, step);
       else if (state.kind === "committed")
-        await takeBack(handle, decodeTicketResult({ session, ticket }, state.result), step);
+        await undo(handle, decodeTicketResult({ session, ticket }, state.result), step);
     };
   };
   const steps = async (runStep: RunUndoStep): Promise<void> => {

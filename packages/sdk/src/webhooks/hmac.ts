@@ -1,5 +1,5 @@
 /** Checks HMAC signatures with WebCrypto, which every supported runtime has. */
-import { encodeBase64 } from "@holdfast/protocol";
+import { concatBytes, encodeBase64, toHex } from "@holdfast/protocol";
 
 type Data = string | Uint8Array;
 
@@ -26,11 +26,11 @@ export async function hmacMatches(check: HmacCheck): Promise<boolean> {
   const secrets = requireSecrets(check.secret, "hmacMatches");
   const signatures = [check.signature ?? []].flat();
   if (signatures.length === 0) return false;
-  const content = concatBytes([check.content].flat());
+  const content = toBytes([check.content].flat());
   let matches = false;
   // Hash the content once per secret, and not once per signature, because the sender chooses the number of signatures.
   for (const secret of secrets) {
-    const key = await crypto.subtle.importKey("raw", concatBytes([secret]), { name: "HMAC", hash }, false, [
+    const key = await crypto.subtle.importKey("raw", toBytes([secret]), { name: "HMAC", hash }, false, [
       "sign",
     ]);
     const digest = new Uint8Array(await crypto.subtle.sign("HMAC", key, content));
@@ -55,10 +55,6 @@ export function requireSecrets<Secret extends Data>(
   );
 }
 
-export function toHex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
-}
-
 /** The duration depends only on the length of `expected`, which is not secret. */
 function isEqual(expected: string, provided: string): boolean {
   let difference = expected.length ^ provided.length;
@@ -67,13 +63,6 @@ function isEqual(expected: string, provided: string): boolean {
   return difference === 0;
 }
 
-function concatBytes(parts: readonly Data[]): Uint8Array<ArrayBuffer> {
-  const encoded = parts.map((part) => (typeof part === "string" ? new TextEncoder().encode(part) : part));
-  const whole = new Uint8Array(encoded.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const part of encoded) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
+function toBytes(parts: readonly Data[]): Uint8Array<ArrayBuffer> {
+  return concatBytes(parts.map((part) => (typeof part === "string" ? new TextEncoder().encode(part) : part)));
 }

@@ -1,11 +1,12 @@
 /** Verifiers for Standard Webhooks, GitHub and Stripe. */
 import {
   decodeBase64,
+  type Duration,
   MINUTE,
   SECOND,
-  warnOfUnknownOptions,
-  type Duration,
+  toHex,
   type Verification,
+  warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
 import { toMilliseconds } from "../definition/durations.ts";
@@ -15,7 +16,7 @@ import {
   type VerifierSettings,
   type WebhookRequest,
 } from "../definition/webhook-options.ts";
-import { toHex, hmacMatches, requireSecrets } from "./hmac.ts";
+import { hmacMatches, requireSecrets } from "./hmac.ts";
 
 /** One signing secret, or several during a rotation. `undefined` is an error, and is allowed only to match `process.env`. */
 export type WebhookSecrets = string | undefined | ReadonlyArray<string | undefined>;

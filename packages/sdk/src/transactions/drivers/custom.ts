@@ -5,6 +5,7 @@
  * itself operates on its original objects.
  */
 import { safeString, UsageError } from "../../errors.ts";
+import { isThenable } from "../../replay/step-executions.ts";
 import type { DatabaseAdapter } from "../database.ts";
 import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate } from "../statement-gate.ts";
@@ -271,10 +272,6 @@ function isPlainData(value: unknown): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== null && prototype !== Object.prototype) return false;
   return !Object.values(value).some((member) => typeof member === "function");
-}
-
-function isThenable(value: unknown): boolean {
-  return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === "function";
 }
 
 /**

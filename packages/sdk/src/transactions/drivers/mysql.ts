@@ -26,19 +26,15 @@ export type MysqlConnection = {
 const IN_TRANSACTION = 1;
 
 export function mysqlDriver(pool: MysqlPool<MysqlConnection>): Driver<MysqlConnection> {
-  const query = (
-    text: string,
-    connection = pool as unknown as MysqlConnection,
-  ): Promise<readonly unknown[]> => queryRows(text, connection);
   const adapter = pooledDriver<MysqlConnection>({
     take: () => pool.getConnection(),
     release: (connection, isBroken) => (isBroken ? connection.destroy() : connection.release()),
-    query,
+    query: (text, connection = pool as unknown as MysqlConnection) => queryRows(text, connection),
     begin: ({ isolationLevel, readOnly }) => [
       ...(isolationLevel === undefined ? [] : [`SET TRANSACTION ISOLATION LEVEL ${isolationLevel}`]),
       `START TRANSACTION${readOnly ? " READ ONLY" : ""}`,
     ],
-    commit: (connection) => query("COMMIT", connection),
+    commit: (connection) => queryRows("COMMIT", connection),
   });
   return { ...adapter, dialect: "mysql", confirmsCommit: true, guard, isOpenAfter };
 }
