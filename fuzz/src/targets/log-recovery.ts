@@ -6,6 +6,7 @@
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 
+import { type LogBatch, LogCorruptError, LogVersionError } from "@holdfast/storage";
 import {
   decodeFrame,
   decodeHeader,
@@ -13,15 +14,12 @@ import {
   encodeFrame,
   encodeSegmentHeader,
   frameBytes,
-  LogCorruptError,
-  LogVersionError,
   readBatches,
   recoverLog,
+  scanLog,
   SEGMENT_HEADER_BYTES,
   segmentFileName,
-  scanLog,
-  type LogBatch,
-} from "@holdfast/server/internals";
+} from "@holdfast/storage/internals";
 
 import { ByteSource, lengthPrefixed } from "../engine/byte-source.ts";
 import { tryDecode, require, type Target } from "../engine/target.ts";

@@ -1,7 +1,7 @@
 /** Returns a read-only `Disk` backed by in-memory files. */
 import { basename } from "node:path";
 
-import type { Disk, DiskFile } from "@holdfast/server/internals";
+import type { Disk, DiskFile } from "@holdfast/storage/internals";
 
 export function readOnlyDisk(files: ReadonlyMap<string, Uint8Array>): Disk {
   return {

@@ -4,13 +4,8 @@ import { isDeepStrictEqual } from "node:util";
 import { DecodeError } from "@holdfast/engine";
 import * as engine from "@holdfast/engine/internals";
 import { PackedWrites } from "@holdfast/engine/packed-writes";
-import {
-  parseChunkKey,
-  ENTRY_INDEX_BITS,
-  STORE_TABLES,
-  unpackWrites,
-  type RowWrite,
-} from "@holdfast/server/internals";
+import type { RowWrite } from "@holdfast/storage";
+import { ENTRY_INDEX_BITS, parseChunkKey, STORE_TABLES, unpackWrites } from "@holdfast/storage/internals";
 
 import { ByteSource } from "../engine/byte-source.ts";
 import { tryDecode, require, type Target } from "../engine/target.ts";

@@ -2,50 +2,7 @@
  * Exports server internals for programs that need individual components, for example to run the server with a simulated
  * clock, disk and network, or to test a single decoder. This is not a public API and may change at any time.
  */
-export {
-  type AppendOutcome,
-  type CheckpointStore,
-  type LogBatch,
-  type NewBatch,
-  LogCorruptError,
-  LogMemory,
-  LogVersionError,
-  MemoryLog,
-  MemoryStore,
-  type PartitionLog,
-  rowSource,
-  type RowWrite,
-  StoreMemory,
-} from "@holdfast/storage";
-export {
-  parseChunkKey,
-  decodeFrame,
-  decodeHeader,
-  decodeSegmentHeader,
-  type Disk,
-  type DiskFile,
-  EmbeddedLog,
-  encodeFrame,
-  encodeSegmentHeader,
-  frameBytes,
-  type FrameHeader,
-  ENTRY_INDEX_BITS,
-  readBatches,
-  recoverLog,
-  type LogRecovery,
-  SEGMENT_HEADER_BYTES,
-  segmentFileName,
-  STORE_TABLES,
-  scanLog,
-  unpackWrites,
-} from "@holdfast/storage/internals";
-export {
-  type RequestTransport,
-  decodeEntry,
-  EntryMemory,
-  MemoryEntryStore,
-  SharedLog,
-} from "@holdfast/storage/shared";
+export { LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
 
 export type { AdminSettings } from "./admin/routes/admin-settings.ts";
 export { createAdmin } from "./admin/admin.ts";
@@ -68,7 +25,7 @@ export {
 } from "./runtime/engine/engine.ts";
 export { eventRecord } from "./runtime/engine/event-record.ts";
 export { StreamFeed } from "./runtime/engine/stream-feed.ts";
-export type { HttpHandler, HttpRequest } from "./base/http/exchange.ts";
+export type { HttpHandler } from "./base/http/exchange.ts";
 export { ReceiveBudget } from "./base/http/receive-budget.ts";
 export { PlainConnection } from "./base/http/plain-connection.ts";
 export { PlainRequestReader } from "./base/http/plain-request.ts";

@@ -28,7 +28,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   examples: ["sdk", "client", "server", "ai"],
   bench: ["server", "sdk", "testkit"],
   "fault-tests": ["server", "sdk", "client", "protocol", "testkit"],
-  fuzz: ["server", "sdk", "engine", "protocol", "testkit"],
+  fuzz: ["server", "storage", "sdk", "engine", "protocol", "testkit"],
   interop: ["server", "sdk", "engine", "protocol", "testkit"],
   tools: [],
 };

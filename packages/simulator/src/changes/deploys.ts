@@ -21,16 +21,8 @@ import {
 } from "@holdfast/protocol";
 import { inProcessEndpoint } from "@holdfast/sdk";
 import { OrphanedExecutions } from "@holdfast/sdk/internals";
-import {
-  checkInvocations,
-  Engine,
-  LocalClient,
-  LogMemory,
-  MemoryLog,
-  MemoryStore,
-  StoreMemory,
-  VirtualClock,
-} from "@holdfast/server/internals";
+import { checkInvocations, Engine, LocalClient, VirtualClock } from "@holdfast/server/internals";
+import { LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
 
 import { PlainHost } from "../programs/plain-host.ts";
 import type { Program } from "../programs/program.ts";

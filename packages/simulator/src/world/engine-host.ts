@@ -1,7 +1,7 @@
 /** A machine with its own disk, which runs one engine process at a time and restarts it. Each partition has its own host. */
 
 import type { LogRecord } from "@holdfast/engine";
-import { LogCorruptError, StoreMemory } from "@holdfast/server/internals";
+import { LogCorruptError, StoreMemory } from "@holdfast/storage";
 
 import { FaultDisk, type InjectedFault } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { WorldEvent } from "../invariants/world-event.ts";

@@ -1,7 +1,7 @@
 /** The machine that the engine runs on: the state that outlives its process, its latencies and its faults. */
 
 import type { EndpointManifest } from "@holdfast/protocol";
-import type { StoreMemory } from "@holdfast/server/internals";
+import type { StoreMemory } from "@holdfast/storage";
 
 import { type FaultDisk } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { Random } from "../random.ts";

@@ -4,8 +4,9 @@
  */
 
 import type { Tables } from "@holdfast/engine";
-import { EmbeddedLog, Engine, MemoryStore } from "@holdfast/server/internals";
-import type { CheckpointStore, EngineOptions, HttpHandler } from "@holdfast/server/internals";
+import { Engine, type EngineOptions, type HttpHandler } from "@holdfast/server/internals";
+import { type CheckpointStore, MemoryStore } from "@holdfast/storage";
+import { EmbeddedLog } from "@holdfast/storage/internals";
 
 import type { WorldEvent } from "../invariants/world-event.ts";
 import { EngineEnvironment } from "./engine-environment.ts";

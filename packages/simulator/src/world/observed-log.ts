@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 
 import { decodeRecords } from "@holdfast/engine";
 import { joinParts } from "@holdfast/engine/byte-parts";
-import type { AppendOutcome, LogBatch, NewBatch, PartitionLog } from "@holdfast/server/internals";
+import type { AppendOutcome, LogBatch, NewBatch, PartitionLog } from "@holdfast/storage";
 
 import type { LoggedBatch, WorldEvent } from "../invariants/world-event.ts";
 

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { assertGenerated } from "@holdfast/testkit";
 
 import { metricFamilies, type MetricFamily } from "./metric-families.ts";
-import { generateMetricsDocs } from "./metrics-docs.ts";
+import { generateMetricsDocs } from "./testing/metrics-docs.ts";
 
 const ROOT = new URL("../../../../../", import.meta.url);
 

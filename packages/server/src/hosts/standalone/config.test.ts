@@ -8,8 +8,8 @@ import { assertGenerated, TemporaryDirectory } from "@holdfast/testkit";
 
 import { SERVER_SETTING_KEYS } from "../../runtime/engine/engine-settings.ts";
 import { loadConfig, type ConfigInput } from "./config.ts";
-import { generateConfigDocs } from "./configuration-docs.ts";
 import { environmentName, settings } from "./settings.ts";
+import { generateConfigDocs } from "./testing/configuration-docs.ts";
 
 function configFile(t: TestContext, content: unknown): string {
   const directory = new TemporaryDirectory().path;

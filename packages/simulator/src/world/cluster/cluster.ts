@@ -1,6 +1,6 @@
 /** Simulates several servers, their shared log and the faults that affect them. */
 
-import { LogCorruptError, StoreMemory } from "@holdfast/server/internals";
+import { LogCorruptError, StoreMemory } from "@holdfast/storage";
 
 import type { WorldEvent } from "../../invariants/world-event.ts";
 import type { EngineMachine } from "../engine-machine.ts";

@@ -10,7 +10,7 @@
 import { hash } from "node:crypto";
 
 import { decodeRecords, type Tables } from "@holdfast/engine";
-import { decodeEntry, type EntryMemory } from "@holdfast/server/internals";
+import { decodeEntry, type EntryMemory } from "@holdfast/storage/shared";
 
 import type { Effect, LoggedBatch, WorldEvent } from "../../invariants/world-event.ts";
 import type { WorldMarker } from "../world-markers.ts";

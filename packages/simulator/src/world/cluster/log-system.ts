@@ -3,7 +3,7 @@
  * duplicated. Some arrive long after the sender has timed out or died.
  */
 
-import { type RequestTransport, decodeEntry, EntryMemory } from "@holdfast/server/internals";
+import { decodeEntry, EntryMemory, type RequestTransport } from "@holdfast/storage/shared";
 
 import type { Random } from "../../random.ts";
 import type { Lifetime } from "../lifetime.ts";

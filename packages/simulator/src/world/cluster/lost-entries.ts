@@ -3,7 +3,7 @@
  * guarantee is that every server that had read the lost entries detects the loss and stops.
  */
 
-import type { EntryMemory } from "@holdfast/server/internals";
+import type { EntryMemory } from "@holdfast/storage/shared";
 
 export class LostEntries {
   readonly #memory: EntryMemory;

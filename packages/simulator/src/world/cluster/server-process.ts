@@ -8,25 +8,22 @@ import { deserialize, serialize } from "node:v8";
 
 import type { Tables } from "@holdfast/engine";
 import {
-  CompletionWaiters,
-  Engine,
-  LeaderEligibility,
-  IdSecret,
-  type CheckpointStore,
   type Clock,
-  type HttpHandler,
   ClusterMember,
-  MemoryEntryStore,
-  MemoryStore,
+  CompletionWaiters,
+  createStandby,
+  Engine,
+  type HttpHandler,
+  IdSecret,
+  LeaderEligibility,
   openReplica,
   type ReplicaLocation,
   SharedCheckpoints,
-  SharedLog,
   type Standby,
-  createStandby,
-  type StoreMemory,
   toWriterId,
 } from "@holdfast/server/internals";
+import { type CheckpointStore, MemoryStore, type StoreMemory } from "@holdfast/storage";
+import { MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
 
 import type { Effect } from "../../invariants/world-event.ts";
 import { EngineEnvironment } from "../engine-environment.ts";

@@ -3,16 +3,9 @@
 import { crc32 } from "node:zlib";
 
 import { GrowthError, RUN_SERVER_HINT } from "@holdfast/engine/growth";
-import {
-  encodeSegmentHeader,
-  MemoryStore,
-  rowSource,
-  SEGMENT_HEADER_BYTES,
-  segmentFileName,
-  StoreMemory,
-  type RowWrite,
-} from "@holdfast/server/internals";
+import { MemoryStore, rowSource, type RowWrite, StoreMemory } from "@holdfast/storage";
 import { growPartitions, type NewPartition } from "@holdfast/storage/growth";
+import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "@holdfast/storage/internals";
 
 import { MemoryRows } from "../../../../engine/src/testing/memory-rows.ts";
 import { LOG_DIRECTORY, type EngineHost } from "../engine-host.ts";

@@ -2,8 +2,8 @@
 
 import { formatSetting } from "@holdfast/protocol";
 
-import type { Setting } from "./setting-kinds.ts";
-import { environmentName, settings } from "./settings.ts";
+import type { Setting } from "../setting-kinds.ts";
+import { environmentName, settings } from "../settings.ts";
 
 const HEADER = `# Configuration
 

@@ -1,4 +1,4 @@
-import { METRIC_GROUPS, type MetricFamily } from "./metric-families.ts";
+import { METRIC_GROUPS, type MetricFamily } from "../metric-families.ts";
 
 /** Generates the tables in docs/reference/metrics.md. */
 export function generateMetricsDocs(): string {
