@@ -45,21 +45,26 @@ const SCRATCH = new Uint8Array(128 * 1024 + PADDING);
 const SCRATCH_WORDS = new DataView(SCRATCH.buffer);
 
 /**
- * Returns true if the bytes are definitely UTF-8 JSON with at most `depthMax` levels and `JSON_KEYS_MAX` keys. False is
+ * Returns true if the bytes are definitely UTF-8 JSON with at most `depthMax` levels and `keysMax` keys. False is
  * inconclusive: the caller must use a parser, which also reports the reason.
  */
-export function isCertainlyJson(bytes: Uint8Array, depthMax: number): boolean {
+export function isCertainlyJson(bytes: Uint8Array, depthMax: number, keysMax = JSON_KEYS_MAX): boolean {
   if (!isUtf8(bytes)) return false;
   const fits = bytes.length + PADDING <= SCRATCH.length;
   const copy = fits ? SCRATCH : new Uint8Array(bytes.length + PADDING);
   const words = fits ? SCRATCH_WORDS : new DataView(copy.buffer);
   copy.set(bytes);
   words.setFloat64(bytes.length, 0);
-  return scanDocument(words, depthMax) === bytes.length;
+  return scanDocument(words, depthMax, keysMax) === bytes.length;
+}
+
+/** Checks only the syntax. No valid document of this length can exceed these limits. */
+export function isJson(bytes: Uint8Array): boolean {
+  return isCertainlyJson(bytes, bytes.length >> 1, bytes.length);
 }
 
 /** The functions below return the index after what they have scanned, or `INVALID`. */
-function scanDocument(view: DataView, depthMax: number): number {
+function scanDocument(view: DataView, depthMax: number, keysMax: number): number {
   /** The closing bracket of the innermost open list or object, or 0 at the top level. `outer` has the enclosing ones. */
   let closing = 0;
   const outer: number[] = [];
@@ -92,7 +97,7 @@ function scanDocument(view: DataView, depthMax: number): number {
     const separator = isKey ? COLON : COMMA;
     for (code = view.getUint8(at); code !== separator; code = view.getUint8(++at)) {
       if (IS_SPACE[code] === 1) continue;
-      if (closing === 0) return keys > JSON_KEYS_MAX ? INVALID : at;
+      if (closing === 0) return keys > keysMax ? INVALID : at;
       if (isKey || code !== closing) return INVALID;
       closing = outer.pop() ?? 0;
     }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { isJson } from "./json-syntax.ts";
+import { isJson } from "./json-scan.ts";
 
 function parses(text: string): boolean {
   try {
@@ -39,4 +39,5 @@ test("isJson accepts exactly the inputs that JSON.parse accepts", () => {
   );
   assert.equal(isJson(Uint8Array.of(0x22, 0xff, 0x22)), false);
   assert.equal(isJson(Buffer.from("[".repeat(100_000) + "]".repeat(100_000))), true);
+  assert.equal(isJson(Buffer.from(`{${'"a":1,'.repeat(300_000)}"a":1}`)), true);
 });

@@ -15,7 +15,7 @@ import {
   text,
   type FieldParser,
 } from "../http/json-request.ts";
-import { isJson } from "../json-syntax.ts";
+import { isJson } from "../json-scan.ts";
 
 /** The log stores version + 1, which must still be a safe integer. */
 export const STATE_VERSION_MAX: number = Number.MAX_SAFE_INTEGER - 1;
