@@ -77,7 +77,7 @@ test("an expression without an equivalent is rejected with the reason", () => {
   for (const [text, reason] of [
     ["@reboot", /cannot run at startup/],
     ["@fortnightly", /the supported macros are/],
-    ["H/15 H(2-5) * * 1-5", /such as "\*\/15 2 \* \* MON-FRI".*"jitter"/],
+    ["H/15 H(2-5) * * 1-5", /does not choose a value.*Use fixed values.*"jitter"/],
     ["0 0 31 2,4 *", /never fires/],
     ["0 30 6 */32 * 0L", /never fires/],
     ["0 0 L-30 2 *", /never fires/],

@@ -221,7 +221,12 @@ function starFinding(parts: readonly string[], fields: CronFields): Finding {
 /** Reviews an expression that the calendar cannot use. */
 function unsupportedFinding(parts: readonly string[], fields: CronFields, defect: string): Finding {
   const all = Object.values(fields);
-  if (all.some((field) => /(?:^|,)H(?:$|[,/(])|~/.test(field))) return hashedFinding(fields);
+  // Jenkins derives "H" from the job name, and OpenBSD picks a random value for "~". Neither has an equivalent.
+  if (all.some((field) => /(?:^|,)H(?:$|[,/(])|~/.test(field)))
+    return {
+      reason: 'Holdfast does not choose a value for "H" or "~"',
+      advice: 'Use fixed values, and spread the runs with the option "jitter"',
+    };
   const isQuartzOnly =
     fields.weekday === "L" || (hasQuartzFormat(parts, fields) && fromQuartz(fields) !== undefined);
   const unix = fromUnix(fields);
@@ -259,30 +264,6 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
     reason,
     equivalent: { cron: reading.cron },
     ...(advice.length > 0 ? { advice: advice.join(". ") } : {}),
-  };
-}
-
-/**
- * Rejects "H" and "~", which have no exact equivalent. Jenkins derives "H" from the job name, and OpenBSD picks a random
- * value for "~".
- */
-function hashedFinding(fields: CronFields): Finding {
-  const fixed = (field: string, first: string): string =>
-    field
-      .replace(/\bH\((\d+-\d+)\)\//g, "$1/")
-      .replace(/\bH\((\d+)-\d+\)/g, "$1")
-      .replace(/\bH\//g, "*/")
-      .replace(/\bH\b/g, first);
-  const { minute, hour, day, month, weekday } = fields;
-  const clock = { minute: fixed(minute, "0"), hour: fixed(hour, "0") };
-  const date = { day: fixed(day, "1"), month: fixed(month, "1"), weekday: fixed(weekday, "0") };
-  // Jenkins requires both day fields to match.
-  const example = interpret(
-    fromSpring({ ...fields, ...clock, ...date, weekday: date.weekday.replace("*/", "0-6/") }),
-  );
-  return {
-    reason: 'Holdfast does not choose a value for "H" or "~"',
-    advice: `Use fixed values${example === undefined ? "" : `, such as "${example.cron}"`}, and spread the runs with the option "jitter"`,
   };
 }
 
