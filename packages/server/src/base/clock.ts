@@ -47,12 +47,12 @@ export function createClock(time: TimeSource): Pick<Clock, "now" | "elapsed" | "
       const due = time.now() + ms;
       const startedAt = time.elapsed();
       let stop = (): void => {};
-      const look = (): void => {
+      const check = (): void => {
         const left = Math.min(due - time.now(), ms - (time.elapsed() - startedAt));
         if (left <= 0) wake();
-        else stop = time.setTimer(Math.min(Math.ceil(left), RECHECK_MS), look);
+        else stop = time.setTimer(Math.min(Math.ceil(left), RECHECK_MS), check);
       };
-      stop = time.setTimer(Math.min(Math.max(0, ms), RECHECK_MS), look);
+      stop = time.setTimer(Math.min(Math.max(0, ms), RECHECK_MS), check);
       return () => stop();
     },
   };

@@ -34,6 +34,7 @@ export {
 export { BUILD_ID } from "./build-id.ts";
 export type { ByteSocket } from "./byte-socket.ts";
 export { type Clock, systemClock, TIME_MAX } from "./clock.ts";
+export { configError } from "./config-error.ts";
 export { diskSpace, type DiskSpace, type DiskUsage, readDiskUsage, usedBytesSync } from "./disk-usage.ts";
 export { isConnectionHeader, normalizeHeaders, trimHeaderValue, withAuthority } from "./header-names.ts";
 export {
@@ -45,7 +46,6 @@ export {
   isOriginAllowed,
   rejectSimplePost,
 } from "./http/access-rules.ts";
-export { isEventStreamRequest } from "./http/event-stream-path.ts";
 export {
   type BufferedResponse,
   type ForwardingInfo,
@@ -80,8 +80,8 @@ export { PlainResponse } from "./http/plain-response.ts";
 export { ReadinessGate, type ServerState } from "./http/readiness-gate.ts";
 export { ReceiveBudget } from "./http/receive-budget.ts";
 export { ReloadingCertificate } from "./http/reloading-certificate.ts";
-export { readBody, releaseBody } from "./http/request-body.ts";
-export { pathNotFound, readPath, splitTarget } from "./http/request-path.ts";
+export { type BodyLimit, readBody, releaseBody } from "./http/request-body.ts";
+export { isEventStreamRequest, pathNotFound, readPath, splitTarget } from "./http/request-path.ts";
 export {
   type RawHeaders,
   RETRY_AFTER_S,

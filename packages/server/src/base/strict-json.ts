@@ -1,7 +1,5 @@
 /** Checks untrusted JSON for problems that `JSON.parse` accepts: duplicate keys, excessive depth, and too many keys. */
 
-export type JsonProblem = string;
-
 const SPACE = 0x20;
 const QUOTE = 0x22;
 const COMMA = 0x2c;
@@ -114,7 +112,7 @@ export function jsonLimitReason(text: string, depthMax: number): string | undefi
  * Reports the first key that occurs twice in an object or is "__proto__". The latter is allowed inside the top-level
  * `valueFields`. `text` must be valid JSON.
  */
-export function findUnsafeKey(text: string, valueFields: readonly string[] = []): JsonProblem | undefined {
+export function findUnsafeKey(text: string, valueFields: readonly string[] = []): string | undefined {
   /** The keys seen so far in each enclosing object. The entry for an array is undefined. */
   const enclosing: Array<Set<string> | undefined> = [];
   let isKey = false;

@@ -110,7 +110,7 @@ export class AdmissionControl {
     first.next = undefined;
     if (this.#first === undefined) this.#last = undefined;
     this.#queued -= 1;
-    this.#budget.giveBack(first.request.bytes);
+    this.#budget.release(first.request.bytes);
     return first.request;
   }
 }

@@ -77,14 +77,14 @@ function resultOf(
   body: Uint8Array,
 ): MaybePromise<Result> {
   const contentType = req.headers["content-type"];
-  const isAsItIs = isReadByHandler(context, awakeable.id);
+  const isOpaque = isReadByHandler(context, awakeable.id);
   const isValue = awakeable.verb === "resolve";
-  if (isValue && (isAsItIs || contentType === BYTES)) return { kind: "value", value: body };
+  if (isValue && (isOpaque || contentType === BYTES)) return { kind: "value", value: body };
   return readResult(context, awakeable.verb, body, {
     ...awakeableInput(context.engine.tables, awakeable.text, awakeable.id),
     // A value must be JSON regardless of the declared content type, which may just be curl's default. The handler cannot
     // read any other format.
-    contentType: isValue || isAsItIs ? undefined : contentType,
+    contentType: isValue || isOpaque ? undefined : contentType,
     depthMax: context.settings.jsonDepthMax,
   });
 }

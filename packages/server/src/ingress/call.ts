@@ -28,11 +28,11 @@ import {
   sendError,
   sendJson,
   splitTarget,
-  TIME_MAX,
+  toIso,
 } from "../base/index.ts";
 import { type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
 import { requirePublic, type CallAddress } from "./addressing.ts";
-import type { IngressSettings } from "./ingress-settings.ts";
+import { bodyLimit, type IngressSettings } from "./ingress-settings.ts";
 import {
   invokeRecord,
   requireServerRules,
@@ -82,6 +82,15 @@ export function hidesPrivate({ principal }: IngressContext): boolean {
   return principal !== undefined;
 }
 
+/**
+ * Throws `backend-required` unless the caller is trusted with all streams and events. Streams have no owner, and events reach
+ * private handlers, so an end user's credentials are not enough. Without authentication, every caller is a backend.
+ */
+export function requireBackend({ principal, settings }: IngressContext, action: string): void {
+  if (principal === undefined || settings.isBackend?.(principal) === true) return;
+  throw new HoldfastError("backend-required", { principal, action });
+}
+
 /** The header that passes the caller's name to the handler. */
 const PRINCIPAL_HEADER = "x-holdfast-principal";
 
@@ -110,7 +119,6 @@ export function handleCall(
     if (isDelivery) recordRejection(engine, address, error);
     sendError(res, error, "ingress", context.onInternalError);
   };
-  const limit = { bytesMax: settings.bodyBytesMax, name: "ingress.bodyBytesMax", budget: settings.budget };
   const start = (body: Uint8Array, delivery?: DeliveryKeys): MaybePromise<void> => {
     const request = {
       idempotencyKey: idempotencyKey ?? delivery?.idempotencyKey,
@@ -145,7 +153,7 @@ export function handleCall(
         reject(error);
       },
     );
-  readBody(req, limit, accept, reject);
+  readBody(req, bodyLimit(settings), accept, reject);
 }
 
 function parseCall(req: HttpRequest, address: CallAddress, query: string): ParsedCall {
@@ -241,7 +249,7 @@ function call(
   const stopWaiting = wait();
   // Responds based on the invocation's current state, and not on the early result alone. That result may belong to an
   // earlier invocation with the same key, which was cancelled before it started and then replaced by this call.
-  const answerPresent = (ended: Result): void => {
+  const sendCurrentResult = (ended: Result): void => {
     const { status = "completed", result = ended } = context.engine.tables.invocations.get(id) ?? {};
     if (status === "completed") {
       context.engine.whenDurable(
@@ -250,7 +258,7 @@ function call(
       );
     } else wait();
   };
-  const told = (outcome: ApplyOutcome): void => {
+  const onOutcome = (outcome: ApplyOutcome): void => {
     const rejection = callRejection(outcome, record, output.isRepeated);
     if (rejection !== undefined) {
       stopWaiting();
@@ -262,10 +270,10 @@ function call(
     if (stored !== undefined) {
       stopWaiting();
       sendResult(context, res, id, stored, output, expiryHeader(context.engine, id));
-    } else if (early !== undefined) answerPresent(early);
+    } else if (early !== undefined) sendCurrentResult(early);
   };
   // The record is deferrable, because the caller waits for the result and not for the invocation to become durable.
-  context.engine.submit(record, told, "deferrable");
+  context.engine.submit(record, onOutcome, "deferrable");
 }
 
 function send(context: IngressContext, res: HttpResponse, record: InvokeRecord, isDelivery: boolean): void {
@@ -384,7 +392,7 @@ function rejectionHeaders(outcome: ApplyOutcome, id: string): string[] {
 export function expiryHeader(engine: EngineAccess, id: string): string[] {
   const keptUntil = engine.tables.invocations.get(id)?.keptUntil ?? 0;
   if (keptUntil === 0) return [];
-  return [IngressHeader.idempotencyExpires, new Date(Math.min(keptUntil, TIME_MAX)).toISOString()];
+  return [IngressHeader.idempotencyExpires, toIso(keptUntil)];
 }
 
 function idempotencyKeyOf(req: HttpRequest, address: CallAddress): string | undefined {

@@ -12,12 +12,12 @@ import {
   sendJson,
 } from "../base/index.ts";
 import { confirmEvents, confirmSubscribers, sendEvent, sendEvents } from "../runtime/index.ts";
-import type { IngressContext } from "./call.ts";
+import { type IngressContext, requireBackend } from "./call.ts";
+import { bodyLimit } from "./ingress-settings.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { parseQueryString } from "./query-parameters.ts";
 import { eventRetention, mayHaveExpiredEvents, detectRepeat, sendUnknownOutcome } from "./repeated-calls.ts";
 import { recordRetention } from "./short-retention.ts";
-import { requireBackend } from "./trusted-backends.ts";
 
 /** The content type of a payload that only the handlers' codec can read. */
 const BYTES = "application/octet-stream";
@@ -39,7 +39,7 @@ export function handleEvents(
   const { bodyBytesMax, budget, jsonDepthMax: depthMax } = settings;
   const contentType = req.headers["content-type"];
   const reject = (error: unknown): void => sendError(res, error, "ingress", context.onInternalError);
-  const limit = { bytesMax: bodyBytesMax, name: "ingress.bodyBytesMax", budget };
+  const limit = bodyLimit(settings);
   if (path.length === 0) {
     parseQueryString(query, {});
     if (req.headers[IngressHeader.idempotencyKey] !== undefined)

@@ -1,10 +1,9 @@
-import type { HttpHandler, ReceiveBudget } from "../base/index.ts";
+import type { BodyLimit, HttpHandler, ReceiveBudget } from "../base/index.ts";
 import type { AdmissionControl } from "./admission-control.ts";
 import type { Authenticate } from "./auth/authenticator.ts";
 import type { StreamReaders } from "./stream-readers.ts";
 import type { WebhookQueue } from "./webhook-queue.ts";
 
-/** Settings of the ingress. */
 export type IngressSettings = {
   readonly bodyBytesMax: number;
   readonly budget: ReceiveBudget;
@@ -46,3 +45,7 @@ export const defaultCallLimits = {
   idempotencyKeyBytesMax: 1024,
   jsonDepthMax: 64,
 } as const;
+
+export function bodyLimit({ bodyBytesMax, budget }: IngressSettings): BodyLimit {
+  return { bytesMax: bodyBytesMax, name: "ingress.bodyBytesMax", budget };
+}

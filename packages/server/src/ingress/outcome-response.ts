@@ -44,7 +44,7 @@ export function sendResult(
   }
   const body = result.kind === "value" ? result.value : undefined;
   if (body === undefined || body.length === 0) {
-    if (output.isToldWhenEmpty) pushType(headers, output);
+    if (output.isSentWhenEmpty) pushType(headers, output);
     headers.push("content-length", "0");
     res.writeHead(200, headers);
     res.end();

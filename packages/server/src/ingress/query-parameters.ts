@@ -1,4 +1,4 @@
-import { HoldfastError } from "@holdfast/protocol";
+import { invalidRequest } from "../base/index.ts";
 
 /**
  * Parses a query string. `known` maps each parameter to its allowed values, or to true if any value is allowed. Throws
@@ -13,24 +13,20 @@ export function parseQueryString<Name extends string>(
     // URLSearchParams replaces invalid bytes with U+FFFD, which would make different event IDs equal.
     decodeURIComponent(query);
   } catch {
-    throw invalid("the query is not valid percent-encoded UTF-8");
+    throw invalidRequest("the query is not valid percent-encoded UTF-8");
   }
   const values: Partial<Record<Name, string>> = {};
   for (const [input, value] of new URLSearchParams(query)) {
     if (!Object.hasOwn(known, input))
-      throw invalid(
+      throw invalidRequest(
         `the query has an unknown parameter. This route accepts: ${Object.keys(known).join(", ") || "none"}`,
       );
     const name = input as Name;
     const allowed: true | readonly string[] = known[name];
-    if (values[name] !== undefined) throw invalid(`the query parameter "${name}" appears twice`);
+    if (values[name] !== undefined) throw invalidRequest(`the query parameter "${name}" appears twice`);
     if (allowed !== true && !allowed.includes(value))
-      throw invalid(`the query parameter "${name}" must be ${allowed.join(" or ")}`);
+      throw invalidRequest(`the query parameter "${name}" must be ${allowed.join(" or ")}`);
     values[name] = value;
   }
   return values;
-}
-
-function invalid(reason: string): HoldfastError {
-  return new HoldfastError("request-invalid", { reason });
 }

@@ -9,13 +9,13 @@ import { HoldfastError, type InputRule } from "@holdfast/protocol";
 export type OutputType = {
   readonly contentType: string | undefined;
   /** If true, the content type is sent even with an empty body. */
-  readonly isToldWhenEmpty: boolean;
+  readonly isSentWhenEmpty: boolean;
   /** If set, a string is sent as text with this content type, instead of as JSON. */
   readonly textType?: string | undefined;
 };
 
-const OURS: OutputType = { contentType: "application/json", isToldWhenEmpty: false };
-const UNTOLD: OutputType = { contentType: undefined, isToldWhenEmpty: false };
+const JSON_OUTPUT: OutputType = { contentType: "application/json", isSentWhenEmpty: false };
+const UNTYPED_OUTPUT: OutputType = { contentType: undefined, isSentWhenEmpty: false };
 /** Matches content types that are safe to send as a header. Any other content type in a manifest is not sent. */
 const SENDABLE = /^[\w.+*/-]+(?:;[\w\s.+="'/-]*)?$/;
 const DISPLAY_LENGTH = 100;
@@ -44,10 +44,10 @@ export function checkInputRule(
  * output.
  */
 export function outputTypeOf(service: ServiceRow | undefined, handler: string): OutputType {
-  if (service === undefined || !service.usesRestateSdk) return OURS;
+  if (service === undefined || !service.usesRestateSdk) return JSON_OUTPUT;
   const { contentType, setContentTypeIfEmpty = false } = service.handlers.get(handler)?.outputRule ?? {};
-  if (contentType === undefined || !SENDABLE.test(contentType)) return UNTOLD;
-  return { contentType, isToldWhenEmpty: setContentTypeIfEmpty };
+  if (contentType === undefined || !SENDABLE.test(contentType)) return UNTYPED_OUTPUT;
+  return { contentType, isSentWhenEmpty: setContentTypeIfEmpty };
 }
 
 function mediaTypeOf(contentType: string): string {

@@ -20,6 +20,7 @@ import { handleAttach, handleOutput, handleStatus } from "./attach.ts";
 import { completeAwakeable, requireAwakeable } from "./awakeables.ts";
 import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import { handleEvents } from "./event-routes.ts";
+import { bodyLimit } from "./ingress-settings.ts";
 import {
   targetById,
   targetByIdempotencyKey,
@@ -156,15 +157,15 @@ function handleResult(
       RESULT_HANDLERS[area](context, res, lookup);
       return;
     }
-    const answer = (id: string): void => {
+    const respond = (id: string): void => {
       const response: LookupResponse = { invocationId: id };
       sendJson(res, 200, response, [IngressHeader.invocationId, id]);
     };
-    if (lookup.reserve === undefined) answer(lookup.id);
+    if (lookup.reserve === undefined) respond(lookup.id);
     else
       lookup
         .reserve()
-        .then(answer, (error: unknown) => sendError(res, error, "ingress", context.onInternalError));
+        .then(respond, (error: unknown) => sendError(res, error, "ingress", context.onInternalError));
   });
 }
 
@@ -173,27 +174,11 @@ function handleInvocation(exchange: Exchange, path: readonly string[]): void {
   const { context } = exchange;
   const address = path.slice(1, -1);
   handleNamed(exchange, path, () => {
-    const [first = "", second = "", third = "", fourth = ""] = address;
-    switch (address.length) {
-      case 1:
-        return targetById(first);
-      case 3:
-        return targetByIdempotencyKey(context, {
-          service: first,
-          key: undefined,
-          handler: second,
-          idempotencyKey: third,
-        });
-      case 4:
-        return targetByIdempotencyKey(context, {
-          service: first,
-          key: second,
-          handler: third,
-          idempotencyKey: fourth,
-        });
-      default:
-        throw notFound(path);
-    }
+    if (address.length === 1) return targetById(address[0] ?? "");
+    if (address.length !== 3 && address.length !== 4) throw notFound(path);
+    const [service = "", key] = address.slice(0, -2);
+    const [handler = "", idempotencyKey = ""] = address.slice(-2);
+    return targetByIdempotencyKey(context, { service, key, handler, idempotencyKey });
   });
 }
 
@@ -285,9 +270,7 @@ function withBody({ context, req, res }: Exchange, then: (body: Uint8Array) => M
   const reject = (error: unknown): void => {
     sendError(res, error, "ingress", context.onInternalError);
   };
-  const { bodyBytesMax: bytesMax, budget } = context.settings;
-  const limit = { bytesMax, name: "ingress.bodyBytesMax", budget };
-  readBody(req, limit, (body) => catchErrors(() => then(body), reject), reject);
+  readBody(req, bodyLimit(context.settings), (body) => catchErrors(() => then(body), reject), reject);
 }
 
 function requireVerb(verb: string | undefined, path: readonly string[]): PromiseVerb {

@@ -3,11 +3,11 @@
  * value does not show how long an earlier attempt was retained.
  */
 
-import { documentKey, type Tables } from "@holdfast/engine";
+import type { Tables } from "@holdfast/engine";
 import { MINUTE } from "@holdfast/protocol";
 
 import { shape, StoredDocument } from "../base/index.ts";
-import type { EngineAccess } from "../runtime/index.ts";
+import { documentText, type EngineAccess } from "../runtime/index.ts";
 
 /** `subject` identifies the setting, and `ms` is its current value. */
 export type RetentionSetting = { readonly subject: string; readonly ms: number };
@@ -49,6 +49,6 @@ export function mayHaveExpired(
 }
 
 function read(tables: Tables, subject: string): Recorded {
-  const text = tables.documents.get(documentKey(PREFIX + subject))?.text;
+  const text = documentText(tables, PREFIX + subject);
   return text === undefined ? { ms: LONG_MS } : RECORDED.read(PREFIX + subject, text);
 }

@@ -3,7 +3,7 @@
 import { remoteOwnerOfStream, streamKey } from "@holdfast/engine";
 import { HoldfastError, type CancelStreamResponse, type StreamName } from "@holdfast/protocol";
 
-import { type HttpRequest, type HttpResponse, sendJson } from "../base/index.ts";
+import { type HttpRequest, type HttpResponse, invalidRequest, sendJson } from "../base/index.ts";
 import {
   cancelWriters,
   createStreamToken,
@@ -14,11 +14,10 @@ import {
   type StreamGrant,
   verifyStreamToken,
 } from "../runtime/index.ts";
-import type { IngressContext } from "./call.ts";
+import { type IngressContext, requireBackend } from "./call.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { parseQueryString } from "./query-parameters.ts";
 import { mayHaveNewWriters, detectRepeat, sendUnknownOutcome } from "./repeated-calls.ts";
-import { requireBackend } from "./trusted-backends.ts";
 
 const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\/[^?]*(?:\?(.*))?$/;
 const BEARER = /^bearer +(\S+)$/i;
@@ -83,8 +82,7 @@ export async function handleStream(
 /** Ignoring a restriction in the body would create an unrestricted token, or cancel all writers. */
 function requireNoBody({ headers }: HttpRequest): void {
   if (headers["transfer-encoding"] === undefined && Number(headers["content-length"] ?? 0) === 0) return;
-  const reason = "this route takes no body. Pass the options as query parameters";
-  throw new HoldfastError("request-invalid", { reason });
+  throw invalidRequest("this route takes no body. Pass the options as query parameters");
 }
 
 function grantOf(context: IngressContext, stream: StreamName, token: string | undefined): StreamGrant {
@@ -106,8 +104,7 @@ function read(
     token: true,
   });
   if (!("write" in res)) {
-    const reason = 'the path segments "restate", "scope" and "streams" must not be percent-encoded';
-    throw new HoldfastError("request-invalid", { reason });
+    throw invalidRequest('the path segments "restate", "scope" and "streams" must not be percent-encoded');
   }
   // An EventSource reconnects with its original URL, so the header is newer than the query.
   const last = req.headers["last-event-id"];

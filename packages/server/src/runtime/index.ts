@@ -10,7 +10,7 @@ export {
   decodeAuditEntry,
   isAuditId,
 } from "./engine/audit-entry.ts";
-export { CANCEL_WRITERS, cancelLocalWriters, cancelWriters } from "./engine/cancel-stream-writers.ts";
+export { cancelWriters } from "./engine/cancel-stream-writers.ts";
 export { confirmEvents, confirmMessages } from "./engine/confirm-events.ts";
 export { CopiedTables } from "./engine/copied-tables.ts";
 export { documentText, listDocuments, storeDocuments } from "./engine/documents.ts";
@@ -22,6 +22,7 @@ export type {
   Procedure,
   ProcedureOptions,
 } from "./engine/engine-access.ts";
+export { RETENTION_INTERVAL_MS } from "./engine/engine-retention.ts";
 export {
   type EngineSettings,
   missingUnitWarning,
@@ -37,7 +38,6 @@ export {
   type EngineLimits,
   type EngineOptions,
   outcomeError,
-  RETENTION_INTERVAL_MS,
 } from "./engine/engine.ts";
 export { forgetExpiredEvents } from "./engine/expired-events.ts";
 export { attemptFailure, failureInfo } from "./engine/failure-view.ts";
@@ -79,19 +79,7 @@ export {
   tryJobOnAll,
 } from "./engine/partition-jobs.ts";
 export { assignPartition, readRemoteInvocations, serveRemoteReads } from "./engine/remote-invocations.ts";
-export {
-  AWAIT_WRITER,
-  awaitWriter,
-  DESCRIBE_WRITER,
-  describeWriter,
-} from "./engine/remote-stream-writers.ts";
-export {
-  CONFIRM_RECEIPT,
-  confirmReceipt,
-  confirmSubscribers,
-  FIND_SUBSCRIBERS,
-  findSubscribers,
-} from "./engine/remote-subscribers.ts";
+export { confirmSubscribers } from "./engine/remote-subscribers.ts";
 export { sendEvent, sendEvents } from "./engine/send-events.ts";
 export { acceptedAt, earlierDeployments, type StartRejection } from "./engine/start-gate.ts";
 export {
@@ -100,6 +88,7 @@ export {
   streamPosition,
   type StreamRequest,
 } from "./engine/stream-feed.ts";
+export { serveStreamProcedures } from "./engine/stream-procedures.ts";
 export {
   createStreamToken,
   FULL_GRANT,

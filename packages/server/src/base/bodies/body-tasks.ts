@@ -14,31 +14,7 @@ import { promiseResponse } from "./promise-response.ts";
 import { readRejection } from "./rejection-body.ts";
 import { isPlainStateValue, readRestateState, readStateChange } from "./state-change.ts";
 
-type Tasks = {
-  readonly checkValue: typeof checkValue;
-  readonly digestInput: typeof digestInput;
-  readonly extractValue: typeof extractValue;
-  readonly failureResponse: typeof failureResponse;
-  readonly inspectJson: typeof inspectJson;
-  readonly isPlainStateValue: typeof isPlainStateValue;
-  readonly parseEventList: typeof parseEventList;
-  readonly prepareInput: typeof prepareInput;
-  readonly promiseResponse: typeof promiseResponse;
-  readonly readRejection: typeof readRejection;
-  readonly readRestateState: typeof readRestateState;
-  readonly readStateChange: typeof readStateChange;
-};
-
-export type BodyTaskName = keyof Tasks;
-export type BodyTaskArgument<Name extends BodyTaskName> = Parameters<Tasks[Name]>[1];
-export type BodyTaskResult<Name extends BodyTaskName> = ReturnType<Tasks[Name]>;
-
-const TASKS: {
-  readonly [Name in BodyTaskName]: (
-    body: Uint8Array,
-    argument: BodyTaskArgument<Name>,
-  ) => BodyTaskResult<Name>;
-} = {
+const FUNCTIONS = {
   checkValue,
   digestInput,
   extractValue,
@@ -52,6 +28,18 @@ const TASKS: {
   readRestateState,
   readStateChange,
 };
+type Tasks = typeof FUNCTIONS;
+
+export type BodyTaskName = keyof Tasks;
+export type BodyTaskArgument<Name extends BodyTaskName> = Parameters<Tasks[Name]>[1];
+export type BodyTaskResult<Name extends BodyTaskName> = ReturnType<Tasks[Name]>;
+
+const TASKS: {
+  readonly [Name in BodyTaskName]: (
+    body: Uint8Array,
+    argument: BodyTaskArgument<Name>,
+  ) => BodyTaskResult<Name>;
+} = FUNCTIONS;
 
 export type BodyTaskRequest<Name extends BodyTaskName = BodyTaskName> = {
   readonly name: Name;

@@ -2,13 +2,14 @@
 
 import {
   errorCatalogue,
-  parseExactJson,
-  toStopDetails,
+  errorDocsLink,
   type Failure,
+  HoldfastError,
+  parseExactJson,
   type ProblemJson,
+  toStopDetails,
 } from "@holdfast/protocol";
 
-import { failureProblem, type FailureKind } from "../http/response.ts";
 import type { SchemaProblem } from "./input-check.ts";
 
 /** The prefix of metadata that is only for the SDK, such as stack traces and encoded causes. */
@@ -32,12 +33,16 @@ export function failureResponse(
   const details = { ...failureDetails(internal), ...toStopDetails(failure) };
   const chosen = internal.get("code");
   const kind = chosen === undefined ? kindOf(failure, internal.get("name")) : "invocation-failed";
-  const problem = failureProblem(httpStatusOf(failure), kind, {
+  const problem: ProblemJson = {
+    code: httpStatusOf(failure),
     error: chosen ?? kind,
     message: failure.message,
+    hint: new HoldfastError(kind).hint,
+    docs: errorDocsLink(kind),
     ...(Object.keys(details).length === 0 ? {} : { details }),
     ...(metadata.size === 0 ? {} : { metadata: Object.fromEntries(metadata) }),
-  });
+    source: "invocation",
+  };
   const { code, error, source } = problem;
   return { code, error, source, json: Buffer.from(JSON.stringify(problem)) };
 }
@@ -79,7 +84,7 @@ function pointerPart(part: unknown): string {
 }
 
 /** Classifies a failure that has no code of its own: either an engine failure or a handler's plain error. */
-function kindOf(failure: Failure, name: string | undefined): FailureKind {
+function kindOf(failure: Failure, name: string | undefined): "invocation-failed" | "cancelled" | "killed" {
   const isEngines = failure.code === errorCatalogue.cancelled.status && name === undefined;
   if (isEngines && failure.message === "killed") return "killed";
   if (name === "CancelledError" || (isEngines && /^cancell?ed$/i.test(failure.message))) return "cancelled";

@@ -33,7 +33,7 @@ const FULL_REPORT_LENGTH_MAX = 128 * 1024;
  * (docs/reference/http-api.md, Values). A character beyond U+FFFF counts as one character in some libraries and patterns,
  * and as two in others.
  */
-const MAY_MEAN_MORE = /"\$|[\ud800-\udfff]|\\u[dD][89a-fA-F]/;
+const INCONCLUSIVE_TEXT = /"\$|[\ud800-\udfff]|\\u[dD][89a-fA-F]/;
 /** Keywords whose errors only report that a nested value does not match. */
 const SUMMARIES = new Set(["properties", "items", "prefixItems", "$ref", "allOf", "additionalProperties"]);
 const DRAFTS: ReadonlyArray<readonly [RegExp, SchemaDraft]> = [
@@ -80,7 +80,7 @@ export function checkInput(
 
 function checkSchema(text: string, value: unknown, input: CheckedInput): void {
   const problems = schemaProblems(input.certain?.schema, value, text.length > FULL_REPORT_LENGTH_MAX);
-  if (problems.length > 0 && !MAY_MEAN_MORE.test(text)) throw inputInvalid(input, problems);
+  if (problems.length > 0 && !INCONCLUSIVE_TEXT.test(text)) throw inputInvalid(input, problems);
 }
 
 /** Like `checkInput`, for a value that this process has encoded. Throws `input-invalid`. */
@@ -134,8 +134,8 @@ function createValidator(schema: object, stopsEarly: boolean): Validator | undef
 /** Returns the innermost locations that do not match. */
 function describe(errors: readonly OutputUnit[]): readonly SchemaProblem[] {
   const innermost = errors.filter(({ keyword }) => !SUMMARIES.has(keyword) && keyword !== "false");
-  const telling = innermost.length > 0 ? innermost : errors;
-  return telling
+  const reported = innermost.length > 0 ? innermost : errors;
+  return reported
     .slice(0, PROBLEMS_MAX)
     .map(({ instanceLocation, error }) => ({ at: instanceLocation.replace(/^#/, ""), message: error }));
 }

@@ -9,6 +9,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import type { HttpRequest } from "./exchange.ts";
 import { isJsonType } from "./json-request.ts";
 import { splitTarget } from "./request-path.ts";
+import { malformedRequest } from "./response.ts";
 
 export type AccessRules = {
   /**
@@ -46,24 +47,17 @@ export function checkAccess(rules: AccessRules, req: HttpRequest): void {
   // The server that forwarded the request has already checked it.
   if (req.forwarded !== undefined) return;
   const { host } = req.headers;
-  if (host === undefined ? req.httpVersion !== "1.0" : host.includes(",")) {
-    throw new HoldfastError("request-malformed", { reason: "it must have exactly one Host header" });
-  }
+  if (host === undefined ? req.httpVersion !== "1.0" : host.includes(","))
+    throw malformedRequest("it must have exactly one Host header");
   const authority = AUTHORITY_PATTERN.exec(host ?? "");
-  if (authority === null && host !== undefined && rules.hosts.length === 0) {
-    throw new HoldfastError("request-malformed", {
-      reason: "the Host header must be a host name with an optional port",
-    });
-  }
+  if (authority === null && host !== undefined && rules.hosts.length === 0)
+    throw malformedRequest("the Host header must be a host name with an optional port");
   if (rules.hosts.length > 0 && !isOneOf(rules.hosts, authority)) {
     throw new HoldfastError("host-not-allowed", { host: (host ?? "").slice(0, DISPLAY_LENGTH) });
   }
   const { authority: addressed } = splitTarget(req.url ?? "/");
-  if (addressed !== undefined && addressed.toLowerCase() !== host?.toLowerCase()) {
-    throw new HoldfastError("request-malformed", {
-      reason: "the request target and the Host header specify different hosts",
-    });
-  }
+  if (addressed !== undefined && addressed.toLowerCase() !== host?.toLowerCase())
+    throw malformedRequest("the request target and the Host header specify different hosts");
   if (rules.refuseCrossSite) checkOrigin(rules, req);
 }
 

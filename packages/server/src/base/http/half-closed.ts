@@ -7,7 +7,7 @@
 
 import { Socket } from "node:net";
 
-const BEGINNING = "H";
+const FIRST_BYTE = "H";
 /** The delay before the first check, in ms. Most responses are complete by then, and are sent in one piece. */
 const FIRST_CHECK_MS = 100;
 const CHECK_MS_MAX = 10_000;
@@ -17,17 +17,17 @@ const CHECK_MS_MAX = 10_000;
  * be written whole, one after another.
  */
 export function watchHalfClosed(socket: Socket): void {
-  const lookAfter = (waitMs: number, sent: string): void => {
+  const checkAfter = (waitMs: number, sent: string): void => {
     setTimeout(() => {
       // The socket has been closed or ended, so no response is outstanding.
       if (socket.destroyed || socket.writableEnded) return;
       // If the client's operating system responded to the early byte with a reset, the next write fails, even an empty one.
       Socket.prototype.write.call(socket, sent);
       if (sent !== "") skipFirstByte(socket);
-      lookAfter(Math.min(2 * waitMs, CHECK_MS_MAX), "");
+      checkAfter(Math.min(2 * waitMs, CHECK_MS_MAX), "");
     }, waitMs).unref();
   };
-  lookAfter(FIRST_CHECK_MS, BEGINNING);
+  checkAfter(FIRST_CHECK_MS, FIRST_BYTE);
 }
 
 /** Drops the first byte of the next write, because it has already been sent. */

@@ -4,6 +4,7 @@
  * of requests. The first request in any other form hands the connection over to Node's server.
  */
 
+import { once } from "node:events";
 import { createServer, ServerResponse, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
@@ -18,7 +19,7 @@ import { OpenSockets } from "./open-sockets.ts";
 import { overflowConnections } from "./overflow-connections.ts";
 import { PlainConnection } from "./plain-connection.ts";
 import type { ReceiveBudget } from "./receive-budget.ts";
-import { rawProblemResponse, RETRY_AFTER_S, sendError } from "./response.ts";
+import { malformedRequest, rawProblemResponse, RETRY_AFTER_S, sendError } from "./response.ts";
 import { TlsTerminator, type TlsOptions } from "./tls-terminator.ts";
 
 export type HttpServerOptions = {
@@ -155,14 +156,8 @@ export class HttpServer {
   /** Starts a listener. Rejects with Node's error if the address cannot be bound. */
   static async listen(options: HttpServerOptions): Promise<HttpServer> {
     const server = new HttpServer(options);
-    await new Promise<void>((resolve, reject) => {
-      server.#server.once("error", reject);
-      server.#server.listen(options.port, options.host, () => {
-        server.#server.off("error", reject);
-        server.#server.on("error", (error) => server.#onAcceptFailed(error));
-        resolve();
-      });
-    });
+    await once(server.#server.listen(options.port, options.host), "listening");
+    server.#server.on("error", (error) => server.#onAcceptFailed(error));
     return server;
   }
 
@@ -203,11 +198,7 @@ export class HttpServer {
 
   /** Stops accepting requests, waits up to `graceMs` for the requests in flight, and then closes all connections. */
   async close(graceMs = 0): Promise<void> {
-    const closed = new Promise<void>((resolve) => {
-      this.#server.close(() => {
-        resolve();
-      });
-    });
+    const closed = new Promise((resolve) => this.#server.close(resolve));
     this.#server.closeIdleConnections();
     this.#http2?.endSoon();
     this.#tls?.endSoon();
@@ -268,14 +259,11 @@ export class HttpServer {
       now: Date.now,
       budget,
       overBudget: () => this.#rejection(budget.refusal(), `retry-after: ${RETRY_AFTER_S}\r\n`),
-      cutShort: () => {
-        const reason = "the body is shorter than its Content-Length";
-        return this.#rejection(new HoldfastError("request-malformed", { reason }));
-      },
+      cutShort: () => this.#rejection(malformedRequest("the body is shorter than its Content-Length")),
       handle: (req, res) => {
         this.#handle(req, res, socket, req.headerCount);
       },
-      onAnswer: (res) => this.#count(res),
+      onResponse: (res) => this.#count(res),
       handOver,
       onEnd: () => {
         this.#plain.delete(connection);
@@ -333,7 +321,7 @@ export class HttpServer {
       // Node's parser also accepts versions 0.9 and 2.0 in a request line, but their messages are framed differently.
       if (req.httpVersion !== "1.1" && req.httpVersion !== "1.0") {
         res.shouldKeepAlive = false;
-        throw new HoldfastError("request-malformed", { reason: "only HTTP/1.1 and HTTP/1.0 are supported" });
+        throw malformedRequest("only HTTP/1.1 and HTTP/1.0 are supported");
       }
       if ((req.url ?? "").length > urlBytesMax)
         throw new HoldfastError("url-too-long", { limit: urlBytesMax, name: "ingress.urlBytesMax" });
@@ -361,11 +349,9 @@ function createTlsTerminator(
   tls: TlsOptions,
   serve: (socket: Socket) => void,
 ): TlsTerminator {
-  const withoutTls = new HoldfastError(
-    "request-malformed",
-    { reason: "this port requires TLS" },
-    { hint: "Use an address that starts with https://." },
-  );
+  const withoutTls = malformedRequest("this port requires TLS", {
+    hint: "Use an address that starts with https://.",
+  });
   return new TlsTerminator({
     ...tls,
     http2: options.http2 === true,
@@ -402,19 +388,17 @@ function clientErrorProblem(error: NodeJS.ErrnoException, options: HttpServerOpt
         name: "ingress.headerBytesMax",
       });
     case "HPE_CHUNK_EXTENSIONS_OVERFLOW":
-      return new HoldfastError("request-malformed", { reason: "its chunk extensions are too long" });
+      return malformedRequest("its chunk extensions are too long");
     case "ERR_HTTP_REQUEST_TIMEOUT":
       return new HoldfastError("request-timeout");
     case "HPE_INVALID_URL":
-      return new HoldfastError(
-        "request-malformed",
-        { reason: parserReason(error) },
-        { hint: "Percent-encode all non-ASCII characters in the path." },
-      );
+      return malformedRequest(parserReason(error), {
+        hint: "Percent-encode all non-ASCII characters in the path.",
+      });
     case "HPE_INVALID_METHOD":
       return new HoldfastError("method-not-allowed", { method: "of this request" });
     default:
-      return new HoldfastError("request-malformed", { reason: parserReason(error) });
+      return malformedRequest(parserReason(error));
   }
 }
 

@@ -29,7 +29,7 @@ const PREFACE = "PRI * HTTP/2.0\r\n";
 const REQUESTS_MAX = 16;
 const SESSION_MEMORY_MIB = 1;
 /** HTTP/1.1 headers that apply to the connection or to message framing. */
-const OF_CONNECTIONS = new Set([
+const CONNECTION_HEADERS = new Set([
   "connection",
   "keep-alive",
   "proxy-connection",
@@ -102,7 +102,7 @@ async function translate(
   const [ours, theirs] = duplexPair();
   // Closing one side of the pair does not close the other automatically.
   ours.once("close", () => theirs.destroy());
-  const asked = request({
+  const outgoing = request({
     createConnection: () => ours,
     method: headers[":method"],
     path: headers[":path"],
@@ -114,18 +114,20 @@ async function translate(
     },
   });
   serve(theirs);
-  asked.on("error", () => {});
-  stream.once("close", () => asked.destroy());
-  const answered = once(asked, "response");
-  stream.pipe(asked, { end: false });
+  outgoing.on("error", () => {});
+  stream.once("close", () => outgoing.destroy());
+  const responded = once(outgoing, "response");
+  stream.pipe(outgoing, { end: false });
   // An aborted body also emits "end". It must not count as complete.
-  stream.once("end", () => (stream.aborted ? asked.destroy() : asked.end()));
-  const [response] = (await answered) as [IncomingMessage];
+  stream.once("end", () => (stream.aborted ? outgoing.destroy() : outgoing.end()));
+  const [response] = (await responded) as [IncomingMessage];
   stream.respond({ ":status": response.statusCode, ...withoutConnection(response.headers) });
   await pipeline(response, stream);
 }
 
 function withoutConnection(headers: NodeJS.Dict<string | string[]>): NodeJS.Dict<string | string[]> {
-  const kept = Object.entries(headers).filter(([name]) => !name.startsWith(":") && !OF_CONNECTIONS.has(name));
+  const kept = Object.entries(headers).filter(
+    ([name]) => !name.startsWith(":") && !CONNECTION_HEADERS.has(name),
+  );
   return Object.fromEntries(kept);
 }

@@ -98,10 +98,6 @@ export function readFields<S extends Shape>(value: unknown, shape: S, path = "")
   return fields as ParsedFields<S>;
 }
 
-export function fields<S extends Shape>(shape: S): FieldParser<ParsedFields<S>> {
-  return (value, path) => readFields(value, shape, path);
-}
-
 /** Removes the fields that are not in `shape` from an object. */
 export function dropUnknownFields(value: unknown, shape: object): unknown {
   if (!isJsonObject(value)) return value;
@@ -211,8 +207,6 @@ function join(path: string, name: string): string {
 }
 
 /** Reads only the fields in `shape` from an object, and ignores the rest. */
-export function known<Shape extends Readonly<Record<string, FieldParser<unknown>>>>(
-  shape: Shape,
-): FieldParser<ParsedFields<Shape>> {
+export function known<S extends Shape>(shape: S): FieldParser<ParsedFields<S>> {
   return (value, path) => readFields(dropUnknownFields(value, shape), shape, path);
 }

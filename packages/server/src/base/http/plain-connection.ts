@@ -30,7 +30,7 @@ export type PlainConnectionOptions = {
   readonly cutShort: () => string;
   readonly handle: (req: PlainRequest, res: PlainResponse) => void;
   /** Called when a response is complete and about to be sent. */
-  readonly onAnswer?: (res: PlainResponse) => void;
+  readonly onResponse?: (res: PlainResponse) => void;
   /** Hands the connection over to Node's server, along with the unprocessed bytes. */
   readonly handOver: (bytes: Uint8Array) => void;
   /** Called when the connection has been closed or handed over. */
@@ -56,7 +56,7 @@ export class PlainConnection implements PlainResponseSink {
   #head: PlainHead | undefined;
   #missing = 0;
   /** The amount of the budget that the chunks use. */
-  #kept = 0;
+  #reservedBytes = 0;
   #response: PlainResponse | undefined;
   #isReading = false;
   /** Number of sweeps since `#phase` last changed. */
@@ -161,15 +161,15 @@ export class PlainConnection implements PlainResponseSink {
       this.refuse(overBudget());
       return false;
     }
-    this.#kept += bytes;
+    this.#reservedBytes += bytes;
     this.#chunks.push(part);
     this.#missing -= part.length;
     return true;
   }
 
   #dropChunks(): void {
-    this.#options.budget.giveBack(this.#kept);
-    this.#kept = 0;
+    this.#options.budget.release(this.#reservedBytes);
+    this.#reservedBytes = 0;
     this.#chunks = [];
   }
 
@@ -196,8 +196,8 @@ export class PlainConnection implements PlainResponseSink {
   }
 
   send(bytes: Uint8Array, keepAlive: boolean, rest?: Uint8Array): void {
-    const { socket, onAnswer } = this.#options;
-    if (this.#response !== undefined) onAnswer?.(this.#response);
+    const { socket, onResponse } = this.#options;
+    if (this.#response !== undefined) onResponse?.(this.#response);
     this.#response = undefined;
     this.#hasServed = true;
     if (!this.isOpen) return;

@@ -10,14 +10,13 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import { isEventStreamRequest } from "./event-stream-path.ts";
+import { isEventStreamRequest } from "./request-path.ts";
 
 export type PlainRequest = {
   readonly method: string;
   readonly url: string;
   readonly httpVersion: "1.1";
   readonly headers: IncomingHttpHeaders;
-  /** Number of headers. */
   readonly headerCount: number;
   /** The client's address. */
   readonly socket: { readonly remoteAddress?: string | undefined };

@@ -39,7 +39,7 @@ export class ReadinessGate {
   readonly #state: ServerState;
   readonly #onInternalError: (error: unknown) => void;
   #handler: HttpHandler | undefined;
-  #waiting: Array<(handler: HttpHandler) => void> = [];
+  readonly #waiting: Array<(handler: HttpHandler) => void> = [];
 
   constructor(source: ErrorSource, state: ServerState, onInternalError: (error: unknown) => void) {
     this.#source = source;
@@ -57,9 +57,7 @@ export class ReadinessGate {
   /** Passes all further requests to `handler`, starting with the held ones. */
   open(handler: HttpHandler): void {
     this.#handler = handler;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const begin of waiting) begin(handler);
+    for (const start of this.#waiting.splice(0)) start(handler);
   }
 
   #wait(req: HttpRequest, res: HttpResponse): void {

@@ -41,7 +41,7 @@ export class ReceiveBudget {
   }
 
   /** Releases bytes once the body is complete or aborted. */
-  giveBack(bytes: number): void {
+  release(bytes: number): void {
     this.#bytes -= bytes;
   }
 

@@ -12,7 +12,6 @@ export type BodyLimit = {
   readonly bytesMax: number;
   /** Name of the setting, for the error. */
   readonly name: string;
-  /** Budget for the received chunks. */
   readonly budget: ReceiveBudget;
 };
 
@@ -61,11 +60,11 @@ function collect(
   let rest: Uint8Array[] | undefined;
   let size = 0;
   /** The amount of the budget that the chunks use. */
-  let kept = 0;
+  let reservedBytes = 0;
   let isRejected = false;
-  const giveUp = (error?: HoldfastError): void => {
-    limit.budget.giveBack(kept);
-    kept = 0;
+  const release = (error?: HoldfastError): void => {
+    limit.budget.release(reservedBytes);
+    reservedBytes = 0;
     first = undefined;
     rest = undefined;
     if (error === undefined) return;
@@ -76,11 +75,11 @@ function collect(
   req.on("data", (chunk: Uint8Array) => {
     if (isRejected) return;
     const bytes = chunkMemoryBytes(chunk);
-    if (size + chunk.length > limit.bytesMax) giveUp(bodyTooLarge(limit));
-    else if (!limit.budget.take(bytes)) giveUp(limit.budget.refusal());
+    if (size + chunk.length > limit.bytesMax) release(bodyTooLarge(limit));
+    else if (!limit.budget.take(bytes)) release(limit.budget.refusal());
     else {
       size += chunk.length;
-      kept += bytes;
+      reservedBytes += bytes;
       if (first === undefined) first = chunk;
       else (rest ??= [first]).push(chunk);
     }
@@ -88,24 +87,24 @@ function collect(
   const joinLarge = async (chunks: readonly Uint8Array[], reserved: number): Promise<void> => {
     const body = await copyInSlices(chunks);
     for (const chunk of chunks) free(chunk);
-    limit.budget.giveBack(reserved);
+    limit.budget.release(reserved);
     done(body);
   };
   req.on("end", () => {
     if (isRejected) return;
     if (rest !== undefined && size > COPY_SLICE_BYTES) {
       // The chunks count against the budget until they have been copied, even if the request closes first.
-      void joinLarge(rest, kept);
-      kept = 0;
-      giveUp();
+      void joinLarge(rest, reservedBytes);
+      reservedBytes = 0;
+      release();
       return;
     }
     const body = rest === undefined ? (first ?? EMPTY) : Buffer.concat(rest, size);
-    giveUp();
+    release();
     done(body);
   });
   // Release the budget if the client disconnects early. After "end", there is nothing left to release.
-  req.on("close", () => giveUp());
+  req.on("close", () => release());
 }
 
 /**

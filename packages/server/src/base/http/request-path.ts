@@ -77,3 +77,10 @@ function decodeSegment(segment: string, path: string): string {
 function truncatePath(path: string): string {
   return path.length <= DISPLAY_LENGTH ? path : `${path.slice(0, DISPLAY_LENGTH)}…`;
 }
+
+const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\//;
+
+/** Returns true if the response may be server-sent events, which neither a plain connection nor a call link can carry. */
+export function isEventStreamRequest(method: string | undefined, target = ""): boolean {
+  return method === "GET" && STREAM_PATH.test(splitTarget(target).url);
+}

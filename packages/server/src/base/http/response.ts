@@ -4,11 +4,10 @@ import { ServerResponse } from "node:http";
 import { pipeline, Readable } from "node:stream";
 
 import {
-  errorDocsLink,
+  type ErrorSource,
   HoldfastError,
   IngressHeader,
   problemJson,
-  type ErrorSource,
   type ProblemJson,
 } from "@holdfast/protocol";
 
@@ -21,7 +20,7 @@ const JSON_TYPE = "application/json";
 const JOINED_BYTES_MAX = 1024 * 1024;
 export const RETRY_AFTER_S = "1";
 /** Transient errors, which the client should retry. */
-const LATER = new Set([
+const TRANSIENT_ERRORS = new Set([
   "overloaded",
   "not-ready",
   "shutting-down",
@@ -99,7 +98,7 @@ export function sendProblem(
   // A handler failure has its own error code and is not counted as a rejected request.
   if (problem.source !== "invocation") res.refusal = problem.error;
   if (problem.source !== "admin") headers.push(IngressHeader.errorSource, problem.source);
-  if (LATER.has(problem.error)) {
+  if (TRANSIENT_ERRORS.has(problem.error)) {
     headers.push("retry-after", RETRY_AFTER_S);
   }
   if (problem.error === "unauthorized" || problem.error === "stream-token-invalid")
@@ -115,33 +114,6 @@ export function rawProblemResponse(error: HoldfastError, source: ErrorSource, he
     `HTTP/1.1 ${error.status} ${error.code}\r\ncontent-type: ${JSON_TYPE}\r\n${sourceHeader}${headers}` +
     `content-length: ${Buffer.byteLength(body)}\r\nconnection: close\r\n\r\n${body}`
   );
-}
-
-/** The ways in which an invocation can complete without a result. */
-export type FailureKind = "invocation-failed" | "cancelled" | "killed";
-
-/** Builds the response body for a failed invocation. `kind` selects the hint and the documentation link. */
-export function failureProblem(
-  status: number,
-  kind: FailureKind,
-  failure: {
-    readonly error: string;
-    readonly message: string;
-    readonly details?: Readonly<Record<string, unknown>>;
-    readonly metadata?: Readonly<Record<string, string>>;
-  },
-): ProblemJson {
-  const { hint } = new HoldfastError(kind);
-  return {
-    code: status,
-    error: failure.error,
-    message: failure.message,
-    hint,
-    docs: errorDocsLink(kind),
-    ...(failure.details === undefined ? {} : { details: failure.details }),
-    ...(failure.metadata === undefined ? {} : { metadata: failure.metadata }),
-    source: "invocation",
-  };
 }
 
 export function sendJsonText(
@@ -160,4 +132,8 @@ export function sendJsonText(
 /** Returns true if the client has disconnected or has already received a response. */
 function isGone(res: HttpResponse): boolean {
   return res.headersSent || res.destroyed;
+}
+
+export function malformedRequest(reason: string, options?: { readonly hint: string }): HoldfastError {
+  return new HoldfastError("request-malformed", { reason }, options);
 }

@@ -1,9 +1,7 @@
 /** The admin port of an embedded engine. It serves the same console and API as a server. There is no ingress port. */
 
-import { HoldfastError } from "@holdfast/protocol";
-
 import { readAdminTokens, type VersionWatch } from "../../admin/index.ts";
-import { ServerLog } from "../../base/index.ts";
+import { configError, ServerLog } from "../../base/index.ts";
 import type { Kafka, Outbox, WebhookQueue } from "../../ingress/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import { loadConfig, type LoadedConfig } from "../standalone/config.ts";
@@ -70,13 +68,13 @@ export async function openConsole(
   const tls = await openTls(values, opened);
   const listeners = await Listeners.open(values, tls, log.defect, ["admin"]);
   opened.defer(() => listeners.close(0));
-  const { server, reception } = listeners.admin;
+  const { server, gate } = listeners.admin;
   return {
     url: server.url,
     serve: async (engine, parts, serving) => {
       listeners.engine = engine;
       const served = { ...parts, config, listeners, tls, log };
-      reception.open(await serveAdminApi(engine, served, serving, isConsoleSetting));
+      gate.open(await serveAdminApi(engine, served, serving, isConsoleSetting));
       serving.defer(() => listeners.close());
     },
   };
@@ -97,13 +95,9 @@ function configOf(options: ConsoleOptions, dir: string): LoadedConfig {
   const config = loadConfig({ arguments: { ...settings, ...given, data: dir } });
   const foreign = Object.keys(settings).find((key) => !isConsoleSetting(key));
   if (foreign === undefined) return config;
-  throw new HoldfastError(
-    "config-invalid",
-    {},
-    {
-      message: `console.settings contains "${foreign}", which applies only to a standalone server`,
-      hint: `console.settings accepts settings that start with ${GROUPS.join(", ")}. To configure the engine, use the options settings and limits.`,
-    },
+  throw configError(
+    `console.settings contains "${foreign}", which applies only to a standalone server`,
+    `console.settings accepts settings that start with ${GROUPS.join(", ")}. To configure the engine, use the options settings and limits.`,
   );
 }
 

@@ -37,12 +37,12 @@ export async function openOutbox(
     throw new TypeError('outbox.largeIntegers must be "reject" or "accept".');
   const retentionMs = options.retention === undefined ? 0 : parseDuration(String(options.retention));
   if (retentionMs === undefined) throw new TypeError('outbox.retention must be a duration, such as "8d".');
-  let told: ReturnType<Outbox["problems"]> = [];
-  const onProblems = (problems: typeof told): void => {
-    const lacks = (list: typeof told, code: string): boolean => list.every((one) => one.code !== code);
-    for (const { code, message } of problems) if (lacks(told, code)) onWarning(message);
-    for (const { code, message } of told) if (lacks(problems, code)) onWarning(`Over: ${message}`);
-    told = problems;
+  let reported: ReturnType<Outbox["problems"]> = [];
+  const onProblems = (problems: typeof reported): void => {
+    const lacks = (list: typeof reported, code: string): boolean => list.every((one) => one.code !== code);
+    for (const { code, message } of problems) if (lacks(reported, code)) onWarning(message);
+    for (const { code, message } of reported) if (lacks(problems, code)) onWarning(`Over: ${message}`);
+    reported = problems;
   };
   return await Outbox.open(engine, systemClock, {
     url,

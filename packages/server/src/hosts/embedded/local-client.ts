@@ -273,7 +273,7 @@ export class LocalClient {
         latestWorkflowRun(this.#engine.tables, address)?.id ?? this.#engine.invocationIdFor(address),
       );
     };
-    const begun = (): LocalHandle<OutputOfRef<Ref>> => {
+    const started = (): LocalHandle<OutputOfRef<Ref>> => {
       const handle = newest();
       const { invocationId: id } = handle;
       if (this.#engine.tables.invocations.get(id) === undefined) throw workflowNotStarted(id, run);
@@ -290,11 +290,11 @@ export class LocalClient {
         );
         return { invocationId: id, status: isNew ? "Accepted" : "PreviouslyAccepted" };
       },
-      attach: async (...args) => begun().attach(...args),
-      output: async () => begun().output(),
+      attach: async (...args) => started().attach(...args),
+      output: async () => started().output(),
       cancel: () => newest().cancel(),
       resume: () => newest().resume(),
-      act: async (action, request) => begun().act(action, request),
+      act: async (action, request) => started().act(action, request),
     };
   }
 

@@ -12,7 +12,7 @@ import type { VirtualClock } from "../../base/index.ts";
 import { type Engine, logForInvocation, waitingFor } from "../../runtime/index.ts";
 
 /** The idle time before the warning, in real milliseconds. */
-const REST_MS = 1_000;
+const IDLE_MS = 1_000;
 
 type Blocker = { readonly row: Readonly<Invocation>; readonly wait: WaitInfo };
 
@@ -55,7 +55,7 @@ export class StallWarning {
     clearTimeout(this.#timer);
     this.#progress = this.#engine.progress;
     this.#time = this.#clock.now();
-    this.#timer = setTimeout(() => this.#check(), REST_MS);
+    this.#timer = setTimeout(() => this.#check(), IDLE_MS);
   }
 
   #check(): void {

@@ -122,7 +122,7 @@ export class TestEngine extends LocalClient {
   readonly engine: Engine;
   readonly clock: VirtualClock;
   readonly #parts: Parts;
-  readonly #standstill: StallWarning;
+  readonly #stallWarning: StallWarning;
   readonly #replays: ReplayAlways | undefined;
   readonly #awaitedSchemas: ReadonlySet<unknown>;
   /**
@@ -144,7 +144,7 @@ export class TestEngine extends LocalClient {
     this.engine = engine;
     this.clock = parts.clock;
     this.#parts = parts;
-    this.#standstill = new StallWarning(engine, parts.clock, embeddedLogOptions(parts.options.log).log);
+    this.#stallWarning = new StallWarning(engine, parts.clock, embeddedLogOptions(parts.options.log).log);
   }
 
   /** Starts a test engine. `internals` is only for Holdfast's own tests. */
@@ -213,8 +213,8 @@ export class TestEngine extends LocalClient {
     ...args: [...ArgsOf<Ref>, options?: LocalSendOptions]
   ): Promise<LocalHandle<OutputOfRef<Ref>>> {
     const handle = await super.send(ref, ...(args as unknown as ArgsOf<Ref>));
-    const kept = this.#keepResult<OutputOfRef<Ref>>(handle.invocationId);
-    return { ...handle, ...orRetained(handle, kept) };
+    const retained = this.#keepResult<OutputOfRef<Ref>>(handle.invocationId);
+    return { ...handle, ...orRetained(handle, retained) };
   }
 
   /**
@@ -227,13 +227,13 @@ export class TestEngine extends LocalClient {
     flow?: FlowControl & QueueOptions,
   ): LocalWorkflow<Ref> {
     const run = super.workflow(workflow, key, flow);
-    let kept: RetainedResult<OutputOfRef<Ref>> | undefined;
+    let retained: RetainedResult<OutputOfRef<Ref>> | undefined;
     return {
       ...run,
-      ...orRetained(run, () => kept?.()),
+      ...orRetained(run, () => retained?.()),
       submit: async (...args) => {
         const submitted = await run.submit(...args);
-        kept = this.#keepResult(submitted.invocationId);
+        retained = this.#keepResult(submitted.invocationId);
         return submitted;
       },
     };
@@ -251,7 +251,7 @@ export class TestEngine extends LocalClient {
     return {
       ...handle,
       attach: async (...args) => {
-        using _ = this.#standstill.watch(invocationId);
+        using _ = this.#stallWarning.watch(invocationId);
         return await (this.#replays?.guard(handle.attach(...args)) ?? handle.attach(...args));
       },
     };
@@ -307,7 +307,7 @@ export class TestEngine extends LocalClient {
    * new code. Open stream readers resume on the new engine.
    */
   async restart(services: readonly Servable[] = this.#parts.options.services): Promise<TestEngine> {
-    this.#standstill.stop();
+    this.#stallWarning.stop();
     this.#hasCrashed = true;
     this.engine.abandon();
     this.#replays?.stop();
@@ -325,7 +325,7 @@ export class TestEngine extends LocalClient {
   async close(): Promise<void> {
     if (this.#hasCrashed) return;
     this.localStreams.stop();
-    this.#standstill.stop();
+    this.#stallWarning.stop();
     this.#replays?.stop();
     await this.engine.close();
     this.#replays?.requireReported();
@@ -348,23 +348,15 @@ function endpointsFor(
   replays: ReplayAlways | undefined,
 ): ReadonlyMap<string, HandlerEndpoint> {
   const { services, log, interceptors } = options;
-  if (replays === undefined)
-    return createEndpoints(services, {
-      clock,
-      awaitedSchemas,
-      interceptors,
-      ...(log === undefined ? {} : { log }),
-    });
   const host = {
     clock,
     awaitedSchemas,
     interceptors,
-    isWatched: true,
-    ...(log === undefined ? {} : { log: replays.apart(log) }),
+    ...(log === undefined ? {} : { log: replays?.apart(log) ?? log }),
   };
-  return new Map(
-    Array.from(createEndpoints(services, host), ([name, endpoint]) => [name, replays.wrap(endpoint)]),
-  );
+  if (replays === undefined) return createEndpoints(services, host);
+  const endpoints = createEndpoints(services, { ...host, isWatched: true });
+  return new Map(Array.from(endpoints, ([name, endpoint]) => [name, replays.wrap(endpoint)]));
 }
 
 /** Returns the result of an invocation that the engine has purged, or undefined while the engine still has the invocation. */
@@ -372,10 +364,10 @@ type RetainedResult<Output> = () => Promise<Output> | undefined;
 
 type Results<Output> = Pick<LocalHandle<Output>, "attach" | "output">;
 
-function orRetained<Output>(handle: Results<Output>, kept: RetainedResult<Output>): Results<Output> {
+function orRetained<Output>(handle: Results<Output>, retained: RetainedResult<Output>): Results<Output> {
   return {
-    attach: (...args) => kept() ?? handle.attach(...args),
-    output: () => kept()?.then((value) => ({ value })) ?? handle.output(),
+    attach: (...args) => retained() ?? handle.attach(...args),
+    output: () => retained()?.then((value) => ({ value })) ?? handle.output(),
   };
 }
 

@@ -50,7 +50,7 @@ export function trustedBackends(values: Config): (principal: string) => boolean 
 function jwtVerifier(
   values: Config,
   clock: Pick<Clock, "now" | "elapsed">,
-  told: { readonly onWarning: (message: string) => void; readonly onRejected: (reason: string) => void },
+  listeners: { readonly onWarning: (message: string) => void; readonly onRejected: (reason: string) => void },
 ): JwtVerifier {
   const url = keysUrl(values["ingress.jwt.jwksUrl"]);
   const rules: JwtRules = {
@@ -68,7 +68,7 @@ function jwtVerifier(
     );
   if (rules.algorithms.length === 0)
     throw invalidSetting("ingress.jwt.algorithms", "at least one algorithm is required");
-  const { onWarning, onRejected } = told;
+  const { onWarning, onRejected } = listeners;
   const keys = new KeySet({ fetchKeys: () => fetchJson(url), elapsed: () => clock.elapsed(), onWarning });
   return new JwtVerifier(rules, keys, () => clock.now(), onRejected);
 }

@@ -26,7 +26,7 @@ const BALANCE_MS = 250;
 /** A move must stay in the plan for this multiple of `cluster.takeOverAfter`. */
 const STEADY_TAKE_OVERS = 2;
 /** After an operator's handover, a server gets no partitions for this long, unless it restarts. */
-const REST_MS = 10 * MINUTE;
+const COOLDOWN_MS = 10 * MINUTE;
 /** How long a move delays new attempts while it waits for running steps to end. */
 const QUIESCE_MS = 1_000;
 /** The delay after a postponed move doubles from the first value to the second. */
@@ -141,7 +141,7 @@ export class ClusterPartition implements Disposable {
   }
 
   #startCooldown(): void {
-    this.#cooldownUntil = systemClock.elapsed() + REST_MS;
+    this.#cooldownUntil = systemClock.elapsed() + COOLDOWN_MS;
     const { member, roster } = this.#parts;
     // If all other servers are resting too, any of them takes over.
     if (roster.hasSuccessor) void member.handOver(this.#successor());

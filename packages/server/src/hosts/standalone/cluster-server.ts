@@ -148,7 +148,7 @@ export async function startInCluster(options: ServerOptions, input: PreparedServ
     get cluster() {
       return server.part;
     },
-    adminFetch: inProcessFetch(admin.reception.handle, adminHosts(values)[0] ?? "localhost"),
+    adminFetch: inProcessFetch(admin.gate.handle, adminHosts(values)[0] ?? "localhost"),
     get engine() {
       return server.engine;
     },
@@ -479,11 +479,11 @@ class ClusterServer implements ClusterAccess {
     // Do not install handlers during shutdown, because the ports are closed first.
     if (handlers === undefined || listeners.closing.aborted) return;
     const { ingress, admin } = listeners;
-    ingress.reception.open(handlers.ingress);
+    ingress.gate.open(handlers.ingress);
     // The leader's own route would report the leaders of all partitions, wherever they run.
     const withOwnMetrics: HttpHandler = (req, res) =>
       isMetricsRequest(req) ? void this.#sendMetrics(req, res) : handlers.admin(req, res);
-    admin.reception.open(this.partition === undefined ? handlers.admin : withOwnMetrics);
+    admin.gate.open(this.partition === undefined ? handlers.admin : withOwnMetrics);
   }
 
   async #openStandby(log: SharedLog): Promise<Standby> {

@@ -35,13 +35,13 @@ const SCHEME = /^[a-z][a-z\d+.-]*:\/\//i;
  * The ports that are removed from a host. Clients omit their scheme's default port, and behind a reverse proxy the client's
  * scheme can differ from the server's.
  */
-const UNSAID_PORTS = new Set(["80", "443"]);
+const DEFAULT_PORTS = new Set(["80", "443"]);
 
 /** Normalizes a host. For example, "https://Jobs.example.com/" becomes "jobs.example.com". */
 function normalizeHost(written: string): string | undefined {
   const url = parsed(written);
   if (url === null || url.pathname !== "/" || url.search !== "" || url.hash !== "") return undefined;
-  const host = UNSAID_PORTS.has(url.port) ? url.hostname : url.host;
+  const host = DEFAULT_PORTS.has(url.port) ? url.hostname : url.host;
   return AUTHORITY_PATTERN.test(host) ? host : undefined;
 }
 
@@ -142,13 +142,13 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
     if (raw !== undefined) take("argument", "an argument", key, raw);
   }
   if (values["restate.environment"] === "on") {
-    const { found, passedOver } = readRestateEnvironment(input.environment ?? {});
+    const { found, ignored } = readRestateEnvironment(input.environment ?? {});
     for (const [name, key, raw] of found) {
       // Holdfast's own setting takes precedence over a Restate variable, wherever the setting was specified.
       if (sources[key] === "default") take("environment", `the environment variable ${name}`, key, raw);
     }
-    if (passedOver.length > 0)
-      warnings.push(`ignoring variables that have no equivalent in this server: ${passedOver.join(", ")}`);
+    if (ignored.length > 0)
+      warnings.push(`ignoring variables that have no equivalent in this server: ${ignored.join(", ")}`);
   }
   checkAlertSettings(values as Config, warnings);
   return { values: values as Config, sources: sources as LoadedConfig["sources"], warnings };

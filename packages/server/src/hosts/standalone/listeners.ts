@@ -23,7 +23,7 @@ const CLOSE_GRACE_MS = 1_000;
 
 type Source = "ingress" | "admin";
 
-export type Listener = { readonly server: HttpServer; readonly reception: ReadinessGate };
+export type Listener = { readonly server: HttpServer; readonly gate: ReadinessGate };
 
 export class Listeners implements ServerState {
   /** Set once the data has been loaded. */
@@ -138,7 +138,7 @@ export class Listeners implements ServerState {
     };
     const server =
       this.#peers === undefined ? await HttpServer.listen(options) : HttpServer.adopting(options);
-    return { server, reception: gate };
+    return { server, gate };
   }
 
   measure(): MetricSample[] {

@@ -25,7 +25,7 @@ import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
 import { type EntryStore, LogMovedError, NO_HASH_BYTES, SharedLog } from "@holdfast/storage/shared";
 
 import { backUp, openCheckpointFiles, type S3Options } from "../../admin/index.ts";
-import { systemClock } from "../../base/index.ts";
+import { configError, systemClock } from "../../base/index.ts";
 import {
   checkpointName,
   checkpointOwner,
@@ -230,5 +230,5 @@ async function recover(
 }
 
 export function invalidLogCopy(message: string, hint = "Nothing was changed."): HoldfastError {
-  return new HoldfastError("config-invalid", {}, { message, hint });
+  return configError(message, hint);
 }

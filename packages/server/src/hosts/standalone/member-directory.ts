@@ -8,11 +8,12 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 
-import { HoldfastError, redactAddress } from "@holdfast/protocol";
+import { redactAddress } from "@holdfast/protocol";
 import { isDirectoryMoved, markDirectoryMoved } from "@holdfast/storage/backup";
 import { DirectoryLockedError, readLayout, requireFileTypes } from "@holdfast/storage/data-directory";
 import { lockDirectory, type DirectoryLock, NodeDisk } from "@holdfast/storage/internals";
 
+import { configError } from "../../base/index.ts";
 import type { LoadedConfig } from "./config.ts";
 
 /** The maximum number of servers on one machine that can start without an explicit data directory. */
@@ -69,7 +70,7 @@ export function requireSameLog(logId: string, directory: string): void {
   if (readFileSync(path, "utf8") === logId) return;
   const message = `${directory} contains a copy of a different shared log than the one at this address`;
   const hint = "Check the address, or choose another directory with --data.";
-  throw new HoldfastError("config-invalid", {}, { message, hint });
+  throw configError(message, hint);
 }
 
 /** Returns the server's name. A random suffix distinguishes two servers that were given the same name. */

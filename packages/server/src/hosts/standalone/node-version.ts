@@ -29,10 +29,11 @@ export function requireSafeNode(version: string): void {
   const [major = 0] = numbersOf(version);
   if (major < MAJOR_MIN) throw unsupported(version, `Node ${MAJOR_MIN} or newer is required`);
   // A pre-release or custom build is treated as the version in its name.
-  const hole = SECURITY_FIXES.findLast(({ since }) =>
+  const vulnerability = SECURITY_FIXES.findLast(({ since }) =>
     since.some((fixed) => numbersOf(fixed)[0] === major && isBefore(version, fixed)),
   );
-  if (hole !== undefined) throw unsupported(version, `this version has a known vulnerability (${hole.what})`);
+  if (vulnerability !== undefined)
+    throw unsupported(version, `this version has a known vulnerability (${vulnerability.what})`);
 }
 
 function isBefore(version: string, other: string): boolean {

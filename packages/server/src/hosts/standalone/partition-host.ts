@@ -33,7 +33,7 @@ export type SiblingNotice =
   | { readonly kind: "address"; readonly node: ClusterNode }
   /** Another server has named the leader of a partition. */
   | ({ readonly kind: "heard"; readonly partition: number } & PartitionLeader)
-  /** The result of `Member.whyBehind` has changed. */
+  /** The result of `ClusterMember.whyBehind` has changed. */
   | { readonly kind: "behind"; readonly reason: string | undefined }
   /** The leader of this partition has stopped responding. */
   | { readonly kind: "silent" }

@@ -24,6 +24,8 @@ import type { ListenerTls } from "./tls-settings.ts";
 const POLL_MS = 5_000;
 
 export type ProblemWatchDeps = {
+  readonly values: Config;
+  readonly log: ServerLog;
   readonly engine: Engine;
   readonly listeners: Listeners;
   readonly tls: ListenerTls;
@@ -43,45 +45,31 @@ export type ProblemWatch = {
 
 /** Watches for problems until `opened` is disposed. */
 export async function watchProblems(
-  {
-    engine,
-    listeners,
-    tls,
-    backups,
-    outbox,
-    kafka,
-    webhookQueue,
-    versions,
-    alerts,
-    cluster,
-  }: ProblemWatchDeps,
-  {
-    values,
-    log,
-    opened,
-  }: { readonly values: Config; readonly log: ServerLog; readonly opened: AsyncDisposableStack },
+  deps: ProblemWatchDeps,
+  opened: AsyncDisposableStack,
 ): Promise<ProblemWatch> {
+  const { engine, listeners, tls, webhookQueue, values, log } = deps;
   const disk = await DiskWatch.start(values.data);
   opened.defer(() => disk.close());
   // Every component that can report problems is listed here.
   const problems = (): readonly ServerProblem[] => [
     ...serverProblems(engine, tls.certificates),
     ...linkProblems(engine),
-    ...versions.problems(),
+    ...deps.versions.problems(),
     ...disk.problems(),
     ...budgetProblem(engine.diskBudget.usage, values["retention.diskBudgetBytes"]),
     ...listeners.all.flatMap(({ server }) => connectionProblem(server.use)),
     ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
-    ...backups.problems(),
-    ...(outbox?.problems() ?? []),
-    ...kafka.problems(),
+    ...deps.backups.problems(),
+    ...(deps.outbox?.problems() ?? []),
+    ...deps.kafka.problems(),
     ...webhookQueueProblems(webhookQueue, engine.now()),
-    ...alerts.problems(),
-    ...(cluster?.problems() ?? []),
+    ...deps.alerts.problems(),
+    ...(deps.cluster?.problems() ?? []),
   ];
-  const told = new ProblemLog(problems, (problem, lastedMs) => logProblem(log, problem, lastedMs));
-  opened.defer(() => told.close());
-  const looking = setInterval(() => engine.lookForHandlers(), POLL_MS).unref();
-  opened.defer(() => clearInterval(looking));
+  const problemLog = new ProblemLog(problems, (problem, lastedMs) => logProblem(log, problem, lastedMs));
+  opened.defer(() => problemLog.close());
+  const probes = setInterval(() => engine.probeDeployments(), POLL_MS).unref();
+  opened.defer(() => clearInterval(probes));
   return { problems, disk: () => disk.use };
 }

@@ -33,22 +33,22 @@ const TRANSLATIONS = new Map<string, Translation>([
 export type RestateEnvironment = {
   readonly found: ReadonlyArray<readonly [name: string, key: SettingKey, text: string]>;
   /** The names of the variables that have no equivalent. */
-  readonly passedOver: readonly string[];
+  readonly ignored: readonly string[];
 };
 
 export function readRestateEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
 ): RestateEnvironment {
   const found: Array<readonly [string, SettingKey, string]> = [];
-  const passedOver: string[] = [];
+  const ignored: string[] = [];
   for (const [name, text] of Object.entries(environment)) {
     if (!name.startsWith(PREFIX) || text === undefined) continue;
     const translation = TRANSLATIONS.get(name);
-    if (translation === undefined) passedOver.push(name);
+    if (translation === undefined) ignored.push(name);
     else if (typeof translation === "string") found.push([name, translation, text]);
     else for (const [key, value] of translation(text)) found.push([name, key, value]);
   }
-  return { found, passedOver };
+  return { found, ignored };
 }
 
 /**

@@ -49,6 +49,7 @@ import {
   type Engine,
   PROTOCOL_VERSION_DEFAULT,
   protocolVersions,
+  serveStreamProcedures,
   warnOfStoredSchedules,
 } from "../../runtime/index.ts";
 import { QueryHost } from "../../sql/index.ts";
@@ -62,7 +63,6 @@ import { watchProblems } from "./problem-watch.ts";
 import { ServerBackups } from "./server-backups.ts";
 import type { Setting } from "./setting-kinds.ts";
 import { settings } from "./settings.ts";
-import { serveStreamProcedures } from "./stream-procedures.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
 export type ServeEngineDeps = {
@@ -171,7 +171,7 @@ export async function serveAdminApi(
     new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onInternalError: log.defect }),
     (part) => part.close(),
   );
-  const watch = await watchProblems({ ...parts, engine, backups, alerts, cluster }, { values, log, opened });
+  const watch = await watchProblems({ ...parts, engine, backups, alerts, cluster, values }, opened);
   const history = opened.adopt(
     new EngineHistory(engine, {
       clock: systemClock,
@@ -245,16 +245,8 @@ function forwardersOf(
   });
 }
 
-function metersOf({
-  listeners,
-  processMeter,
-  outbox,
-  kafka,
-  versions,
-  cluster,
-  streamReaders,
-  webhookQueue,
-}: AdminApiDeps) {
+function metersOf(deps: AdminApiDeps) {
+  const { listeners, processMeter, outbox, kafka, versions, cluster, streamReaders, webhookQueue } = deps;
   const webhooks = { measure: () => measureWebhookQueue(webhookQueue) };
   return [listeners, processMeter, outbox, kafka, versions, cluster, streamReaders, webhooks].filter(
     (part) => part !== undefined,
@@ -294,9 +286,9 @@ async function outboxOf(
 
 /** Runs a task now and every hour. A failure, for example on a full disk, is ignored until the next run. */
 function startHourly(run: () => Promise<void>): NodeJS.Timeout {
-  const tryIt = (): void => void run().catch(() => undefined);
-  tryIt();
-  return setInterval(tryIt, HOUR).unref();
+  const runOnce = (): void => void run().catch(() => undefined);
+  runOnce();
+  return setInterval(runOnce, HOUR).unref();
 }
 
 /** Returns the host and origin rules that apply before a client is authenticated. */

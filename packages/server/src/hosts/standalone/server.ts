@@ -1,11 +1,12 @@
 /** Starts a server, which consists of an engine with its ingress and admin API. */
 
-import { HoldfastError, warnOfUnknownOptions, type OptionNames } from "@holdfast/protocol";
+import { type OptionNames, warnOfUnknownOptions } from "@holdfast/protocol";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { probeDisk } from "@holdfast/storage/internals";
 
 import { inProcessFetch, readAdminTokens } from "../../admin/index.ts";
 import {
+  configError,
   isLoopbackAddress,
   type LogLevel,
   type LogLine,
@@ -55,7 +56,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const { "log.url": log, "outbox.url": url, "outbox.table": table } = options.config.values;
   if (options.config.values["partitions.count"] > 1 && options.partition === undefined) {
     const message = "Only holdfast serve can run several partitions";
-    throw new HoldfastError("config-invalid", {}, { message, hint: "Remove partitions.count." });
+    throw configError(message, "Remove partitions.count.");
   }
   // Check the outbox address at startup. Otherwise a follower would notice an invalid address only when it becomes the
   // leader.
@@ -110,8 +111,8 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
     opened,
   );
   if (partition !== undefined) await servePeers(partition, handlers, log.defect, opened);
-  ingress.reception.open(handlers.ingress);
-  admin.reception.open(handlers.admin);
+  ingress.gate.open(handlers.ingress);
+  admin.gate.open(handlers.admin);
   if (partition !== undefined) opened.defer(() => drainWithSiblings(partition, () => engine));
   // Close the listeners before the engine, so that in-flight requests get a response.
   opened.defer(() => listeners.close());
@@ -128,7 +129,7 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
     ...where,
     data: values.data,
     cluster: undefined,
-    adminFetch: inProcessFetch(admin.reception.handle, adminHosts(values)[0] ?? "localhost"),
+    adminFetch: inProcessFetch(admin.gate.handle, adminHosts(values)[0] ?? "localhost"),
     engine,
     close: () => closeServer(log, running),
   };
@@ -175,13 +176,9 @@ export function checkOpenAdmin(
     );
     return;
   }
-  throw new HoldfastError(
-    "config-invalid",
-    {},
-    {
-      message: `admin.host is ${host}, which other machines can reach, but admin.token is not set`,
-      hint,
-    },
+  throw configError(
+    `admin.host is ${host}, which other machines can reach, but admin.token is not set`,
+    hint,
   );
 }
 

@@ -4,7 +4,7 @@
  * same defaults, so the defaults of engine settings are imported from the engine.
  */
 
-import { defaultApplySettings as fold, PARTITIONS_MAX } from "@holdfast/engine";
+import { defaultApplySettings as defaults, PARTITIONS_MAX } from "@holdfast/engine";
 import { STREAM_BYTES_MAX, STREAM_RETENTION_MS_MIN, DAY, MINUTE, SECOND } from "@holdfast/protocol";
 import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 
@@ -42,7 +42,7 @@ import {
   type Setting,
 } from "./setting-kinds.ts";
 
-const retry = fold.retryPolicy;
+const retry = defaults.retryPolicy;
 
 export const settings = {
   data: text(
@@ -454,13 +454,13 @@ export const settings = {
   ),
   "session.inactivityTimeout": orUnlimited(
     duration(
-      fold.inactivityTimeoutMs,
+      defaults.inactivityTimeoutMs,
       "Time without a message after which the engine asks a handler to suspend",
     ),
   ),
   "session.abortTimeout": orUnlimited(
     duration(
-      fold.abortTimeoutMs,
+      defaults.abortTimeoutMs,
       "How long the server waits after the inactivity timeout before it aborts the attempt. Unless you change this setting, a running step is not aborted",
     ),
   ),
@@ -487,12 +487,8 @@ export const settings = {
 
   "retry.initialInterval": duration(retry.initialIntervalMs, "Delay before the first retry"),
   "retry.factor": {
-    type: "number",
-    unit: "count",
-    default: retry.factor,
-    min: 1,
+    ...count(retry.factor, "Factor by which the delay grows with each retry (exponential backoff)"),
     max: 100,
-    meaning: "Factor by which the delay grows with each retry (exponential backoff)",
   },
   "retry.maxInterval": orUnlimited(duration(retry.maxIntervalMs, "Maximum delay between attempts")),
   "retry.maxAttempts": orUnlimited(
@@ -513,29 +509,32 @@ export const settings = {
 
   "retention.journal": orUnlimited(
     duration(
-      fold.journalRetentionMs,
+      defaults.journalRetentionMs,
       "Retention period of a completed invocation and its journal. Unless it is set, failures are kept for seven days",
     ),
   ),
   "retention.idempotency": orUnlimited(
-    duration(fold.idempotencyRetentionMs, "Retention period of the result of a call with an idempotency key"),
+    duration(
+      defaults.idempotencyRetentionMs,
+      "Retention period of the result of a call with an idempotency key",
+    ),
   ),
   "retention.workflow": orUnlimited(
     duration(
-      fold.workflowRetentionMs,
+      defaults.workflowRetentionMs,
       "Retention period of a workflow's result, state and promises. Also applies to promises that are settled before the workflow starts",
     ),
   ),
   "retention.streams": orUnlimited(
     duration(
-      fold.streamRetentionMs,
+      defaults.streamRetentionMs,
       "Retention period of a stream's items, unless a writer sets its own",
       STREAM_RETENTION_MS_MIN,
     ),
   ),
   "retention.events": orUnlimited(
     duration(
-      fold.eventRetentionMs,
+      defaults.eventRetentionMs,
       "Period in which a later wait can receive an event, and in which an event with the same ID is a duplicate",
       1_000,
     ),
@@ -554,29 +553,29 @@ export const settings = {
 
   "limits.journalEntriesMax": orUnlimited(
     count(
-      fold.journalEntriesMax,
+      defaults.journalEntriesMax,
       "Maximum number of entries in a journal. An invocation that exceeds it is paused",
       "journal-too-long",
     ),
   ),
   "limits.journalBytesMax": orUnlimited(
-    bytes(fold.journalBytesMax, "Maximum size of a journal", "journal-too-long"),
+    bytes(defaults.journalBytesMax, "Maximum size of a journal", "journal-too-long"),
   ),
   "limits.stateValueBytesMax": orUnlimited(
-    bytes(fold.stateValueBytesMax, "Maximum size of a state value", "message-too-large"),
+    bytes(defaults.stateValueBytesMax, "Maximum size of a state value", "message-too-large"),
   ),
   "limits.stateBytesMax": orUnlimited(
-    bytes(fold.stateBytesMax, "Maximum total size of the state of one key", "message-too-large"),
+    bytes(defaults.stateBytesMax, "Maximum total size of the state of one key", "message-too-large"),
   ),
   "limits.streamBytesMax": {
     ...bytes(
-      fold.streamBytesMax,
+      defaults.streamBytesMax,
       "Size above which a stream's oldest items are removed, unless a writer sets its own",
     ),
     max: STREAM_BYTES_MAX,
   },
   "limits.inboxMax": orUnlimited(
-    count(fold.inboxMax, "Maximum number of invocations that wait for one object key", "overloaded"),
+    count(defaults.inboxMax, "Maximum number of invocations that wait for one object key", "overloaded"),
   ),
 } as const satisfies Record<string, Setting>;
 

@@ -3,6 +3,8 @@
 import { HoldfastError, describeError } from "@holdfast/protocol";
 import type { EntryStore, InspectLogs } from "@holdfast/storage/shared";
 
+import { configError } from "../../base/index.ts";
+
 type Backend = {
   /** The URL schemes that select this backend. */
   readonly schemes: readonly string[];
@@ -12,7 +14,7 @@ type Backend = {
   readonly open: (address: string, suffix: string, inspect?: InspectLogs) => Promise<EntryStore>;
 };
 
-const SYSTEMS: readonly Backend[] = [
+const BACKENDS: readonly Backend[] = [
   {
     schemes: ["postgres:", "postgresql:"],
     name: "PostgreSQL",
@@ -100,9 +102,9 @@ export function backendErrorHint(error: unknown): string {
 }
 
 /** Awaits a backend request during startup and converts any failure to a `LogUnreachableError`. */
-export async function awaitBackend<Answer>(asking: Promise<Answer>): Promise<Answer> {
+export async function awaitBackend<Result>(request: Promise<Result>): Promise<Result> {
   try {
-    return await asking;
+    return await request;
   } catch (error) {
     const reason = describeError(error);
     throw new LogUnreachableError(`The shared log did not respond: ${reason}`, { cause: error });
@@ -144,36 +146,39 @@ export async function openEntryStore(
   { mustExist = false }: { readonly mustExist?: boolean } = {},
 ): Promise<EntryStore> {
   const scheme = /^\s*([a-z]+:)\/\//i.exec(address)?.[1]?.toLowerCase() ?? "";
-  const system = SYSTEMS.find(({ schemes }) => schemes.includes(scheme));
-  if (system === undefined) {
-    const known = SYSTEMS.map(({ schemes }) => `${schemes[0]}//`);
-    throw invalid(
+  const backend = BACKENDS.find(({ schemes }) => schemes.includes(scheme));
+  if (backend === undefined) {
+    const known = BACKENDS.map(({ schemes }) => `${schemes[0]}//`);
+    throw configError(
       `log.url must start with ${known.slice(0, -1).join(", ")} or ${known.at(-1)}`,
       "See docs/operations/high-availability.md for examples.",
     );
   }
   try {
     if (mustExist)
-      return await system.open(address, partition === undefined ? "" : `_p${partition}`, (suffixes) => {
+      return await backend.open(address, partition === undefined ? "" : `_p${partition}`, (suffixes) => {
         const name = partition === undefined ? "shared log" : `log of partition ${partition}`;
-        if (!suffixes.includes("")) throw invalid(`No ${name} exists at this address`, "Check log.url.");
+        if (!suffixes.includes("")) throw configError(`No ${name} exists at this address`, "Check log.url.");
       });
     return await (partition === undefined
-      ? openMainLog((inspect) => system.open(address, "", inspect))
-      : system.open(address, `_p${partition}`));
+      ? openMainLog((inspect) => backend.open(address, "", inspect))
+      : backend.open(address, `_p${partition}`));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND")
-      throw invalid(`The driver for ${system.name} is not installed`, `Run: npm install ${system.packages}`);
+      throw configError(
+        `The driver for ${backend.name} is not installed`,
+        `Run: npm install ${backend.packages}`,
+      );
     if (error instanceof HoldfastError || error instanceof LogUnreachableError) throw error;
     const reason = describeError(error);
     const { name, hint = "" } = error as NodeJS.ErrnoException & { readonly hint?: string };
-    const message = `The shared log in ${system.name} cannot be opened: ${reason}`;
-    if (name === SETUP) throw invalid(message, hint);
+    const message = `The shared log in ${backend.name} cannot be opened: ${reason}`;
+    if (name === SETUP) throw configError(message, hint);
     if (isUnreachable(error))
-      throw new LogUnreachableError(`The shared log in ${system.name} is unreachable: ${reason}`, {
+      throw new LogUnreachableError(`The shared log in ${backend.name} is unreachable: ${reason}`, {
         cause: error,
       });
-    throw invalid(message, backendErrorHint(error));
+    throw configError(message, backendErrorHint(error));
   }
 }
 
@@ -186,7 +191,7 @@ export async function openMainLog(open: (inspect: InspectLogs) => Promise<EntryS
   const entries = await open((suffixes) => {
     const suffix = suffixes.toSorted().find((each) => /^_p\d+$/.test(each));
     if (suffix === undefined) return;
-    orphaned = invalid(
+    orphaned = configError(
       `The shared log of partition ${suffix.slice(2)} exists, but the main log at this address is missing`,
       `${RESTORE_HINT} To start without the old data, use a different schema, prefix or name in the address.`,
     );
@@ -204,8 +209,4 @@ export async function openMainLog(open: (inspect: InspectLogs) => Promise<EntryS
 /** The range of a purged stream still contains the position of its only entry, so that entry must be read. */
 async function hasNoEntry(entries: EntryStore): Promise<boolean> {
   return (await entries.range()).last <= 1 && (await entries.read(1)).length === 0;
-}
-
-function invalid(message: string, hint: string): HoldfastError {
-  return new HoldfastError("config-invalid", {}, { message, hint });
 }

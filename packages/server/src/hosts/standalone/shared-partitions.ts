@@ -14,7 +14,7 @@ import {
   LOG_USED_KEY,
 } from "@holdfast/storage/shared";
 
-import type { ServerLog } from "../../base/index.ts";
+import { configError, type ServerLog } from "../../base/index.ts";
 import { loadIdentityKey, identityKeyPath } from "../../runtime/index.ts";
 import type { LoadedConfig } from "./config.ts";
 import { requireSameLog } from "./member-directory.ts";
@@ -125,7 +125,7 @@ export async function requirePartitionLogs(
     const entries = opened.adopt(wrapBackendErrors(await open(url, partition)), (each) => each.close());
     const id = Buffer.from(idOf(await entries.agree(SECRET, randomBytes(32))));
     if (!id.equals(await base.agree(`log of partition ${partition}`, id)))
-      throw invalid(
+      throw configError(
         `The shared log of partition ${partition} is missing, or belongs to another installation`,
         `Its name in the backend contains _p${partition}. ${RESTORE_HINT}`,
       );
@@ -180,21 +180,20 @@ export async function requireMatchingMarker(
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
   if (layout.count !== count) throw partitionCountError(layout.count, count);
   if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(layout.pinned, pinned))
-    throw invalid(
+    throw configError(
       `The shared log has the pinned services [${layout.pinned.join(", ")}], but the settings specify [${pinned.join(", ")}]`,
       "Remove partitions.pinned.",
     );
   if (isCopy && (await entries.recall(COPY_COMPLETE_NAME)) === undefined)
-    throw invalid("The copy into this shared log is incomplete", "Wait for holdfast log copy, or repeat it.");
+    throw configError(
+      "The copy into this shared log is incomplete",
+      "Wait for holdfast log copy, or repeat it.",
+    );
 }
 
 export function partitionCountError(stored: number, requested: number): HoldfastError {
-  return invalid(
+  return configError(
     `The shared log has ${stored} ${stored === 1 ? "partition" : "partitions"}, but the settings specify ${requested}`,
     `Start the server with --partitions ${stored}. To add partitions, see docs/operations/partitions.md.`,
   );
-}
-
-function invalid(message: string, hint: string): HoldfastError {
-  return new HoldfastError("config-invalid", {}, { message, hint });
 }

@@ -16,6 +16,7 @@ import {
   type StoredLayout,
 } from "@holdfast/storage/data-directory";
 
+import { configError } from "../../base/index.ts";
 import type { LoadedConfig } from "./config.ts";
 
 /** Returns true if the settings or the data directory call for several partitions. */
@@ -65,5 +66,5 @@ function layoutMismatchError(
   advice = "To add partitions to existing data, run holdfast partitions grow.",
 ): HoldfastError {
   const message = `The data in ${data} has ${stored}, but the settings specify ${wanted}`;
-  return new HoldfastError("config-invalid", {}, { message, hint: `Remove the setting. ${advice}` });
+  return configError(message, `Remove the setting. ${advice}`);
 }

@@ -14,14 +14,14 @@ import type { TokenVerifier } from "./principal.ts";
  * How long a verified token is accepted without another verification, in ms. During this time, a token signed by a withdrawn
  * key can still be accepted.
  */
-const BELIEVED_MS = 60_000;
-const REMEMBERED_MAX = 10_000;
+const TRUSTED_MS = 60_000;
+const CACHED_MAX = 10_000;
 
 /** All times are wall-clock times, in ms. */
 type CachedToken = {
   readonly principal: string;
   /** The time until which the token needs no verification. */
-  readonly believedUntil: number;
+  readonly trustedUntil: number;
   readonly expiresAt: number;
 };
 
@@ -31,7 +31,7 @@ export class JwtVerifier implements TokenVerifier {
   readonly #now: () => number;
   readonly #onRejected: (reason: string) => void;
   /** The valid tokens by digest, least recently verified first. */
-  readonly #remembered = new Map<string, CachedToken>();
+  readonly #cache = new Map<string, CachedToken>();
   /** The signature checks in flight, by token digest. */
   readonly #checks = new Map<string, Promise<boolean>>();
 
@@ -43,12 +43,12 @@ export class JwtVerifier implements TokenVerifier {
   }
 
   known(token: string): string | undefined {
-    const seen = this.#remembered.get(digestOf(token));
-    return seen !== undefined && seen.believedUntil > this.#now() ? seen.principal : undefined;
+    const seen = this.#cache.get(digestOf(token));
+    return seen !== undefined && seen.trustedUntil > this.#now() ? seen.principal : undefined;
   }
 
   wasValid(token: string): boolean {
-    const seen = this.#remembered.get(digestOf(token));
+    const seen = this.#cache.get(digestOf(token));
     return seen !== undefined && seen.expiresAt > this.#now();
   }
 
@@ -60,7 +60,7 @@ export class JwtVerifier implements TokenVerifier {
       return undefined;
     });
     // Delete the entry before adding it again, so that it moves to the end.
-    this.#remembered.delete(digest);
+    this.#cache.delete(digest);
     if (seen !== undefined) this.#cacheToken(digest, seen);
     return seen?.principal;
   }
@@ -73,8 +73,8 @@ export class JwtVerifier implements TokenVerifier {
         "the signature does not match any key at ingress.jwt.jwksUrl with the token's alg and kid",
       );
     const expiresAt = jwt.expiresAt + this.#rules.clockSkewMs;
-    const believedUntil = Math.min(expiresAt, this.#now() + BELIEVED_MS);
-    return { principal: jwt.principal, believedUntil, expiresAt };
+    const trustedUntil = Math.min(expiresAt, this.#now() + TRUSTED_MS);
+    return { principal: jwt.principal, trustedUntil, expiresAt };
   }
 
   /**
@@ -93,10 +93,10 @@ export class JwtVerifier implements TokenVerifier {
   }
 
   #cacheToken(digest: string, seen: CachedToken): void {
-    this.#remembered.set(digest, seen);
-    if (this.#remembered.size <= REMEMBERED_MAX) return;
-    const [oldest] = this.#remembered.keys();
-    if (oldest !== undefined) this.#remembered.delete(oldest);
+    this.#cache.set(digest, seen);
+    if (this.#cache.size <= CACHED_MAX) return;
+    const [oldest] = this.#cache.keys();
+    if (oldest !== undefined) this.#cache.delete(oldest);
   }
 }
 

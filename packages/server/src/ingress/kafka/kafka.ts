@@ -15,7 +15,7 @@ import {
   type SubscriptionUpdate,
 } from "@holdfast/protocol";
 
-import type { MetricSample } from "../../base/index.ts";
+import type { MetricSample, ServerProblem } from "../../base/index.ts";
 import { type EngineAccess, outcomeError } from "../../runtime/index.ts";
 import type { ConfiguredClusters } from "./configured-clusters.ts";
 import { handOverOffsets, previousGroup, takeOverOffsets } from "./offset-handover.ts";
@@ -68,7 +68,7 @@ export class Kafka {
   readonly #running = new Map<string, reports.RunningSubscription>();
   readonly #openedAt: number;
   /** The subscriptions that cannot run, because one of their documents is unreadable. */
-  #unreadable: reports.KafkaProblem[] = [];
+  #unreadable: ServerProblem[] = [];
   /** Changes run one after another, so that each is validated against the result of the previous one. */
   #changes: Promise<unknown> = Promise.resolve();
   #isClosed = false;
@@ -265,7 +265,7 @@ export class Kafka {
     });
   }
 
-  problems(): reports.KafkaProblem[] {
+  problems(): ServerProblem[] {
     const [{ tables }, now] = [this.#engine, this.#engine.now()];
     const problems = [...this.#unreadable];
     for (const running of this.#running.values())
@@ -446,7 +446,7 @@ function namesOf(properties: KafkaProperties): string {
 }
 
 /** Runs `read`, and adds a problem if a document is unreadable, so that one subscription does not affect the others. */
-function orUnreadable(problems: reports.KafkaProblem[], read: () => unknown): void {
+function orUnreadable(problems: ServerProblem[], read: () => unknown): void {
   try {
     read();
   } catch (error) {

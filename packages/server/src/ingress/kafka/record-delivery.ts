@@ -259,8 +259,7 @@ export class RecordDelivery {
     const { start } = this.#progress;
     const { since, ...rest } = start.get(this.#parts.engine.tables, START_DOCUMENT) ?? {};
     if (since === undefined) return;
-    const rejection = await this.#propose(KEEP, [start.change(START_DOCUMENT, rest)], signal);
-    if (rejection !== undefined) throw rejection;
+    await this.moveTo([], signal, [start.change(START_DOCUMENT, rest)]);
     await this.flush();
   }
 

@@ -4,14 +4,13 @@ import type { Tables } from "@holdfast/engine";
 import {
   formatDuration,
   HOUR,
-  type HealthInfo,
   type KafkaClusterInfo,
   type RecordFailure,
   type SubscriptionDetail,
   type SubscriptionInfo,
 } from "@holdfast/protocol";
 
-import { type MetricSample, sample, toIso } from "../../base/index.ts";
+import { type MetricSample, sample, type ServerProblem, toIso } from "../../base/index.ts";
 import { redactProperties, propertyWarnings } from "./properties.ts";
 import type { SubscriptionStall } from "./record-delivery.ts";
 import {
@@ -110,20 +109,18 @@ export function subscriptionDetail(tables: Tables, running: RunningSubscription)
   return { ...subscriptionInfo(tables, running), partitions, failures };
 }
 
-export type KafkaProblem = HealthInfo["problems"][number];
-
 export function subscriptionProblems(
   tables: Tables,
   { id, subscription, reader }: RunningSubscription,
   now: number,
-): KafkaProblem[] {
+): ServerProblem[] {
   const name = `Subscription ${id} (${sourceUri(subscription)})`;
   const isLong = (stall: SubscriptionStall | undefined): stall is SubscriptionStall =>
     stall !== undefined && (stall.observedAt ?? now) - stall.since >= REPORTED_AFTER_MS[stall.status];
   // The brief waits of busy partitions must not hide a partition that has stopped.
   const stall = reader.stalls.find(isLong);
   const { commitStall } = reader;
-  const problems: KafkaProblem[] = [];
+  const problems: ServerProblem[] = [];
   if (stall !== undefined) {
     const unread = stall.isPartial === true ? "some of its partitions" : "records";
     const message = `${name} has not read ${unread} for ${formatDuration(now - stall.since, 1)}: ${stall.message}. It resumes automatically once this is resolved`;

@@ -92,16 +92,11 @@ type Skipped = {
 export type StoredFailure = RecordFailure & { readonly number: number };
 
 const { string, number, boolean, array, object, optional, record } = shape;
+const OFFSETS = { topicId: string, offsets: array(string) };
 const START_SHAPE = object<SubscriptionStart>({
   since: optional(number),
-  final: optional(
-    object<NonNullable<SubscriptionStart["final"]>>({
-      topicId: string,
-      offsets: array(string),
-      isCommitted: boolean,
-    }),
-  ),
-  origin: optional(object<TopicOffsets>({ topicId: string, offsets: array(string) })),
+  final: optional(object<NonNullable<SubscriptionStart["final"]>>({ ...OFFSETS, isCommitted: boolean })),
+  origin: optional(object<TopicOffsets>(OFFSETS)),
 });
 const POSITION = object<Position>({ topicId: string, next: string });
 const SKIPPED = object<Skipped>({ topicId: string, count: number, firstOffset: string, lastOffset: string });

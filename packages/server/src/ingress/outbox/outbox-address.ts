@@ -2,6 +2,8 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
+import { configError } from "../../base/index.ts";
+
 export type SqlDialect = "postgres" | "mysql" | "sqlite";
 
 export type OutboxAddress = {
@@ -42,5 +44,5 @@ export function invalidOutbox(
   message: string,
   hint = "See docs/guides/outbox.md for examples.",
 ): HoldfastError {
-  return new HoldfastError("config-invalid", {}, { message, hint });
+  return configError(message, hint);
 }

@@ -9,7 +9,10 @@ export const CANCELS_PER_SLICE = 32;
 
 type Candidates = { readonly key: string; readonly ids: readonly string[] };
 
-export const CANCEL_WRITERS: Procedure<Candidates, number> = { name: "cancel-stream-writers" };
+export const CANCEL_WRITERS: Procedure<Candidates, number> = {
+  name: "cancel-stream-writers",
+  run: cancelLocalWriters,
+};
 
 /**
  * Cancels the in-flight writers of a stream, or only the `requested` one, and returns their number.
@@ -43,7 +46,7 @@ export async function cancelWriters(
 }
 
 /** Cancels those invocations of this partition that are in flight and have written to the stream. */
-export function cancelLocalWriters(engine: EngineAccess, { key, ids }: Candidates): Promise<number> {
+function cancelLocalWriters(engine: EngineAccess, { key, ids }: Candidates): Promise<number> {
   return cancelAll(engine, ids, (id) => {
     const row = engine.tables.invocations.get(id);
     return row?.result === undefined && writtenStream(row, key) !== undefined;

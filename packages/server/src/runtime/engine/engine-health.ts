@@ -8,7 +8,7 @@ import type { EngineHealth } from "./engine-access.ts";
 export function engineHealth(
   processor: PartitionProcessor,
   invoker: Invoker,
-  transports: ReadonlyMap<string, { readonly wire: Transport }>,
+  transports: ReadonlyMap<string, { readonly transport: Transport }>,
 ): EngineHealth {
   const { failure, isFull, isSlow, logTrouble, checkpointFailure } = processor;
   const rejection = processor.refusalOf();
@@ -18,10 +18,10 @@ export function engineHealth(
       : `The shared log is not accepting writes (${logTrouble})`;
   const unreachable: string[] = [];
   const deploymentRefusals = new Map<string, string>();
-  for (const [id, { wire }] of transports) {
-    if (wire.isReachable) continue;
+  for (const [id, { transport }] of transports) {
+    if (transport.isReachable) continue;
     unreachable.push(id);
-    if (wire.refusal !== undefined) deploymentRefusals.set(id, wire.refusal);
+    if (transport.refusal !== undefined) deploymentRefusals.set(id, transport.refusal);
   }
   const problem = isFull
     ? "The disk or the shared log is full, or the process has too many open files: new work is rejected"

@@ -11,6 +11,7 @@ import {
 } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
+import { configError } from "../../base/index.ts";
 import type { InvocationIds } from "../processor/invocation-ids.ts";
 import { PartitionLinks } from "../processor/partition-links.ts";
 import type { PartitionProcessor } from "../processor/processor.ts";
@@ -28,7 +29,7 @@ export function requirePlacement({ partitions, meta }: Tables, requested: Placem
   const message = `The data ${what}, which does not match the layout that this server was started with`;
   const hint =
     "Start the server on the directory that contains all partitions, with their original settings.";
-  throw new HoldfastError("config-invalid", {}, { message, hint });
+  throw configError(message, hint);
 }
 
 /** Records the placement of a new partition, and creates the links. Call it before any other record is proposed. */

@@ -68,7 +68,7 @@ import {
   measureSchedules,
   measureWaiting,
 } from "./engine-metrics.ts";
-import type { EngineEnvironment, EngineOptions } from "./engine-options.ts";
+import type { EngineOptions } from "./engine-options.ts";
 import { openLinks, requirePlacement, warnOfHeldSteps, whenConfigured } from "./engine-partitions.ts";
 import { createRetention, localDiskSpace, measureUsage } from "./engine-retention.ts";
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
@@ -84,8 +84,7 @@ import { TimeSlicer } from "./time-slicer.ts";
  */
 const SHARED_HAND_OVER_MS = 500;
 
-export { RETENTION_INTERVAL_MS } from "./engine-retention.ts";
-export { defaultEngineLimits, type EngineLimits, type EngineOptions, type EngineEnvironment };
+export { defaultEngineLimits, type EngineLimits, type EngineOptions };
 
 export class Engine implements EngineAccess {
   readonly store: CheckpointStore;
@@ -110,7 +109,7 @@ export class Engine implements EngineAccess {
   /** Signs requests to endpoints that use Restate's SDKs. It uses the same key as `#signer`. */
   readonly #restateSigner: IdentitySigner | undefined;
   /** The transports by deployment ID, created on first use. */
-  readonly #transports = new Map<string, { readonly address: string; readonly wire: Transport }>();
+  readonly #transports = new Map<string, { readonly address: string; readonly transport: Transport }>();
   /** Set once the engine has started, if it is one partition of several. */
   links: PartitionLinks | undefined;
   partitions: PartitionCalls | undefined;
@@ -150,8 +149,8 @@ export class Engine implements EngineAccess {
       transportFor,
       eventBarrier: () => this.links?.barrier,
       onDeploymentsChanged: () => this.#dropStaleTransports(),
-      sendOnWires: () => {
-        for (const { wire } of this.#transports.values()) wire.send();
+      flushTransports: () => {
+        for (const { transport } of this.#transports.values()) transport.send();
       },
       tracer: this.#tracer,
       hadOtherCode: options.hadOtherCode,
@@ -303,14 +302,14 @@ export class Engine implements EngineAccess {
   ): void {
     if (!this.#prepare(body)) throw pauseRejection();
     const tracer = this.#tracer;
-    const told =
+    const onOutcome =
       tracer === undefined
         ? done
         : (outcome: ApplyOutcome): void => {
             tracer.proposed(body, outcome);
             done(outcome);
           };
-    this.#processor.submitFromOutside(body, told, urgency, documents);
+    this.#processor.submitFromOutside(body, onOutcome, urgency, documents);
   }
 
   whenDurable(notify: () => void, reject: (error: HoldfastError) => void): void {
@@ -350,9 +349,9 @@ export class Engine implements EngineAccess {
     const input = this.#options.outside?.discover;
     if (input !== undefined) return input(url, headers, options);
     const restateVersionMax = this.#options.settings?.restateVersionMax;
-    const asked = restateVersionMax === undefined ? options : { restateVersionMax, ...options };
+    const resolved = restateVersionMax === undefined ? options : { restateVersionMax, ...options };
     const sign = (): Readonly<Record<string, string>> => this.#signDiscovery(url, headers);
-    const found = discover(url, headers, this.#addresses, { sign, ...asked });
+    const found = discover(url, headers, this.#addresses, { sign, ...resolved });
     return found.then((manifest) => this.#withValidSchedules(url, manifest));
   }
 
@@ -447,9 +446,9 @@ export class Engine implements EngineAccess {
    * Probes the unreachable deployments that have in-flight invocations. The next attempt may be days away, so without a
    * probe the engine would not notice until then that a deployment has recovered.
    */
-  lookForHandlers(): void {
-    for (const [id, { wire }] of this.#transports)
-      if (!wire.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) wire.rescan?.();
+  probeDeployments(): void {
+    for (const [id, { transport }] of this.#transports)
+      if (!transport.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) transport.rescan?.();
   }
 
   /** The clock that `now` and the engine's timers use. */
@@ -467,7 +466,7 @@ export class Engine implements EngineAccess {
     const { deploymentsUnreachable } = this.health();
     const { filePath } = store;
     let connections = 0;
-    for (const { wire } of this.#transports.values()) connections += wire.connectionCount ?? 0;
+    for (const { transport } of this.#transports.values()) connections += transport.connectionCount ?? 0;
     return [
       ...meters.measure(),
       ...(await measureWaiting({ tables, store, meters }, clock, this.#invoker.waitingCount)),
@@ -502,7 +501,7 @@ export class Engine implements EngineAccess {
 
   #transportFor(deployment: string): Transport | NoTransport {
     const known = this.#transports.get(deployment);
-    if (known !== undefined) return known.wire;
+    if (known !== undefined) return known.transport;
     const row = this.tables.deployments.get(deployment);
     if (row === undefined)
       return {
@@ -514,7 +513,7 @@ export class Engine implements EngineAccess {
       const reason = `Deployment ${deployment} belongs to an application that embeds the engine, and that application is not running. Start it again, or resume the invocation on another deployment`;
       return { isGone: false, reason };
     }
-    this.#transports.set(deployment, { address: addressOf(row), wire: transport });
+    this.#transports.set(deployment, { address: addressOf(row), transport });
     return transport;
   }
 
@@ -544,10 +543,10 @@ export class Engine implements EngineAccess {
   }
 
   #dropStaleTransports(): void {
-    for (const [id, { address, wire }] of this.#transports) {
+    for (const [id, { address, transport }] of this.#transports) {
       const row = this.tables.deployments.get(id);
       if (row !== undefined && addressOf(row) === address) continue;
-      wire.close();
+      transport.close();
       this.#transports.delete(id);
     }
   }
@@ -563,9 +562,7 @@ export class Engine implements EngineAccess {
       await this.drain(drainMs);
     if (this.links !== undefined) warnOfHeldSteps(this.#invoker.idsWithUnrecordedSteps(), onWarning);
     this.links?.close();
-    this.#gate?.close();
-    this.#invoker.close();
-    for (const { wire } of this.#transports.values()) wire.close();
+    this.#endAttempts();
     await this.#processor.close();
   }
 
@@ -582,10 +579,14 @@ export class Engine implements EngineAccess {
   /** Stops immediately, as if the process had crashed. Recovery tests use this to simulate a crash. */
   abandon(): void {
     for (const part of [this.links, this.#retention, this.bodies, this.verifications]) part?.close();
+    this.#endAttempts();
+    this.#processor.abandon();
+  }
+
+  #endAttempts(): void {
     this.#gate?.close();
     this.#invoker.close();
-    for (const { wire } of this.#transports.values()) wire.close();
-    this.#processor.abandon();
+    for (const { transport } of this.#transports.values()) transport.close();
   }
 }
 

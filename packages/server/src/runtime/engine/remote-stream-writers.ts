@@ -30,10 +30,13 @@ type WriterEnd = {
   readonly sent: number;
 };
 
-export const DESCRIBE_WRITER: Procedure<Writer, WriterState> = { name: "describe-stream-writer" };
-export const AWAIT_WRITER: Procedure<Writer, WriterEnd> = { name: "await-stream-writer" };
+export const DESCRIBE_WRITER: Procedure<Writer, WriterState> = {
+  name: "describe-stream-writer",
+  run: describeWriter,
+};
+export const AWAIT_WRITER: Procedure<Writer, WriterEnd> = { name: "await-stream-writer", run: awaitWriter };
 
-export async function describeWriter(engine: EngineAccess, { id, key }: Writer): Promise<WriterState> {
+async function describeWriter(engine: EngineAccess, { id, key }: Writer): Promise<WriterState> {
   const read = (): WriterState => {
     const row = engine.tables.invocations.get(id);
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
@@ -53,7 +56,7 @@ export async function describeWriter(engine: EngineAccess, { id, key }: Writer):
 }
 
 /** Waits for the outcome of an invocation that has not written. Without retention, its completion also removes its row. */
-export async function awaitWriter(engine: EngineAccess, { id, key }: Writer): Promise<WriterEnd> {
+async function awaitWriter(engine: EngineAccess, { id, key }: Writer): Promise<WriterEnd> {
   const { tables } = engine;
   const known = tables.invocations.get(id);
   let result = known?.result;

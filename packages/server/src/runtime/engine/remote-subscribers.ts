@@ -17,6 +17,7 @@ type SubscriberQuery = { readonly last: number; readonly subscribers: readonly S
 
 export const FIND_SUBSCRIBERS: Procedure<SubscriberQuery, Array<string | undefined>> = {
   name: "find-subscribers",
+  run: findSubscribers,
 };
 
 /** Waits until this partition has applied a message of the coordinator, or until a timeout. */
@@ -27,7 +28,7 @@ async function awaitCoordinator(engine: EngineAccess, last: number): Promise<voi
 }
 
 /** Returns the ID of each subscriber's invocation, or undefined if it has not been created. */
-export async function findSubscribers(
+async function findSubscribers(
   engine: EngineAccess,
   { last, subscribers }: SubscriberQuery,
 ): Promise<Array<string | undefined>> {
@@ -83,9 +84,9 @@ export async function confirmSubscribers(
 }
 
 /** During a rolling upgrade, an older coordinator asks whether this partition has durably applied the message with this number. */
-export const CONFIRM_RECEIPT: Procedure<number, boolean> = { name: "confirm-receipt" };
+export const CONFIRM_RECEIPT: Procedure<number, boolean> = { name: "confirm-receipt", run: confirmReceipt };
 
-export async function confirmReceipt(engine: EngineAccess, last: number): Promise<boolean> {
+async function confirmReceipt(engine: EngineAccess, last: number): Promise<boolean> {
   await awaitCoordinator(engine, last);
   const { received } = engine.tables.partitions.link(COORDINATOR);
   await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));

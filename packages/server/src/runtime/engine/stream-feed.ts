@@ -20,6 +20,7 @@ import {
   type StreamOutcome,
 } from "@holdfast/protocol";
 
+import { invalidRequest } from "../../base/index.ts";
 import type { EngineAccess } from "./engine-access.ts";
 import {
   findRemoteWriter,
@@ -227,9 +228,7 @@ export class StreamFeed {
   #resume(after: string, stream: Readonly<StreamRow> | undefined): void {
     const [, createdAt, offset] = POSITION.exec(after) ?? [];
     if (createdAt === undefined || offset === undefined)
-      throw new HoldfastError("request-invalid", {
-        reason: "the position to resume from is not the ID of a stream event",
-      });
+      throw invalidRequest("the position to resume from is not the ID of a stream event");
     if (stream?.createdAt !== Number.parseInt(createdAt, 36)) throw this.#trimmed();
     this.#offset = Math.max(this.#offset, Number(offset));
     if (this.#offset < firstOffset(stream) || this.#offset > stream.next) throw this.#trimmed();

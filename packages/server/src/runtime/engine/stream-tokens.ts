@@ -19,6 +19,7 @@ import {
   type StreamTokenResponse,
 } from "@holdfast/protocol";
 
+import { invalidRequest } from "../../base/index.ts";
 import { documentText } from "./documents.ts";
 import type { EngineAccess } from "./engine-access.ts";
 
@@ -58,12 +59,12 @@ export async function createStreamToken(
   const { expiresIn, cancel, invocationId } = options;
   const ms = parseDuration(durationOption(expiresIn ?? LIFETIME_MS));
   if (ms === undefined || !(ms > 0 && ms <= LIFETIME_MS_MAX)) {
-    const reason =
-      'the lifetime of a stream token must be a positive duration of at most 24 hours, such as "15m"';
-    throw new HoldfastError("request-invalid", { reason });
+    throw invalidRequest(
+      'the lifetime of a stream token must be a positive duration of at most 24 hours, such as "15m"',
+    );
   }
   if (invocationId !== undefined && !INVOCATION_ID.test(invocationId))
-    throw new HoldfastError("request-invalid", { reason: "the invocation of a stream token must be an ID" });
+    throw invalidRequest("the invocation of a stream token must be an ID");
   const secret = await durableSecret(engine);
   const expiresAt = Math.ceil(engine.now() + ms);
   const claims = `${STREAM_TOKEN_PREFIX}${expiresAt}.${cancel === true ? "cancel" : "read"}.${invocationId ?? ""}`;

@@ -22,9 +22,9 @@ export class TimeSlicer {
   /** The background tasks that are waiting for a slice, in order. */
   readonly #waiting: Array<() => void> = [];
   /** True while the next slice is scheduled but has not started. */
-  #isCalled = false;
+  #isScheduled = false;
   #isInSlice = false;
-  #begun = 0;
+  #startedAt = 0;
   /** True if the task that has the current slice is urgent. */
   #isUrgent = false;
   /** The value of `progress` when the last slice started. */
@@ -43,7 +43,7 @@ export class TimeSlicer {
   pause(priority?: "urgent"): Promise<void> | undefined {
     const { clock } = this.#options;
     if (this.#isInSlice) {
-      if (clock.elapsed() - this.#begun < SLICE_MS) return undefined;
+      if (clock.elapsed() - this.#startedAt < SLICE_MS) return undefined;
       this.#endSlice();
     }
     return new Promise((resolve) => {
@@ -51,20 +51,20 @@ export class TimeSlicer {
         this.#isUrgent = priority === "urgent";
         resolve();
       });
-      this.#callNext();
+      this.#scheduleNext();
     });
   }
 
   #endSlice(): void {
     const now = this.#options.clock.elapsed();
     this.#isInSlice = false;
-    this.#callsUntil = this.#isUrgent ? now : now + CALLS_SHARE * (now - this.#begun);
+    this.#callsUntil = this.#isUrgent ? now : now + CALLS_SHARE * (now - this.#startedAt);
   }
 
   /** Schedules the next slice for a later tick, once the time reserved for calls has passed. */
-  #callNext(): void {
-    if (this.#isCalled || this.#waiting.length === 0) return;
-    this.#isCalled = true;
+  #scheduleNext(): void {
+    if (this.#isScheduled || this.#waiting.length === 0) return;
+    this.#isScheduled = true;
     const { clock, progress } = this.#options;
     clock.soon(() => {
       const left = this.#callsUntil - clock.elapsed();
@@ -75,16 +75,16 @@ export class TimeSlicer {
 
   #beginSlice(): void {
     const { clock, progress } = this.#options;
-    this.#isCalled = false;
+    this.#isScheduled = false;
     this.#isInSlice = true;
-    this.#begun = clock.elapsed();
+    this.#startedAt = clock.elapsed();
     this.#progress = progress();
     this.#waiting.shift()?.();
     // A task does not signal when it finishes, so end its slice here. This accounts for the time spent after its last call
     // to `pause`.
     clock.soon(() => {
       if (this.#isInSlice) this.#endSlice();
-      this.#callNext();
+      this.#scheduleNext();
     });
   }
 }

@@ -91,7 +91,7 @@ export class AttemptSession {
   readonly usesRestateSdk: boolean;
   /** For Restate's SDKs, the completion IDs of the steps that have no result yet. */
   readonly #openSteps: Set<number> | undefined;
-  /** See `Wire.handsOver`. */
+  /** See `Transport.handsOver`. */
   handsOver = false;
   /** True if the attempt's Start message marked it as metered. */
   isMetered = false;
@@ -99,7 +99,7 @@ export class AttemptSession {
   isStrict = false;
   /** The span of this attempt, if tracing is enabled. */
   span: AttemptSpan | undefined;
-  readonly #timeouts: AttemptTimeouts;
+  readonly timeouts: AttemptTimeouts;
   /** The limits that this attempt counts against. */
   capacities: readonly AttemptCapacity[] = [];
   /** The latest early suspension request since the last message. It has no effect on the timeouts. */
@@ -129,7 +129,7 @@ export class AttemptSession {
       this.#openSteps = new Set([...row.open].flatMap(([id, { kind }]) => (kind === "run" ? [id] : [])));
     this.begun = now;
     this.meter = meter;
-    this.#timeouts = timeouts;
+    this.timeouts = timeouts;
     this.#lastActivity = now;
   }
 
@@ -251,7 +251,7 @@ export class AttemptSession {
     if (this.hasPending) this.#lastPendingAt = now;
     if (this.#suspendRequestedAt === undefined) {
       const silentMs = this.silentMs(now);
-      const { inactivityTimeoutMs, abortTimeoutMs } = this.#timeouts;
+      const { inactivityTimeoutMs, abortTimeoutMs } = this.timeouts;
       const isInactive = silentMs >= inactivityTimeoutMs;
       if (!isInactive && (silentMs < timeoutMs || this.#isAskedForSlot)) return "none";
       // The handler cannot suspend before its step ends, so postponing the request costs nothing.
@@ -262,11 +262,7 @@ export class AttemptSession {
       return "request-suspend";
     }
     const since = Math.max(this.#suspendRequestedAt, this.#lastActivity, this.#lastPendingAt);
-    return now - since < this.#timeouts.abortTimeoutMs ? "none" : "abort";
-  }
-
-  get timeouts(): AttemptTimeouts {
-    return this.#timeouts;
+    return now - since < this.timeouts.abortTimeoutMs ? "none" : "abort";
   }
 }
 

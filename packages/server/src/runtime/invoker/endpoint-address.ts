@@ -82,12 +82,8 @@ export class EndpointAddresses {
   };
 }
 
-function resolveBySystem(
-  name: string,
-  done: (error: Error | null, addresses: readonly LookupAddress[]) => void,
-): void {
+const resolveBySystem: ResolveHost = (name, done) =>
   systemLookup(name, { all: true }, (error, addresses) => done(error, error === null ? addresses : []));
-}
 
 function denied(host: string, reason: string): HoldfastError {
   return new HoldfastError("deployment-address-denied", { host: host.slice(0, 200), reason });

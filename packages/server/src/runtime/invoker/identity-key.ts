@@ -7,6 +7,8 @@ import { dirname, join } from "node:path";
 import { HoldfastError } from "@holdfast/protocol";
 import { NodeDisk } from "@holdfast/storage/internals";
 
+import { configError } from "../../base/index.ts";
+
 const FILE_NAME = "identity.pem";
 const FILE_MODE = 0o600;
 const GROUP_AND_OTHERS = 0o077;
@@ -80,9 +82,5 @@ function makeKey(path: string): void {
 }
 
 function invalidKeyError(path: string, reason: string, hint: string): HoldfastError {
-  return new HoldfastError(
-    "config-invalid",
-    {},
-    { message: `Cannot use the key file ${path}: ${reason}`, hint },
-  );
+  return configError(`Cannot use the key file ${path}: ${reason}`, hint);
 }

@@ -59,14 +59,13 @@ import { DigestingListener } from "./digesting-listener.ts";
 import { AttemptCapacity } from "./early-suspension.ts";
 import { toEngineTime } from "./engine-time.ts";
 import { logFailure, logHandlerFailure } from "./failure-reports.ts";
-import { idleAttemptIds } from "./idle-attempts.ts";
 import { replaceVerdict, waitIfIncompatible, type WasCodeReplaced } from "./incompatible-code.ts";
 import { JournalBudget } from "./journal-budget.ts";
 import { KeyCooldowns } from "./key-cooldowns.ts";
 import { SessionOpener } from "./session-opener.ts";
 import { TickQueue } from "./tick-queue.ts";
 import type { NoTransport, Session, SessionListener, Transport } from "./transport.ts";
-import { WaitQueries } from "./wait-queries.ts";
+import { idleAttemptIds, WaitQueries } from "./wait-queries.ts";
 
 // Waits for a moment at which a leader can hand over without interrupting a step.
 
@@ -101,8 +100,6 @@ async function waitForSteps(
   return false;
 }
 
-// The dependencies and limits of the invoker.
-
 type InvokerOptions = {
   readonly clock: EngineClock;
   readonly tables: Tables;
@@ -127,7 +124,7 @@ type InvokerOptions = {
   readonly eventBarrier?: () => EventBarrier | undefined;
   readonly onDeploymentsChanged: () => void;
   /** Flushes the buffered messages of every transport. */
-  readonly sendOnWires: () => void;
+  readonly flushTransports: () => void;
   /** Undefined if tracing is off. */
   readonly tracer: InvocationTracer | undefined;
   /** Undefined if failures are not logged. */
@@ -522,7 +519,7 @@ export class Invoker implements AttemptEffects {
   }
 
   send(): void {
-    this.#options.sendOnWires();
+    this.#options.flushTransports();
   }
 
   #abort(id: string, number: number, reason: string): void {

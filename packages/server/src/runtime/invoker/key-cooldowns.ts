@@ -10,17 +10,17 @@ import { toObjectKey, type HandlerTarget } from "@holdfast/engine";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 
-const REST_MS = 1_000;
+const COOLDOWN_MS = 1_000;
 
 export class KeyCooldowns {
   readonly #clock: EngineClock;
-  readonly #onRested: () => void;
+  readonly #onEnded: () => void;
   /** The function that cancels each key's timer. */
   readonly #timers = new Map<string, () => void>();
 
-  constructor(clock: EngineClock, onRested: () => void) {
+  constructor(clock: EngineClock, onEnded: () => void) {
     this.#clock = clock;
-    this.#onRested = onRested;
+    this.#onEnded = onEnded;
   }
 
   get isEmpty(): boolean {
@@ -33,9 +33,9 @@ export class KeyCooldowns {
     this.#timers.get(key)?.();
     const end = (): void => {
       this.#timers.delete(key);
-      this.#onRested();
+      this.#onEnded();
     };
-    this.#timers.set(key, this.#clock.after(REST_MS, end));
+    this.#timers.set(key, this.#clock.after(COOLDOWN_MS, end));
   }
 
   has(target: HandlerTarget): boolean {

@@ -19,7 +19,7 @@ export function journalCost(entries: number, bytes: number): number {
 export type JournalSource = {
   /** The number of entries with which the attempt starts. */
   readonly length: number;
-  /** See `Wire.streamsJournal`. */
+  /** See `Transport.streamsJournal`. */
   readonly isStreamed: boolean;
   /** Returns at least one entry from `index` on, or undefined if a record has ended the attempt. */
   readonly read: (index: number) => readonly JournalEntry[] | undefined;

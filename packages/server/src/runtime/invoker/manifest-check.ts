@@ -2,26 +2,27 @@
 
 import {
   BATCH_SIZE_MAX,
-  HANDLER_DURATIONS,
+  type EndpointManifest,
   EVENT_NAME_PATTERN,
   FLAG_OPTIONS,
   FORMER_NAMES_MAX,
+  HANDLER_DURATIONS,
   HANDLER_NAME_PATTERN,
-  HEADER_NAME_PATTERN,
-  isSafeContentType,
-  HoldfastError,
-  isReleaseName,
-  RELEASE_NAME_RULE,
-  isReservedName,
-  parseJsonPath,
-  SERVICE_NAME_PATTERN,
-  TAG_NAME_PATTERN,
-  TAGS_MAX,
-  type EndpointManifest,
   type HandlerKind,
   type HandlerManifest,
+  HEADER_NAME_PATTERN,
+  HoldfastError,
+  isJsonObject,
+  isReleaseName,
+  isReservedName,
+  isSafeContentType,
+  parseJsonPath,
+  RELEASE_NAME_RULE,
+  SERVICE_NAME_PATTERN,
   type ServiceKind,
   type ServiceManifest,
+  TAG_NAME_PATTERN,
+  TAGS_MAX,
 } from "@holdfast/protocol";
 
 import { declaredScheduleProblem } from "../schedules/schedule-check.ts";
@@ -42,10 +43,6 @@ const HANDLER_KINDS: Readonly<Record<ServiceKind, readonly HandlerKind[]>> = {
 };
 
 export type JsonObject = Readonly<Record<string, unknown>>;
-
-export function isObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
 
 /**
  * Returns a truncated form of an unexpected value for error messages. Does not call `toString`, which untrusted objects may
@@ -76,7 +73,7 @@ function checkRuntime(url: string, runtime: string): void {
 }
 
 function manifestProblem(value: unknown): string | undefined {
-  if (!isObject(value)) return "its manifest is not an object";
+  if (!isJsonObject(value)) return "its manifest is not an object";
   for (const field of ["sdk", "runtime"]) {
     if (typeof value[field] !== "string") return `"${field}" in its manifest must be a string`;
   }
@@ -84,7 +81,7 @@ function manifestProblem(value: unknown): string | undefined {
     return `its manifest has an invalid "release": ${RELEASE_NAME_RULE}`;
   if (!Array.isArray(value["wires"]) || value["wires"].length === 0)
     return 'its manifest does not list any "wires"';
-  const speaksRestate = isObject(value["restate"]) && value["wires"].includes("restate");
+  const speaksRestate = isJsonObject(value["restate"]) && value["wires"].includes("restate");
   if (!speaksRestate && !value["wires"].some((transport) => OWN_TRANSPORTS.has(transport))) {
     return `it offers the transports ${formatValue(value["wires"])}, but this version supports only "native" and "request-response"`;
   }
@@ -104,7 +101,7 @@ function manifestProblem(value: unknown): string | undefined {
 }
 
 function serviceProblem(service: unknown): string | undefined {
-  if (!isObject(service)) return "a service entry is not a JSON object";
+  if (!isJsonObject(service)) return "a service entry is not a JSON object";
   const { name, kind, handlers } = service;
   if (typeof name !== "string" || !SERVICE_NAME_PATTERN.test(name))
     return `"${formatValue(name)}" is not a valid service name`;
@@ -130,7 +127,7 @@ function serviceProblem(service: unknown): string | undefined {
 }
 
 function handlerProblem(service: string, kind: ServiceKind, handler: unknown): string | undefined {
-  if (!isObject(handler)) return `a handler entry of "${service}" is not a JSON object`;
+  if (!isJsonObject(handler)) return `a handler entry of "${service}" is not a JSON object`;
   const { name } = handler;
   if (typeof name !== "string" || !HANDLER_NAME_PATTERN.test(name)) {
     return `"${formatValue(name)}" in service "${service}" is not a valid handler name`;
@@ -182,7 +179,7 @@ function subscriptionProblem(
   if (kind === "run" && (on as string[]).some((name) => (cancelOn as string[]).includes(name)))
     return `${owner} has the same event in "on" and "cancelOn", but a workflow runs once per key. Use a service or an object`;
   if (batch === undefined) return undefined;
-  const { size, withinMs } = isObject(batch) ? batch : {};
+  const { size, withinMs } = isJsonObject(batch) ? batch : {};
   const isCount = (value: unknown, min: number, max: number): boolean =>
     Number.isInteger(value) && (value as number) >= min && (value as number) <= max;
   if (kind !== "run" && isCount(size, 1, BATCH_SIZE_MAX) && isCount(withinMs, 0, Number.MAX_SAFE_INTEGER))
@@ -207,7 +204,7 @@ function timeoutProblem(owner: string, { timeoutMs = 1 }: JsonObject): string | 
 
 function onFailureProblem(owner: string, { onFailure }: JsonObject): string | undefined {
   if (onFailure === undefined) return undefined;
-  const { service, handler, kind } = isObject(onFailure) ? onFailure : {};
+  const { service, handler, kind } = isJsonObject(onFailure) ? onFailure : {};
   const isKind = kind === "plain" || kind === "exclusive" || kind === "shared";
   if (isKind && typeof service === "string" && typeof handler === "string") return undefined;
   return `${owner} has the invalid onFailure ${formatValue(onFailure)}`;
@@ -215,7 +212,7 @@ function onFailureProblem(owner: string, { onFailure }: JsonObject): string | un
 
 function tagsProblem(owner: string, tags: unknown): string | undefined {
   if (tags === undefined) return undefined;
-  if (!isObject(tags) || Object.keys(tags).length > TAGS_MAX)
+  if (!isJsonObject(tags) || Object.keys(tags).length > TAGS_MAX)
     return `the tags of ${owner} must be an object with at most ${TAGS_MAX} names`;
   const isPath = (path: unknown): boolean => typeof path === "string" && parseJsonPath(path) !== undefined;
   const invalid = Object.entries(tags).find(
@@ -243,7 +240,7 @@ function optionsProblem(owner: string, options: JsonObject): string | undefined 
 
 function retryProblem(owner: string, policy: unknown): string | undefined {
   if (policy === undefined) return undefined;
-  if (!isObject(policy)) return `retryPolicy of ${owner} must be an object`;
+  if (!isJsonObject(policy)) return `retryPolicy of ${owner} must be an object`;
   for (const name of ["initialIntervalMs", "maxIntervalMs", "factor", "maxAttempts"]) {
     const value = policy[name];
     if (value !== undefined && !(typeof value === "number" && Number.isFinite(value) && value >= 0)) {

@@ -26,8 +26,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { ByteSocket, Clock } from "../../base/index.ts";
-import { boundedStartMessage } from "./bounded-start-message.ts";
-import { lossCodeOf, type Session, type SessionListener } from "./transport.ts";
+import { boundedStartMessage, lossCodeOf, type Session, type SessionListener } from "./transport.ts";
 
 const PING_INTERVAL_MS = 10_000;
 /** The time without incoming data after which the peer is considered dead. This equals three unanswered pings. */
@@ -325,15 +324,15 @@ export class NativeConnection {
   }
 
   #recordActivity(body: Uint8Array): void {
-    let told: ReturnType<typeof decodeAtWorkFrame>;
+    let report: ReturnType<typeof decodeAtWorkFrame>;
     try {
-      told = decodeAtWorkFrame(body);
+      report = decodeAtWorkFrame(body);
     } catch {
       // Treat a malformed list as empty.
-      told = { invocationIds: [], goesOn: false };
+      report = { invocationIds: [], goesOn: false };
     }
-    this.#announcedSessionsMax ??= told.sessionsMax;
-    this.#options.onAtWork(told.invocationIds, told.goesOn);
+    this.#announcedSessionsMax ??= report.sessionsMax;
+    this.#options.onAtWork(report.invocationIds, report.goesOn);
   }
 
   #reason(body: Uint8Array): string {

@@ -10,11 +10,11 @@
 import type { JournalEntry } from "@holdfast/engine";
 import type { StartMessage } from "@holdfast/protocol";
 
-import type { ByteSocket, Clock } from "../../base/index.ts";
+import type { ByteSocket } from "../../base/index.ts";
 import { InstanceSearch, type DialResult } from "./instance-search.ts";
 import { NativeConnection } from "./native-connection.ts";
 import type { Dial, DialResponse } from "./native-dial.ts";
-import type { Session, SessionListener, WhenLeading, Transport } from "./transport.ts";
+import type { RemoteTransportOptions, Session, SessionListener, Transport } from "./transport.ts";
 
 /** The interval between searches for new processes while there is work. */
 const SEARCH_AGAIN_MS = 10_000;
@@ -37,20 +37,13 @@ const PLACED_PER_TICK = 500;
 /** The id used for a process whose SDK sends none. */
 const UNNAMED = "";
 
-export type NativeTransportOptions = {
-  readonly clock: Clock;
-  readonly url: string;
-  /** The headers to send with the upgrade request. */
-  readonly headers: Readonly<Record<string, string>>;
-  readonly messageBytesMax: number;
+export type NativeTransportOptions = RemoteTransportOptions & {
   /** The number of sessions after which a connection is replaced. */
   readonly sessionNumberMax?: number;
   /** See `NativeConnectionOptions`. */
   readonly creditBytes?: number;
   /** Opens connections. */
   readonly dial: Dial;
-  /** If omitted, the transport assumes that no other server can take over. */
-  readonly whenLeading?: WhenLeading | undefined;
 };
 
 type PendingSession = {

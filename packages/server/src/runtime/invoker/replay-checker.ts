@@ -5,7 +5,7 @@ import { noResponseFinding, parseVerdict, type StartMessage, type Verdict } from
 
 import type { Clock } from "../../base/index.ts";
 import { InProcessTransport } from "./in-process-transport.ts";
-import type { Transport } from "./transport.ts";
+import { NOT_TRACED, type Transport } from "./transport.ts";
 
 /**
  * The maximum time that may pass without any verdict from the deployment. An individual check can take longer, because the
@@ -26,8 +26,6 @@ const REJECTION_PAUSE_MS = 100;
 const BUSY_MAX = 16;
 const BUSY_MS = 10;
 
-const NOT_TRACED = { version: 0, trace: () => ({}) };
-
 export class ReplayChecker {
   readonly #transport: Transport | undefined;
   readonly #clock: Pick<Clock, "after" | "soon">;
@@ -35,7 +33,7 @@ export class ReplayChecker {
    * The failure that stopped further checks, if any. Without this, every further check would wait for the timeout and fail
    * in the same way.
    */
-  #givenUp: string | undefined;
+  #stopReason: string | undefined;
   #verdicts = 0;
   readonly #busy = new Set<Promise<void>>();
 
@@ -57,8 +55,8 @@ export class ReplayChecker {
         this.#busy.delete(busy);
         resolve();
       };
-      const stopTimer = this.#isHere ? undefined : this.#clock.after(BUSY_MS, end);
-      if (this.#isHere) this.#clock.soon(end);
+      const stopTimer = this.#isInProcess ? undefined : this.#clock.after(BUSY_MS, end);
+      if (this.#isInProcess) this.#clock.soon(end);
       void verdict.then(end);
     });
     this.#busy.add(busy);
@@ -71,10 +69,10 @@ export class ReplayChecker {
    */
   async room(): Promise<void> {
     const [oldest] = this.#busy;
-    if (this.#busy.size >= (this.#isHere ? 1 : BUSY_MAX)) await oldest;
+    if (this.#busy.size >= (this.#isInProcess ? 1 : BUSY_MAX)) await oldest;
   }
 
-  get #isHere(): boolean {
+  get #isInProcess(): boolean {
     return this.#transport instanceof InProcessTransport;
   }
 
@@ -84,9 +82,9 @@ export class ReplayChecker {
     rejections: number,
   ): Promise<Verdict> {
     const transport = this.#transport;
-    if (transport === undefined || this.#givenUp !== undefined)
+    if (transport === undefined || this.#stopReason !== undefined)
       return Promise.resolve(
-        noResponseFinding(this.#givenUp ?? "the deployment's code is not running in this process"),
+        noResponseFinding(this.#stopReason ?? "the deployment's code is not running in this process"),
       );
     return new Promise((resolve) => {
       const end = (verdict: Verdict | Promise<Verdict>): void => {
@@ -97,7 +95,7 @@ export class ReplayChecker {
       const watch = (verdictsBefore: number): (() => void) =>
         this.#clock.after(RESPONSE_MS_MAX, () => {
           if (this.#verdicts > verdictsBefore) stopTimer = watch(this.#verdicts);
-          else end(noResponseFinding((this.#givenUp = SILENT)));
+          else end(noResponseFinding((this.#stopReason = SILENT)));
         });
       let stopTimer = watch(this.#verdicts);
       const session = transport.open(
@@ -109,8 +107,8 @@ export class ReplayChecker {
             end(parseVerdict(message));
           },
           onLost: (_code, reason, reached) => {
-            if (!transport.isReachable || rejections === REJECTIONS_MAX) this.#givenUp = reason;
-            if (reached || this.#givenUp !== undefined) end(noResponseFinding(reason));
+            if (!transport.isReachable || rejections === REJECTIONS_MAX) this.#stopReason = reason;
+            if (reached || this.#stopReason !== undefined) end(noResponseFinding(reason));
             else end(this.#pause().then(() => this.#requestVerdict(start, journal, rejections + 1)));
           },
         },

@@ -17,19 +17,17 @@ import {
 } from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
-import type {
-  HttpExchange,
-  ExchangeListener,
-  ExchangeRequest,
-  HttpTransport,
+import {
+  type ExchangeListener,
+  type ExchangeRequest,
+  type HttpExchange,
+  type HttpTransport,
+  MESSAGE_BYTES,
+  UNCONSUMED_BYTES_MAX,
 } from "./restate/http-exchange.ts";
 import { attemptRejection } from "./restate/rejected-attempt.ts";
 import type { LossCode, RetryOverride, Session, SessionListener } from "./transport.ts";
 
-/** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
-const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
-/** The overhead counted for each message in addition to its body, which may be empty. */
-const MESSAGE_BYTES = 512;
 /** How long to wait for a response to end after its last message. */
 const END_TIMEOUT_MS = 5_000;
 /**
@@ -217,9 +215,7 @@ export class RequestSession implements Session, ExchangeListener {
 
   #lose(code: LossCode, reason: string, next?: RetryOverride): void {
     if (this.#isOver) return;
-    this.#isOver = true;
-    this.#stopWaiting();
-    this.#exchange.cancel();
+    this.abort(reason);
     this.#listener.onLost(code, reason, true, next);
   }
 

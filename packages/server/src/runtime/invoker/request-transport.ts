@@ -12,8 +12,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { type Clock, normalizeHeaders } from "../../base/index.ts";
-import { boundedStartMessage } from "./bounded-start-message.ts";
+import { normalizeHeaders } from "../../base/index.ts";
 import type { EndpointAddresses } from "./endpoint-address.ts";
 import type { DialIdentity } from "./native-dial.ts";
 import { RequestSession } from "./request-session.ts";
@@ -21,26 +20,21 @@ import { authorityOf } from "./request-signer.ts";
 import { createHttpTransport } from "./restate/fenced-transport.ts";
 import type { ExchangeRequest, HttpTransport } from "./restate/http-exchange.ts";
 import {
+  boundedStartMessage,
   lossCodeOf,
-  unsendableSession,
+  type RemoteTransportOptions,
   type RestateAttempt,
   type Session,
   type SessionListener,
-  type WhenLeading,
   type Transport,
+  unsendableSession,
 } from "./transport.ts";
 
-export type RequestTransportOptions = {
-  readonly clock: Clock;
-  readonly url: string;
-  readonly headers: Readonly<Record<string, string>>;
+export type RequestTransportOptions = RemoteTransportOptions & {
   readonly http: "1.1" | "2";
   readonly addresses: EndpointAddresses;
-  readonly messageBytesMax: number;
   /** If omitted, requests are not signed. */
   readonly identity?: DialIdentity | undefined;
-  /** If omitted, the transport assumes that no other server can take over. */
-  readonly whenLeading?: WhenLeading | undefined;
 };
 
 /** Each request carries a single session. */

@@ -1,8 +1,9 @@
 /** The interface between the invoker and the transports. It defines how an attempt is driven, regardless of transport. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { ProtocolError, type EarlySuspension, type SdkMessage, type StartMessage } from "@holdfast/protocol";
+import { type EarlySuspension, ProtocolError, type SdkMessage, type StartMessage } from "@holdfast/protocol";
 
+import type { Clock } from "../../base/index.ts";
 import type { TraceHeaders } from "../tracing/trace-contexts.ts";
 
 /** The engine's side of a session. Receives the SDK's messages. */
@@ -90,11 +91,24 @@ export type RestateAttempt = {
   readonly trace: () => TraceHeaders;
 };
 
+export const NOT_TRACED: RestateAttempt = { version: 0, trace: () => ({}) };
+
 /**
  * Calls `act` once it is certain that no other server has taken over, which is usually immediately. Never calls `act` after
  * a takeover. A transport uses this before it sends delayed data, because the process may have been frozen in the meantime.
  */
 export type WhenLeading = (act: () => void) => void;
+
+/** The options of every transport to a deployment in another process. */
+export type RemoteTransportOptions = {
+  readonly clock: Clock;
+  readonly url: string;
+  /** The headers to send with each request. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly messageBytesMax: number;
+  /** If omitted, the transport assumes that no other server can take over. */
+  readonly whenLeading?: WhenLeading | undefined;
+};
 
 /** The connection to one deployment. */
 export interface Transport {
@@ -136,3 +150,13 @@ export type NoTransport = {
   readonly isGone: boolean;
   readonly reason: string;
 };
+
+/**
+ * Returns the Start message, without the state if the state exceeds half of the message size limit. The handler then fetches
+ * state on demand.
+ */
+export function boundedStartMessage(start: StartMessage, messageBytesMax: number): StartMessage {
+  let bytes = 0;
+  for (const [key, value] of start.state) bytes += key.length + value.length;
+  return bytes <= messageBytesMax / 2 ? start : { ...start, state: [], partialState: true };
+}

@@ -12,7 +12,7 @@ type WaitListener = (awaiting: AwaitingSet | undefined) => void;
 
 export class WaitQueries {
   readonly #clock: Clock;
-  readonly #hearers = new Map<AttemptSession, WaitListener[]>();
+  readonly #listeners = new Map<AttemptSession, WaitListener[]>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -21,17 +21,17 @@ export class WaitQueries {
   /** Returns the responses that arrive in time, by invocation ID. */
   ask(attempts: readonly AttemptSession[]): Promise<ReadonlyMap<string, AwaitingSet>> {
     const responses = new Map<string, AwaitingSet>();
-    const asked = new Set(attempts.filter(({ session }) => session?.askAwaited() === true));
-    if (asked.size === 0) return Promise.resolve(responses);
+    const pending = new Set(attempts.filter(({ session }) => session?.askAwaited() === true));
+    if (pending.size === 0) return Promise.resolve(responses);
     return new Promise((resolve) => {
       const stop = this.#clock.after(RESPONSE_MS_MAX, () => resolve(responses));
-      for (const attempt of asked) {
-        const hearers = this.#hearers.get(attempt) ?? [];
-        this.#hearers.set(attempt, hearers);
-        hearers.push((awaiting) => {
+      for (const attempt of pending) {
+        const listeners = this.#listeners.get(attempt) ?? [];
+        this.#listeners.set(attempt, listeners);
+        listeners.push((awaiting) => {
           if (awaiting !== undefined) responses.set(attempt.id, awaiting);
-          asked.delete(attempt);
-          if (asked.size > 0) return;
+          pending.delete(attempt);
+          if (pending.size > 0) return;
           stop();
           resolve(responses);
         });
@@ -41,9 +41,28 @@ export class WaitQueries {
 
   /** Call this when an attempt has responded or ended. */
   tell(attempt: AttemptSession, awaiting: AwaitingSet | undefined): void {
-    const hearers = this.#hearers.get(attempt);
-    if (hearers === undefined) return;
-    this.#hearers.delete(attempt);
-    for (const hear of hearers) hear(awaiting);
+    const listeners = this.#listeners.get(attempt);
+    if (listeners === undefined) return;
+    this.#listeners.delete(attempt);
+    for (const listener of listeners) listener(awaiting);
   }
+}
+
+/** The idle time before a handler is asked what it awaits. A busier handler's response would already be out of date. */
+const IDLE_MS_MIN = 100;
+/** The maximum number of idle handlers that are queried in one call. Querying this many takes a few milliseconds. */
+const IDLE_QUERIED_MAX = 1_000;
+/** The maximum number of attempts that are searched for idle handlers in one call. */
+const IDLE_VISITED_MAX = 10_000;
+
+/** Selects the idle attempts whose handlers are asked what they await. */
+export function idleAttemptIds(attempts: Iterable<AttemptSession>, now: number): readonly string[] {
+  const found: string[] = [];
+  let visited = 0;
+  for (const attempt of attempts) {
+    if (++visited > IDLE_VISITED_MAX) break;
+    if (attempt.silentMs(now) < IDLE_MS_MIN) continue;
+    if (found.push(attempt.id) === IDLE_QUERIED_MAX) break;
+  }
+  return found;
 }

@@ -20,7 +20,7 @@ import {
 import { systemClock, WebhookRejections } from "../../base/index.ts";
 import type { InvocationAddress } from "../processor/invocation-ids.ts";
 import { isPermanentLoss } from "./attempt-loss.ts";
-import type { NoTransport, SessionListener, Transport } from "./transport.ts";
+import { NOT_TRACED, type NoTransport, type SessionListener, type Transport } from "./transport.ts";
 
 export type UnverifiedRequest = {
   readonly service: string;
@@ -61,7 +61,6 @@ const [RETRY_MS_MIN, RETRY_MS_MAX] = [25, 400];
 const VERIFICATIONS_IN_FLIGHT_MAX = 1_000;
 const BYTES_IN_FLIGHT_MAX = 64 * 1024 * 1024;
 
-const NOT_TRACED = { version: 0, trace: () => ({}) };
 const REASONS: Readonly<Record<VerificationFailure, string>> = {
   unreachable: "the handler's deployment is unreachable or busy",
   unprocessable: "the handler's endpoint cannot process the request, which may be too large",
@@ -131,14 +130,14 @@ export class WebhookVerifications {
 function requestVerification(
   transport: Transport,
   request: UnverifiedRequest,
-  occasion: VerificationTarget,
+  target: VerificationTarget,
   timeoutMs: number,
 ): Promise<Verification | VerificationFailure> {
   const { receivedAt: at, url } = request;
   const headers: Header[] = [...request.headers, [RECEIVED_AT_HEADER, String(at)], [URL_HEADER, url]];
   const body = encodeMessage({ type: MessageType.Input, headers, value: request.body });
   const journal = [
-    { type: MessageType.Input, body, at, attempt: 0, deployment: occasion.deployment, cause: "" },
+    { type: MessageType.Input, body, at, attempt: 0, deployment: target.deployment, cause: "" },
   ];
   return new Promise((resolve) => {
     const listener: SessionListener = {
@@ -155,7 +154,7 @@ function requestVerification(
         resolve(isPermanentLoss(code, next) ? "unprocessable" : "unreachable");
       },
     };
-    const session = transport.open(startMessage(request, occasion), journal, listener, NOT_TRACED);
+    const session = transport.open(startMessage(request, target), journal, listener, NOT_TRACED);
     const stopTimer = systemClock.after(timeoutMs, () => {
       session.abort("the verification timed out");
       resolve("timeout");

@@ -67,12 +67,8 @@ const duration: FieldParser<string> = (value, path) => {
   );
 };
 
-function rejection({ reason, field, equivalent }: ScheduleRejection, path: string = field): HoldfastError {
-  return new HoldfastError("schedule-invalid", {
-    reason,
-    field: path,
-    ...(equivalent === undefined ? {} : { equivalent }),
-  });
+function rejection(rejected: ScheduleRejection, field: string = rejected.field): HoldfastError {
+  return new HoldfastError("schedule-invalid", { ...rejected, field });
 }
 
 const expression: FieldParser<string> = (value, path) => {
@@ -129,8 +125,8 @@ export function requireUnambiguous(
   fields: ScheduleFields,
   ...earlier: ReadonlyArray<ScheduleFields | undefined>
 ): void {
-  const objection = newValueRejection(fields, () => earlier);
-  if (objection !== undefined) throw rejection(objection);
+  const rejected = newValueRejection(fields, () => earlier);
+  if (rejected !== undefined) throw rejection(rejected);
 }
 
 /** Checks that the options are consistent with each other and with this kind of handler. */
@@ -171,10 +167,10 @@ export function declaredScheduleProblem(
     // `readFields` would drop null options, but the state machine uses the manifest unchanged.
     if (Object.values(value ?? {}).includes(null)) throw scheduleInvalid("options must not be null");
     checkScheduleOptions(fields, kind);
-    const whole = declaredScheduleName(service, handler, name);
-    if (names.has(whole))
-      throw scheduleInvalid(`two schedules are named "${whole}". Give each a unique "name"`);
-    names.add(whole);
+    const fullName = declaredScheduleName(service, handler, name);
+    if (names.has(fullName))
+      throw scheduleInvalid(`two schedules are named "${fullName}". Give each a unique "name"`);
+    names.add(fullName);
   };
   try {
     list(declared)(input, "schedules");

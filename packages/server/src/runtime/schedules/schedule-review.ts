@@ -121,13 +121,13 @@ export function scheduleWarnings(fields: ScheduleFields): string[] {
     valuesOf(fields, field).flatMap((value) => {
       const { objection, warning } = reviewOf(field, value);
       if (objection !== undefined)
-        return `The ${subject(field, value)} is no longer accepted for new schedules: ${objection}. ${keptMeaning(field, value)}`;
+        return `The ${subject(field, value)} is no longer accepted for new schedules: ${objection}. ${retainedMeaning(field, value)}`;
       return warning === undefined ? [] : `The ${subject(field, value)} is ambiguous. ${warning}.`;
     }),
   );
 }
 
-function keptMeaning(field: ReviewedField, value: string): string {
+function retainedMeaning(field: ReviewedField, value: string): string {
   const length = formatDuration(parseStoredDuration(value) ?? 0);
   const words = field === "zone" ? undefined : field === "cron" ? tryDescribeCron(value) : length;
   return `Until you change it, it keeps its current meaning${words === undefined ? "" : `: ${words}`}.`;

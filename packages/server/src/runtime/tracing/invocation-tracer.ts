@@ -39,10 +39,10 @@ class PreciseClock {
   now(): number {
     const wall = this.#clock.now();
     const elapsed = this.#clock.elapsed();
-    const fine = this.#offset + elapsed;
+    const precise = this.#offset + elapsed;
     // The value is valid if it falls within the wall clock's current millisecond. Otherwise the clocks have drifted apart or
     // the wall clock was adjusted.
-    if (fine >= wall && fine < wall + 1) return fine;
+    if (precise >= wall && precise < wall + 1) return precise;
     this.#offset = wall - elapsed;
     return wall;
   }
@@ -71,7 +71,6 @@ type SpanFields = Pick<Span, "kind" | "start" | "attributes" | "failure"> & { re
 /** The maximum length of a handler- or caller-supplied string in a span, in characters. */
 const TEXT_LENGTH_MAX = 1_024;
 const TARGET_LENGTH_MAX = 4_096;
-const NAMES = { start: "invocation-start", end: "invocation-end" } as const;
 
 export class InvocationTracer {
   readonly #tables: Tables;
@@ -187,28 +186,28 @@ export class InvocationTracer {
     return at - this.#engineClock.aheadOfWall;
   }
 
-  #emitSpan(row: Row, context: TraceHeaders, what: SpanSelector, facts: SpanFields): void {
+  #emitSpan(row: Row, context: TraceHeaders, what: SpanSelector, fields: SpanFields): void {
     const parent = readTraceParent(context.traceparent);
     // The trace is not sampled.
     if (!isSampled(parent)) return;
     const { service, key, handler } = row.target;
     const target = key === "" ? `${service}/${handler}` : `${service}/${key}/${handler}`;
-    const name = typeof what === "number" ? "invocation-attempt" : NAMES[what];
+    const name = typeof what === "number" ? "invocation-attempt" : `invocation-${what}`;
     this.#spans.add({
-      ...facts,
+      ...fields,
       traceId: parent.traceId,
       spanId: spanIdOf(row, what),
-      parentId: what === "start" ? facts.parentId : spanIdOf(row, "start"),
+      parentId: what === "start" ? fields.parentId : spanIdOf(row, "start"),
       traceState: context.tracestate,
       // Omit the key, because tools group spans by name.
       name: `${name} ${service}/${handler}`,
-      end: Math.max(facts.start, this.#clock.now()),
+      end: Math.max(fields.start, this.#clock.now()),
       attributes: [
         ["restate.invocation.id", row.id],
         ["restate.invocation.target", truncateText(target, TARGET_LENGTH_MAX)],
-        ...facts.attributes,
+        ...fields.attributes,
       ],
-      failure: facts.failure === undefined ? undefined : truncateText(facts.failure, TEXT_LENGTH_MAX),
+      failure: fields.failure === undefined ? undefined : truncateText(fields.failure, TEXT_LENGTH_MAX),
     });
   }
 }

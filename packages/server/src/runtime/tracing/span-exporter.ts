@@ -117,11 +117,9 @@ export class SpanExporter implements SpanSink {
     this.#isClosed = true;
     this.#stopTimer?.();
     const rest = this.#sendRest();
-    let stopWaiting = (): void => {};
-    const timeIsOver = new Promise<void>((resolve) => {
-      stopWaiting = this.#options.clock.after(CLOSE_MS, resolve);
-    });
-    await Promise.race([rest, timeIsOver]);
+    const timeout = Promise.withResolvers<void>();
+    const stopWaiting = this.#options.clock.after(CLOSE_MS, timeout.resolve);
+    await Promise.race([rest, timeout.promise]);
     stopWaiting();
     this.#end.abort();
     await rest;

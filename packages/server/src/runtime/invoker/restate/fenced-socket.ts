@@ -72,7 +72,7 @@ function watchUnsent({ clock, whenLeading, tcp }: FencedSocketOptions): () => vo
   let isWatching = false;
   let isInDoubt = false;
   let stop = (): void => {};
-  const look = async (wasUnsent: boolean): Promise<void> => {
+  const check = async (wasUnsent: boolean): Promise<void> => {
     if (!isInDoubt) {
       isInDoubt = true;
       whenLeading(() => (isInDoubt = false));
@@ -82,15 +82,15 @@ function watchUnsent({ clock, whenLeading, tcp }: FencedSocketOptions): () => vo
     // Require two consecutive checks, because bytes seen only once may just be in transit.
     if (isInDoubt && isUnsent && wasUnsent) tcp.resetAndDestroy();
     // Everything has been delivered, and no message is sent until leadership is confirmed.
-    else if (isInDoubt && !isUnsent) whenLeading(() => lookLater(false));
-    else lookLater(isUnsent);
+    else if (isInDoubt && !isUnsent) whenLeading(() => checkLater(false));
+    else checkLater(isUnsent);
   };
-  const lookLater = (wasUnsent: boolean): void => {
-    if (!tcp.destroyed) stop = clock.after(POLL_MS, () => void look(wasUnsent));
+  const checkLater = (wasUnsent: boolean): void => {
+    if (!tcp.destroyed) stop = clock.after(POLL_MS, () => void check(wasUnsent));
   };
   tcp.once("close", () => stop());
   return () => {
-    if (!isWatching) lookLater(false);
+    if (!isWatching) checkLater(false);
     isWatching = true;
   };
 }

@@ -42,7 +42,7 @@ function openWhileLeading(
   let lastByte: Uint8Array | undefined;
   let endsAfterLastByte = false;
   let isOver = false;
-  const goOn = (): void => {
+  const resumeWriting = (): void => {
     if (isOver) return;
     const held = lastByte;
     lastByte = undefined;
@@ -51,7 +51,7 @@ function openWhileLeading(
     else if (hasCapacity) listener.onWritable();
   };
   const exchange = transport.open(request, {
-    onWritable: () => whenLeading(goOn),
+    onWritable: () => whenLeading(resumeWriting),
     onHead: (status, headers) => listener.onHead(status, headers),
     onData: (chunk) => listener.onData(chunk),
     onEnd: () => {

@@ -2,6 +2,11 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
+/** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
+export const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
+/** The overhead counted for each message in addition to its body, which may be empty. */
+export const MESSAGE_BYTES = 512;
+
 export type ExchangeRequest = {
   readonly method: "GET" | "POST";
   readonly path: string;

@@ -59,23 +59,23 @@ type Watcher = { readonly connected: () => void; readonly ended: (hasConnected: 
 
 class Http1Exchange implements HttpExchange {
   readonly #options: HttpTransportOptions;
-  readonly #asked: ExchangeRequest;
+  readonly #head: ExchangeRequest;
   readonly #listener: ExchangeListener;
   readonly #watcher: Watcher;
   #request: ClientRequest | undefined;
-  #pause: ((isPaused: boolean) => void) | undefined;
+  #response: IncomingMessage | undefined;
   #hasConnected = false;
   #isOver = false;
   #stopWaiting: () => void = () => {};
 
   constructor(
     options: HttpTransportOptions,
-    asked: ExchangeRequest,
+    head: ExchangeRequest,
     listener: ExchangeListener,
     watcher: Watcher,
   ) {
     this.#options = options;
-    this.#asked = asked;
+    this.#head = head;
     this.#listener = listener;
     this.#watcher = watcher;
   }
@@ -96,14 +96,12 @@ class Http1Exchange implements HttpExchange {
     request.on("socket", (socket) => this.#watch(socket));
     request.on("drain", () => this.#notify(() => this.#listener.onWritable()));
     request.on("error", (error) => this.fail(connectionErrorText(error)));
-    let answer: IncomingMessage | undefined;
     // The response may be complete while its remaining data is still buffered, waiting for `resume`.
     request.on("close", () => {
-      if (answer?.complete !== true) this.fail("the connection was closed");
+      if (this.#response?.complete !== true) this.fail("the connection was closed");
     });
     request.on("response", (response) => {
-      answer = response;
-      this.#pause = (isPaused) => (isPaused ? response.pause() : response.resume());
+      this.#response = response;
       response.on("data", (chunk: Uint8Array) => this.#notify(() => this.#listener.onData(chunk)));
       response.on("error", (error) => this.fail(connectionErrorText(error)));
       response.on("end", () => {
@@ -122,9 +120,9 @@ class Http1Exchange implements HttpExchange {
     const { base, addresses } = this.#options;
     return (base.protocol === "https:" ? httpsRequest : httpRequest)({
       ...addresses.connectOptions(base),
-      method: this.#asked.method,
-      path: this.#asked.path,
-      headers: this.#asked.headers,
+      method: this.#head.method,
+      path: this.#head.path,
+      headers: this.#head.headers,
     });
   }
 
@@ -145,10 +143,10 @@ class Http1Exchange implements HttpExchange {
     if (!this.#isOver) event();
   }
 
-  #finish(): void {
+  #finish(isReachable = this.#hasConnected): void {
     this.#isOver = true;
     this.#stopWaiting();
-    this.#watcher.ended(this.#hasConnected);
+    this.#watcher.ended(isReachable);
   }
 
   fail(reason: string): void {
@@ -167,19 +165,17 @@ class Http1Exchange implements HttpExchange {
   }
 
   pause(): void {
-    this.#pause?.(true);
+    this.#response?.pause();
   }
 
   resume(): void {
-    this.#pause?.(false);
+    this.#response?.resume();
   }
 
   cancel(): void {
     if (this.#isOver) return;
     // A cancelled request does not indicate that the endpoint is unreachable.
-    this.#isOver = true;
-    this.#stopWaiting();
-    this.#watcher.ended(true);
+    this.#finish(true);
     this.#request?.destroy();
   }
 }

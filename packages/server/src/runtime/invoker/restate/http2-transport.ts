@@ -30,7 +30,7 @@ const STREAMS_EACH = 32;
 /** One more connection is opened for each group of this many long-lived streams. */
 const LONG_STREAMS_EACH = 4;
 const LONG_LIVED_MS = 1_000;
-/** The weight of each stream in the moving average `#lastingPart`. */
+/** The weight of each stream in the moving average `#longLivedShare`. */
 const STREAM_WEIGHT = 1 / 32;
 const SPREAD_MAX = 16;
 /**
@@ -56,9 +56,9 @@ export class Http2Transport implements HttpTransport {
   /** The number of connections that are being opened. */
   #connecting = 0;
   /** The target number of connections for the current number of streams. */
-  #wanted = 1;
+  #targetSize = 1;
   /** The estimated fraction of streams that are long-lived. */
-  #lastingPart = 1;
+  #longLivedShare = 1;
   /** True while new exchanges may wait for a connection that is being opened. */
   #isSpreading = false;
   #stopSpreading: () => void = () => {};
@@ -109,7 +109,7 @@ export class Http2Transport implements HttpTransport {
   }
 
   /**
-   * Returns the connection with the fewest streams among the first `#wanted` usable connections. The remaining connections
+   * Returns the connection with the fewest streams among the first `#targetSize` usable connections. The remaining connections
    * get no new streams, and close once they are idle.
    */
   #leastUsed(): Http2Connection | undefined {
@@ -119,7 +119,7 @@ export class Http2Transport implements HttpTransport {
       if (!connection.canOpen) continue;
       if (least === undefined || connection.streams < least.streams) least = connection;
       usable += 1;
-      if (usable >= this.#wanted) break;
+      if (usable >= this.#targetSize) break;
     }
     return least;
   }
@@ -135,14 +135,14 @@ export class Http2Transport implements HttpTransport {
       if (connection.isOld) old.push(connection);
       else young += 1;
     }
-    this.#wanted = this.#connectionsFor(streams);
-    if (young >= this.#wanted) {
+    this.#targetSize = this.#connectionsFor(streams);
+    if (young >= this.#targetSize) {
       if (young > 0) for (const connection of old) connection.retire();
       return;
     }
     const { clock } = this.#options;
     if (this.#connections.size >= RENEWED_MAX || clock.elapsed() < this.#spreadAgainAt) return;
-    const missing = Math.min(this.#wanted - young, DIALS_MAX) - this.#connecting;
+    const missing = Math.min(this.#targetSize - young, DIALS_MAX) - this.#connecting;
     if (missing <= 0) return;
     this.#isSpreading = true;
     this.#stopSpreading();
@@ -154,7 +154,7 @@ export class Http2Transport implements HttpTransport {
   }
 
   #connectionsFor(streams: number): number {
-    const each = Math.max(this.#lastingPart / LONG_STREAMS_EACH, 1 / STREAMS_EACH);
+    const each = Math.max(this.#longLivedShare / LONG_STREAMS_EACH, 1 / STREAMS_EACH);
     const atLeast = streams < SPREAD_STREAMS_MIN ? 1 : 2;
     return Math.min(SPREAD_MAX, Math.max(atLeast, Math.ceil(streams * each)));
   }
@@ -176,7 +176,7 @@ export class Http2Transport implements HttpTransport {
         },
         freed: () => this.#assign(),
         ended: (ms) => {
-          this.#lastingPart += ((ms < LONG_LIVED_MS ? 0 : 1) - this.#lastingPart) * STREAM_WEIGHT;
+          this.#longLivedShare += ((ms < LONG_LIVED_MS ? 0 : 1) - this.#longLivedShare) * STREAM_WEIGHT;
           this.#assign();
         },
         closed: (reason, wasOpen) => {

@@ -14,11 +14,10 @@ import {
   type SdkMessage,
 } from "@holdfast/protocol";
 
+import type { EncodedMessage } from "../bounded-failure.ts";
 import { UNKNOWN_TO_RESTATE } from "./outgoing-journal.ts";
 import { hasFutures } from "./protocol-versions.ts";
 import type { RestateFrame } from "./restate-frame.ts";
-
-export type IncomingSdkMessage = { readonly message: SdkMessage; readonly body: Uint8Array };
 
 /** The message type that reports what a handler is waiting for. It is used only for display and can be very frequent. */
 const AWAITING_ON = 0x0006;
@@ -41,7 +40,7 @@ export function readAwaitingOn(body: Uint8Array): AwaitingMessage | undefined {
 }
 
 /** Decodes the message in a frame. Throws a `ProtocolError` that describes the problem. */
-export function decodeIncoming({ type, flags, body }: RestateFrame, version: number): IncomingSdkMessage {
+export function decodeIncoming({ type, flags, body }: RestateFrame, version: number): EncodedMessage {
   if (!isSentBySdks(type)) {
     throw new ProtocolError("message-type-unknown", `An SDK is not allowed to send ${messageTypeName(type)}`);
   }
@@ -60,7 +59,7 @@ function mayWantAck(type: number, version: number): boolean {
   return type === MessageType.ProposeRunCompletion && hasFutures(version);
 }
 
-function readWithoutFutures(type: number, body: Uint8Array): IncomingSdkMessage {
+function readWithoutFutures(type: number, body: Uint8Array): EncodedMessage {
   const message = decodeMessage(type, body) as SdkMessage;
   if (message.type !== MessageType.Error) return { message, body };
   // Before version 7, an SDK cannot choose what happens after the error.
@@ -69,7 +68,7 @@ function readWithoutFutures(type: number, body: Uint8Array): IncomingSdkMessage 
 }
 
 /** Decodes a message and converts it to the log format, which is the same for all protocol versions. */
-function readWithFutures(type: number, body: Uint8Array): IncomingSdkMessage {
+function readWithFutures(type: number, body: Uint8Array): EncodedMessage {
   if (type === MessageType.Suspension) {
     const message = readRestateSuspension(body);
     return { message, body: encodeMessage(message) };

@@ -3,11 +3,13 @@
  * can serve their endpoints as Lambda functions.
  */
 
-import type { IncomingHttpHeaders } from "node:http";
+import { promisify } from "node:util";
 import zlib from "node:zlib";
 
+import { isJsonObject } from "@holdfast/protocol";
+
 import { normalizeHeaders } from "../../../base/index.ts";
-import { isObject } from "../manifest-check.ts";
+import type { CollectedResponse } from "./buffered-request.ts";
 import type { ExchangeRequest } from "./http-exchange.ts";
 
 /** The maximum uncompressed size of a request. Cloud providers enforce lower limits and report their own errors. */
@@ -16,12 +18,6 @@ export const LAMBDA_REQUEST_BYTES_MAX: number = 64 * 1024 * 1024;
 export const LAMBDA_RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
 /** The minimum body size for compression. */
 const COMPRESSED_FROM_BYTES: number = 256 * 1024;
-
-export type LambdaResponse = {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: Uint8Array;
-};
 
 /** The error for an invalid function response. The message contains the reason. */
 export class NoLambdaAnswer extends Error {
@@ -35,7 +31,7 @@ export async function wrapLambdaRequest(
   compresses: boolean,
 ): Promise<Uint8Array> {
   const isPacked = compresses && body.length >= COMPRESSED_FROM_BYTES;
-  const sent = isPacked ? await compress(body) : body;
+  const sent = isPacked ? await promisify(zlib.zstdCompress)(body) : body;
   const envelope = {
     path,
     httpMethod: method,
@@ -51,12 +47,15 @@ export async function wrapLambdaRequest(
 }
 
 /** Unwraps a response. Rejects with a `NoLambdaAnswer`, which never quotes the response. */
-export async function unwrapLambdaResponse(bytes: Uint8Array, compresses: boolean): Promise<LambdaResponse> {
+export async function unwrapLambdaResponse(
+  bytes: Uint8Array,
+  compresses: boolean,
+): Promise<CollectedResponse> {
   const envelope = parseEnvelope(bytes);
   const { statusCode, headers = {}, body = "", isBase64Encoded = false } = envelope;
   if (!Number.isInteger(statusCode) || (statusCode as number) < 100 || (statusCode as number) > 999)
     throw new NoLambdaAnswer("statusCode is missing or invalid");
-  if (!isObject(headers)) throw new NoLambdaAnswer("headers is not an object");
+  if (!isJsonObject(headers)) throw new NoLambdaAnswer("headers is not an object");
   if (typeof body !== "string") throw new NoLambdaAnswer("body is not a string");
   const names = normalizeHeaders(stringHeaders(headers));
   const raw = Buffer.from(body, isBase64Encoded === true ? "base64" : "utf8");
@@ -74,7 +73,7 @@ function parseEnvelope(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   } catch {
     throw new NoLambdaAnswer("it is not valid JSON");
   }
-  if (!isObject(value)) throw new NoLambdaAnswer("it is not a JSON object");
+  if (!isJsonObject(value)) throw new NoLambdaAnswer("it is not a JSON object");
   return value;
 }
 
@@ -85,18 +84,9 @@ function stringHeaders(headers: Readonly<Record<string, unknown>>): Array<[strin
   );
 }
 
-function compress(body: Uint8Array): Promise<Uint8Array> {
-  return new Promise((resolve, reject) => {
-    zlib.zstdCompress(body, (error, result) => (error === null ? resolve(result) : reject(error)));
-  });
-}
-
 function decompress(body: Uint8Array, compresses: boolean): Promise<Uint8Array> {
   if (!compresses) throw new NoLambdaAnswer("the body is compressed, but compression was not requested");
-  return new Promise((resolve, reject) => {
-    zlib.zstdDecompress(body, { maxOutputLength: LAMBDA_RESPONSE_BYTES_MAX }, (error, result) => {
-      if (error === null) resolve(result);
-      else reject(new NoLambdaAnswer("the body cannot be decompressed within the size limit"));
-    });
+  return promisify(zlib.zstdDecompress)(body, { maxOutputLength: LAMBDA_RESPONSE_BYTES_MAX }).catch(() => {
+    throw new NoLambdaAnswer("the body cannot be decompressed within the size limit");
   });
 }

@@ -2,9 +2,9 @@
 
 import { validateHeaderValue } from "node:http";
 
-import type { InputRule, OutputRule } from "@holdfast/protocol";
+import { type InputRule, isJsonObject, type OutputRule } from "@holdfast/protocol";
 
-import { isObject, formatValue, type JsonObject } from "../manifest-check.ts";
+import { formatValue, type JsonObject } from "../manifest-check.ts";
 
 /** Type and subtype, either of which may be a wildcard, with optional parameters. */
 const MEDIA_RANGE = /^(\*|[\w!#$&^.+-]+)\/(\*|[\w!#$&^.+-]+)\s*(;.*)?$/;
@@ -14,7 +14,7 @@ export class RuleProblem extends Error {}
 
 export function readInputRule(owner: string, input: unknown): { readonly inputRule?: InputRule } {
   if (input === undefined || input === null) return {};
-  if (!isObject(input)) throw new RuleProblem(`${owner} has an input that is not an object`);
+  if (!isJsonObject(input)) throw new RuleProblem(`${owner} has an input that is not an object`);
   const { required, contentType } = input;
   if (required !== undefined && required !== null && typeof required !== "boolean")
     throw new RuleProblem(`${owner} has an input.required that is not true or false`);
@@ -33,7 +33,7 @@ export function readInputRule(owner: string, input: unknown): { readonly inputRu
 
 export function readOutputRule(owner: string, output: unknown): { readonly outputRule?: OutputRule } {
   if (output === undefined || output === null) return {};
-  if (!isObject(output)) throw new RuleProblem(`${owner} has an output that is not an object`);
+  if (!isJsonObject(output)) throw new RuleProblem(`${owner} has an output that is not an object`);
   const { contentType, setContentTypeIfEmpty: always } = output;
   if (isPresent(contentType) && !isHeaderValue(contentType)) {
     throw new RuleProblem(
@@ -68,7 +68,7 @@ function isHeaderValue(value: unknown): boolean {
 
 function schemaOf(what: string, { jsonSchema }: JsonObject): { readonly jsonSchema?: unknown } {
   if (!isPresent(jsonSchema)) return {};
-  if (!isObject(jsonSchema) && typeof jsonSchema !== "boolean")
+  if (!isJsonObject(jsonSchema) && typeof jsonSchema !== "boolean")
     throw new RuleProblem(`${what} that is not an object or a boolean`);
   const reference = foreignReference(jsonSchema);
   if (reference !== undefined)
@@ -80,17 +80,8 @@ function schemaOf(what: string, { jsonSchema }: JsonObject): { readonly jsonSche
 
 /** Finds a `$ref` that points outside the schema. The recursion is bounded, because the depth was limited during parsing. */
 function foreignReference(schema: unknown): string | undefined {
-  if (Array.isArray(schema)) return first(schema);
-  if (!isObject(schema)) return undefined;
-  const reference = schema["$ref"];
+  if (typeof schema !== "object" || schema === null) return undefined;
+  const reference = (schema as JsonObject)["$ref"];
   if (typeof reference === "string" && !reference.startsWith("#")) return reference;
-  return first(Object.values(schema));
-}
-
-function first(schemas: readonly unknown[]): string | undefined {
-  for (const schema of schemas) {
-    const found = foreignReference(schema);
-    if (found !== undefined) return found;
-  }
-  return undefined;
+  return Object.values(schema).map(foreignReference).find(isPresent);
 }

@@ -28,50 +28,31 @@ export function attemptRejection(
   expectedType: string,
   nowMs: number,
 ): AttemptRejection | undefined {
-  const counted = { isCounted: true };
-  if (status === 200) {
-    const type = headers["content-type"];
-    if (type === expectedType) return undefined;
-    const shown = formatMediaType(type);
-    return toRejection(`The endpoint returned 200 with ${shown} instead of ${expectedType}`, counted);
-  }
-  switch (status) {
-    case 429:
-    case 503: {
-      const delayMs = retryAfterMs(headers["retry-after"], nowMs);
-      return toRejection(
-        `The endpoint returned ${status}: it is overloaded or not ready`,
-        delayMs === undefined ? counted : { ...counted, delayMs },
-      );
-    }
-    case 502:
-    case 504:
-      return toRejection(`A gateway returned ${status}: the upstream endpoint is unreachable`, counted);
-    case 401:
-    case 403:
-      return toRejection(
-        `The endpoint returned ${status}: add this server's key to the endpoint's identity keys (\`holdfast version --server\` shows the key)`,
-        counted,
-      );
-    case 404:
-      return toRejection("The endpoint returned 404: it does not serve this handler at this path", counted);
-    case 413:
-      return toRejection("The endpoint returned 413: the request is too large", counted);
-    case 415:
-      // The handler itself did not fail, so this does not count as a failed attempt.
-      return toRejection(
-        "The endpoint returned 415: its SDK does not support the protocol version that it was registered with; register it again",
-        { isCounted: false },
-      );
-    default:
-      if (status >= 300 && status < 400)
-        return toRejection(`The endpoint returned ${status}: redirects are not followed`, counted);
-      return toRejection(`The endpoint returned ${status} instead of running the handler`, counted);
-  }
+  const type = headers["content-type"];
+  if (status === 200 && type === expectedType) return undefined;
+  const reason =
+    status === 200
+      ? `The endpoint returned 200 with ${formatMediaType(type)} instead of ${expectedType}`
+      : describeStatus(status);
+  const delayMs = status === 429 || status === 503 ? retryAfterMs(headers["retry-after"], nowMs) : undefined;
+  // After 415, the handler itself has not failed.
+  const next = { isCounted: status !== 415, ...(delayMs === undefined ? {} : { delayMs }) };
+  return { code: "endpoint-refused", reason, next };
 }
 
-function toRejection(reason: string, next: RetryOverride): AttemptRejection {
-  return { code: "endpoint-refused", reason, next };
+function describeStatus(status: number): string {
+  if (status === 502 || status === 504)
+    return `A gateway returned ${status}: the upstream endpoint is unreachable`;
+  const returned = `The endpoint returned ${status}`;
+  if (status === 429 || status === 503) return `${returned}: it is overloaded or not ready`;
+  if (status === 401 || status === 403)
+    return `${returned}: add this server's key to the endpoint's identity keys (\`holdfast version --server\` shows the key)`;
+  if (status === 404) return `${returned}: it does not serve this handler at this path`;
+  if (status === 413) return `${returned}: the request is too large`;
+  if (status === 415)
+    return `${returned}: its SDK does not support the protocol version that it was registered with; register it again`;
+  if (status >= 300 && status < 400) return `${returned}: redirects are not followed`;
+  return `${returned} instead of running the handler`;
 }
 
 /** Parses a Retry-After header, which holds either seconds or a future date. Returns undefined for any other value. */

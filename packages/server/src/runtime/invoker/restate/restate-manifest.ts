@@ -3,10 +3,16 @@
  * handles all of them. This file validates the Restate-specific parts. The general manifest checks run afterwards.
  */
 
-import type { EndpointManifest, HandlerKind, RestateEndpoint, ServiceKind } from "@holdfast/protocol";
+import {
+  type EndpointManifest,
+  type HandlerKind,
+  isJsonObject,
+  type RestateEndpoint,
+  type ServiceKind,
+} from "@holdfast/protocol";
 
 import { incompatibleError, restateIncompatibleError } from "../discovery-errors.ts";
-import { isObject, formatValue, type JsonObject } from "../manifest-check.ts";
+import { formatValue, type JsonObject } from "../manifest-check.ts";
 import { readInputRule, isPresent, readOutputRule, RuleProblem } from "./manifest-rules.ts";
 import { PROTOCOL_VERSION_MIN } from "./protocol-versions.ts";
 
@@ -26,32 +32,17 @@ const SERVICE_KINDS: ReadonlyMap<unknown, ServiceKind> = new Map([
   ["WORKFLOW", "workflow"],
 ]);
 
-/** Keyed by service type and then by handler type ("" if the handler has none). Unlisted combinations are rejected. */
-const HANDLER_KINDS: ReadonlyMap<unknown, ReadonlyMap<unknown, HandlerKind>> = new Map([
-  [
-    "SERVICE",
-    new Map<unknown, HandlerKind>([
-      ["", "plain"],
-      ["SHARED", "plain"],
-    ]),
-  ],
-  [
-    "VIRTUAL_OBJECT",
-    new Map<unknown, HandlerKind>([
-      ["", "exclusive"],
-      ["EXCLUSIVE", "exclusive"],
-      ["SHARED", "shared"],
-    ]),
-  ],
-  [
-    "WORKFLOW",
-    new Map<unknown, HandlerKind>([
-      ["", "shared"],
-      ["SHARED", "shared"],
-      ["WORKFLOW", "run"],
-    ]),
-  ],
-]);
+/** The handler type is "" if the handler has none. Unlisted combinations are rejected. */
+const HANDLER_KINDS: ReadonlyArray<readonly [serviceType: string, handlerType: string, HandlerKind]> = [
+  ["SERVICE", "", "plain"],
+  ["SERVICE", "SHARED", "plain"],
+  ["VIRTUAL_OBJECT", "", "exclusive"],
+  ["VIRTUAL_OBJECT", "EXCLUSIVE", "exclusive"],
+  ["VIRTUAL_OBJECT", "SHARED", "shared"],
+  ["WORKFLOW", "", "shared"],
+  ["WORKFLOW", "SHARED", "shared"],
+  ["WORKFLOW", "WORKFLOW", "run"],
+];
 
 const MODES: ReadonlyMap<unknown, RestateEndpoint["mode"]> = new Map([
   ["BIDI_STREAM", "bidirectional"],
@@ -91,7 +82,7 @@ export type ManifestOrigin = {
 /** Translates a Restate manifest. The caller must still run the general manifest checks on the result. */
 export function translateManifest(url: string, value: unknown, response: ManifestOrigin): unknown {
   const malformed = (reason: string): Error => restateIncompatibleError(url, reason, MALFORMED);
-  if (!isObject(value)) throw malformed("its manifest is not an object");
+  if (!isJsonObject(value)) throw malformed("its manifest is not an object");
   const endpoint = endpointOf(url, value, response);
   if (!Array.isArray(value["services"])) throw malformed("its manifest has no services");
   try {
@@ -147,7 +138,7 @@ function isVersion(value: unknown): value is number {
 }
 
 function serviceOf(url: string, service: unknown): JsonObject {
-  if (!isObject(service)) throw new RuleProblem("a service entry is not a JSON object");
+  if (!isJsonObject(service)) throw new RuleProblem("a service entry is not a JSON object");
   const { name, ty, handlers } = service;
   const kind = SERVICE_KINDS.get(ty);
   if (kind === undefined)
@@ -171,10 +162,11 @@ function serviceOf(url: string, service: unknown): JsonObject {
 
 function handlerOf(service: JsonObject, handler: unknown): JsonObject {
   const serviceName = formatValue(service["name"]);
-  if (!isObject(handler)) throw new RuleProblem(`a handler entry of "${serviceName}" is not a JSON object`);
+  if (!isJsonObject(handler))
+    throw new RuleProblem(`a handler entry of "${serviceName}" is not a JSON object`);
   const owner = `handler "${serviceName}/${formatValue(handler["name"])}"`;
   const type = handler["ty"] ?? "";
-  const kind = HANDLER_KINDS.get(service["ty"])?.get(type);
+  const kind = HANDLER_KINDS.find((row) => row[0] === service["ty"] && row[1] === type)?.[2];
   if (kind === undefined) {
     throw new RuleProblem(
       `${owner} has an invalid combination of service type and handler type: ${formatValue(service["ty"])} and ${formatValue(type)}`,

@@ -13,16 +13,28 @@ import { isCancelSignal, type JournalEntry } from "@holdfast/engine";
 import {
   encodeMessage,
   encodeRestateStart,
+  endsAttempt,
   errorMessage,
   MessageType,
-  ProtocolError,
   type StartMessage,
-  endsAttempt,
 } from "@holdfast/protocol";
 
 import type { Clock } from "../../../base/index.ts";
-import type { Session, SessionListener } from "../transport.ts";
-import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import {
+  type LossCode,
+  lossCodeOf,
+  type RetryOverride,
+  type Session,
+  type SessionListener,
+} from "../transport.ts";
+import {
+  type ExchangeListener,
+  type ExchangeRequest,
+  type HttpExchange,
+  type HttpTransport,
+  MESSAGE_BYTES,
+  UNCONSUMED_BYTES_MAX,
+} from "./http-exchange.ts";
 import { isAdvisory, readAwaitingOn, decodeIncoming, WANTS_ACK } from "./incoming-message.ts";
 import { outgoingEntryBody } from "./outgoing-journal.ts";
 import { attemptRejection } from "./rejected-attempt.ts";
@@ -37,10 +49,6 @@ import { StepActivity } from "./step-activity.ts";
 
 /** Small frames are combined up to this size. */
 const CHUNK_BYTES = 64 * 1024;
-/** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
-const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
-/** The overhead counted for each message in addition to its body, which may be empty. */
-const MESSAGE_BYTES = 512;
 /** How long to wait for the response to end. An SDK ends the response after it has read the end of the request. */
 const DRAIN_TIMEOUT_MS = 5_000;
 
@@ -223,13 +231,9 @@ export class RestateSession implements Session, ExchangeListener {
 
   onHead(status: number, headers: IncomingHttpHeaders): void {
     this.#hasHead = true;
-    if (this.#isOver) return;
     const { contentType, clock } = this.#options;
     const rejection = attemptRejection(status, headers, contentType, clock.now());
-    if (rejection === undefined) return;
-    this.#isOver = true;
-    this.#exchange.cancel();
-    this.#listener.onLost(rejection.code, rejection.reason, true, rejection.next);
+    if (rejection !== undefined) this.#lose(rejection.code, rejection.reason, rejection.next);
   }
 
   onData(chunk: Uint8Array): void {
@@ -238,7 +242,9 @@ export class RestateSession implements Session, ExchangeListener {
     try {
       this.#reader.push(chunk, (frame) => this.#take(frame));
     } catch (error) {
-      this.#violated(error);
+      const code = lossCodeOf(error);
+      // A message that is too large is not retried, because the same code would send it again.
+      this.#lose(code, errorMessage(error), code === "message-too-large" ? undefined : { isCounted: true });
     }
     if (this.#isOver || this.#isPaused || this.#unconsumed <= UNCONSUMED_BYTES_MAX) return;
     this.#isPaused = true;
@@ -282,28 +288,18 @@ export class RestateSession implements Session, ExchangeListener {
     this.#stopDraining = this.#options.clock.after(DRAIN_TIMEOUT_MS, () => this.#exchange.cancel());
   }
 
-  #violated(error: unknown): void {
+  #lose(code: LossCode, reason: string, next?: RetryOverride): void {
     if (this.#isOver) return;
-    this.#isOver = true;
-    this.#exchange.cancel();
-    const reason = errorMessage(error);
-    if (error instanceof ProtocolError && error.reason === "frame-too-large") {
-      // A retry would fail in the same way, because the same code would send the same message.
-      this.#listener.onLost("message-too-large", reason, true);
-    } else {
-      this.#listener.onLost("protocol-violation", reason, true, { isCounted: true });
-    }
+    this.abort(reason);
+    this.#listener.onLost(code, reason, true, next);
   }
 
   onEnd(): void {
     this.#stopDraining?.();
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#exchange.cancel();
     const where = this.#reader.isBetweenFrames
       ? "without reporting the attempt's outcome"
       : "in the middle of a message";
-    this.#listener.onLost("connection-lost", `The endpoint ended its response ${where}`, true);
+    this.#lose("connection-lost", `The endpoint ended its response ${where}`);
   }
 
   onBroken(reason: string, isReached: boolean): void {

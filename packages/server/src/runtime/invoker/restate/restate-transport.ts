@@ -3,19 +3,19 @@
 import type { JournalEntry } from "@holdfast/engine";
 import type { RestateEndpoint, StartMessage } from "@holdfast/protocol";
 
-import { type Clock, normalizeHeaders } from "../../../base/index.ts";
-import { boundedStartMessage } from "../bounded-start-message.ts";
+import { normalizeHeaders } from "../../../base/index.ts";
 import { unreachableError } from "../discovery-errors.ts";
 import type { EndpointAddresses } from "../endpoint-address.ts";
 import { authorityOf } from "../request-signer.ts";
 import {
-  unsendableSession,
+  boundedStartMessage,
   type NoTransport,
+  type RemoteTransportOptions,
   type RestateAttempt,
   type Session,
   type SessionListener,
-  type WhenLeading,
   type Transport,
+  unsendableSession,
 } from "../transport.ts";
 import { requestBuffered, NoAnswer, type CollectedResponse } from "./buffered-request.ts";
 import { CLUSTER_HEADERS } from "./cluster-name.ts";
@@ -27,17 +27,11 @@ import { unsendableReason } from "./outgoing-journal.ts";
 import { sessionMediaType } from "./protocol-versions.ts";
 import { RestateSession } from "./restate-session.ts";
 
-export type RestateTransportOptions = {
-  readonly clock: Clock;
-  readonly url: string;
-  readonly headers: Readonly<Record<string, string>>;
+export type RestateTransportOptions = RemoteTransportOptions & {
   readonly endpoint: RestateEndpoint;
   readonly addresses: EndpointAddresses;
-  readonly messageBytesMax: number;
   /** If omitted, requests are not signed. */
   readonly signer?: IdentitySigner | undefined;
-  /** If omitted, the transport assumes that no other server can take over. */
-  readonly whenLeading?: WhenLeading | undefined;
 };
 
 /** The timeout for requests other than attempts. A client is waiting for these requests. */

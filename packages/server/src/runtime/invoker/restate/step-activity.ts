@@ -8,9 +8,7 @@ import { isCancelSignal, type JournalEntry } from "@holdfast/engine";
 import { isCommandType, MessageType } from "@holdfast/protocol";
 
 import { readAwaitingOn } from "./incoming-message.ts";
-
-/** The first protocol version in which SDKs report what a handler is waiting for. */
-const REPORTING_VERSION = 7;
+import { hasFutures } from "./protocol-versions.ts";
 
 export class StepActivity {
   readonly #hasReports: boolean;
@@ -21,7 +19,7 @@ export class StepActivity {
   #isCancelled = false;
 
   constructor(protocolVersion: number, journal: readonly JournalEntry[]) {
-    this.#hasReports = protocolVersion >= REPORTING_VERSION;
+    this.#hasReports = hasFutures(protocolVersion);
     for (const entry of journal) this.sent(entry);
   }
 
