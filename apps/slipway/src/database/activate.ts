@@ -8,6 +8,7 @@ import { recordAudit } from "./audit.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
 import { dispatch, lockEnvironment } from "./environment-state.ts";
 import { appendEvent } from "./event-log.ts";
+import { updateRow } from "./queries.ts";
 import { transitionStatus } from "./status-transition.ts";
 
 export interface Activation {
@@ -84,11 +85,11 @@ export async function activateDeployment(
   const result = { to: deployment, routeVersion, ...(row.liveId === null ? {} : { from: row.liveId }) };
   if (outcome === "not running") return { ...result, outcome };
 
-  await change
-    .updateTable("environment")
-    .set({ routeVersion: routeVersion + 1, replacingId: null, isHandingOver: 0 })
-    .where("id", "=", environment)
-    .execute();
+  await updateRow(change, "environment", environment, {
+    routeVersion: routeVersion + 1,
+    replacingId: null,
+    isHandingOver: 0,
+  });
   if (outcome !== "unchanged") await record(change, environment, request, { ...result, outcome }, at);
   await appendEvent(change, {
     at,
@@ -100,8 +101,8 @@ export async function activateDeployment(
   });
   // Audit only user actions. A deployment was already audited when it started. A restart caused by traffic or by restoring a
   // project is not a user action.
-  const isDeed = kind === "wake" ? row.isStopped === 1 : kind !== "deploy" && outcome !== "unchanged";
-  if (isDeed) {
+  const isAudited = kind === "wake" ? row.isStopped === 1 : kind !== "deploy" && outcome !== "unchanged";
+  if (isAudited) {
     const { reason } = request;
     const detail = { from: row.liveId, ...(reason === undefined ? {} : { reason }) };
     await recordAudit(change, { at, actor, action: kind, target: deployment, detail });
@@ -131,7 +132,7 @@ async function record(
   { outcome, from, to, routeVersion }: Required<Pick<Activation, "routeVersion">> & Activation,
   at: number,
 ): Promise<void> {
-  await change.updateTable("deployment").set({ liveAt: at, removeAt: null }).where("id", "=", to).execute();
+  await updateRow(change, "deployment", to, { liveAt: at, removeAt: null });
   await change
     .insertInto("activation")
     .values({

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 
 import type { DbTransaction, DbReader } from "./database.ts";
+import { environmentsWithProject } from "./queries.ts";
 
 const ID_BYTES = 9;
 
@@ -31,9 +32,7 @@ export async function recordAudit(
 
 /** Returns an environment's display name, such as "shop/production". */
 export async function environmentTitle(reader: DbReader, id: string): Promise<string> {
-  const row = await reader
-    .selectFrom("environment")
-    .innerJoin("project", "project.id", "environment.projectId")
+  const row = await environmentsWithProject(reader)
     .select(["environment.name", "project.name as project"])
     .where("environment.id", "=", id)
     .executeTakeFirst();

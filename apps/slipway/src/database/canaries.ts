@@ -4,13 +4,10 @@ import { parseCanary, canarySplit, type Canary } from "../model/canary.ts";
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
+import { deploymentsWithEnvironment, findRow, selectDeployment, updateRow } from "./queries.ts";
 
 export async function readCanary(reader: DbReader, deployment: string): Promise<Canary | undefined> {
-  const row = await reader
-    .selectFrom("deployment")
-    .select("canary")
-    .where("id", "=", deployment)
-    .executeTakeFirst();
+  const row = await findRow(reader, "deployment", deployment, ["canary"]);
   return parseCanary(row?.canary ?? null);
 }
 
@@ -21,20 +18,13 @@ export async function writeCanary(
   canary: Canary,
   at?: number,
 ): Promise<void> {
-  await change
-    .updateTable("deployment")
-    .set({ canary: JSON.stringify(canary) })
-    .where("id", "=", deployment)
-    .execute();
+  await updateRow(change, "deployment", deployment, { canary: JSON.stringify(canary) });
   if (at === undefined) return;
-  const place = await change
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const owner = await selectDeployment(change, deployment)
     .select(["deployment.environmentId", "environment.projectId"])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
   const detail = { state: canary.state, step: canary.current };
-  await appendEvent(change, { at, ...place, deploymentId: deployment, kind: "canary", detail });
+  await appendEvent(change, { at, ...owner, deploymentId: deployment, kind: "canary", detail });
 }
 
 /**
@@ -75,9 +65,7 @@ export async function runningCanary(reader: DbReader, deployment: string): Promi
 
 /** Returns a canary of the live version that a command has interrupted permanently, unless a newer deployment has been live. */
 export async function findEndedCanary(reader: DbReader, environment: string): Promise<string | undefined> {
-  const rows = await reader
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const rows = await deploymentsWithEnvironment(reader)
     .select(["deployment.id", "deployment.canary", "deployment.liveAt", "deployment.supersededBy"])
     .select("environment.liveId")
     .where("environment.id", "=", environment)

@@ -2,6 +2,7 @@
 
 import { endCanary, parseCanary } from "../model/canary.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
 import {
   applyEvent,
   type EventName,
@@ -19,6 +20,7 @@ import {
 import { readCanary, writeCanary } from "./canaries.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
+import { findRow, updateRow } from "./queries.ts";
 import { readRequests, type RequestRow } from "./requests.ts";
 import { transitionStatus } from "./status-transition.ts";
 
@@ -143,7 +145,7 @@ async function storeEnvironment(
     overruledUpTo,
   });
   if (isSame(columnsOf(before), columnsOf(after))) return;
-  await change.updateTable("environment").set(columnsOf(after)).where("id", "=", id).execute();
+  await updateRow(change, "environment", id, columnsOf(after));
 }
 
 async function storeDeployment(
@@ -154,7 +156,7 @@ async function storeDeployment(
 ): Promise<void> {
   if (supersededBy !== before.supersededBy) {
     const columns = { supersededBy: supersededBy ?? null };
-    await change.updateTable("deployment").set(columns).where("id", "=", id).execute();
+    await updateRow(change, "deployment", id, columns);
   }
   if (status !== before.status) {
     const cause =
@@ -199,8 +201,7 @@ async function storeRequests(
         .insertInto("request")
         .values({ ...request, ...columns, environmentId })
         .execute();
-    } else if (!isSame(columnsOf(stored), columns))
-      await change.updateTable("request").set(columns).where("id", "=", request.id).execute();
+    } else if (!isSame(columnsOf(stored), columns)) await updateRow(change, "request", request.id, columns);
   }
   return [...added, ...removed].some(({ kind }) => kind !== "deploy");
 }
@@ -211,11 +212,11 @@ function isSame<Columns extends object>(one: Columns, other: Columns): boolean {
 
 /** Appends an event that makes dashboard pages reload the environment. */
 async function announce(change: DbTransaction, environmentId: string, at: number): Promise<void> {
-  const row = await change
-    .selectFrom("environment")
-    .select("projectId")
-    .where("id", "=", environmentId)
-    .executeTakeFirst();
+  const row = await findRow(change, "environment", environmentId, ["projectId"]);
   if (row === undefined) return;
   await appendEvent(change, { at, ...row, environmentId, kind: "environment", detail: { requests: true } });
+}
+
+export async function readPlan(reader: DbReader, environment: string): Promise<EnvironmentPlan> {
+  return environmentPlan(await readState(reader, environment));
 }

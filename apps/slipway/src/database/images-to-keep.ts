@@ -1,6 +1,7 @@
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/run-plan.ts";
 import type { DbReader } from "./database.ts";
+import { deploymentsWithEnvironment } from "./queries.ts";
 
 /**
  * The number of earlier versions per environment whose images are kept locally, so that a rollback to them does not need a
@@ -13,9 +14,7 @@ const EARLIER_VERSIONS = 2;
  * among the most recent versions that were live.
  */
 export async function imagesToKeep(reader: DbReader): Promise<ReadonlySet<string>> {
-  const rows = await reader
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const rows = await deploymentsWithEnvironment(reader)
     .select([
       "deployment.id",
       "deployment.status",

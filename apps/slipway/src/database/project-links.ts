@@ -1,5 +1,6 @@
 import { toServiceName } from "../model/service-discovery.ts";
 import type { DbReader } from "./database.ts";
+import { environmentsWithProject } from "./queries.ts";
 
 /** Returns the variables that give an application the URLs of other projects, such as SHOP_API_URL for the project shop-api. */
 export async function linkVariables(
@@ -26,9 +27,7 @@ function linkUrl(port: number | null): string {
 }
 
 function linkedEnvironments(reader: DbReader, environmentId: string) {
-  return reader
-    .selectFrom("environment")
-    .innerJoin("project", "project.id", "environment.projectId")
+  return environmentsWithProject(reader)
     .select(["project.name", "environment.port", "environment.label"])
     .where("environment.id", "!=", environmentId)
     .where("environment.port", "is not", null)

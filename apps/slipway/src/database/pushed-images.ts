@@ -7,6 +7,7 @@ import type { DeploymentSource } from "../model/deployment-source.ts";
 import { DIGEST_PATTERN, storedImageName } from "../model/image-name.ts";
 import { parsePlan } from "../model/run-plan.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
+import { deploymentsWithProject } from "./queries.ts";
 import type { Tables } from "./tables.ts";
 
 /** The maximum number of undeployed tags that are stored per project. Such tags expire only when this limit is exceeded. */
@@ -32,10 +33,7 @@ export async function deleteTag(change: DbTransaction, projectId: string, tag: s
 
 /** Returns the digest of each tag's latest push, regardless of whether its deployment succeeded. */
 export async function readTags(reader: DbReader, project: string): Promise<ReadonlyMap<string, string>> {
-  const rows = await reader
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
-    .innerJoin("project", "project.id", "environment.projectId")
+  const rows = await deploymentsWithProject(reader)
     .select("deployment.source")
     .where("project.name", "=", project)
     .orderBy("deployment.number")
@@ -61,11 +59,7 @@ export async function readTags(reader: DbReader, project: string): Promise<Reado
  * all projects unless `project` is given.
  */
 export async function imagesInUse(reader: DbReader, project?: string): Promise<ReadonlySet<string>> {
-  const all = reader
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
-    .innerJoin("project", "project.id", "environment.projectId")
-    .select(["deployment.source", "deployment.plan"]);
+  const all = deploymentsWithProject(reader).select(["deployment.source", "deployment.plan"]);
   const rows = await (project === undefined ? all : all.where("project.name", "=", project)).execute();
   const names = rows.flatMap((row) => {
     const source = JSON.parse(row.source) as DeploymentSource;

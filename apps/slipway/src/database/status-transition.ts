@@ -8,6 +8,7 @@ import type { DeploymentFailure } from "../model/environment-state.ts";
 import { parsePlan } from "../model/run-plan.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
+import { selectDeployment } from "./queries.ts";
 
 export interface StatusTransition {
   readonly deployment: string;
@@ -30,12 +31,9 @@ export async function transitionStatus(change: DbTransaction, requested: StatusT
   const illegal = from.find((status) => status !== to && !canTransition(status, to));
   if (illegal !== undefined) throw new Error(`A deployment that is ${illegal} cannot become ${to}.`);
 
-  const row = await change
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const row = await selectDeployment(change, deployment)
     .select(["deployment.status", "deployment.statusVersion", "deployment.endedAt", "deployment.plan"])
     .select(["environment.id as environmentId", "environment.projectId"])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   if (row === undefined) return false;
   if (row.status === to) return true;

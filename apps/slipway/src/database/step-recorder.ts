@@ -3,6 +3,7 @@ import type { Clock } from "../model/interfaces/clock.ts";
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
 import type { DbTransaction, Database } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
+import { selectDeployment } from "./queries.ts";
 
 export interface DatabaseRecorderOptions {
   readonly database: Database;
@@ -105,11 +106,8 @@ export class DatabaseRecorder implements StepRecorder {
     { deployment, name }: StepExecution,
     status: string,
   ): Promise<void> {
-    const place = await change
-      .selectFrom("deployment")
-      .innerJoin("environment", "environment.id", "deployment.environmentId")
+    const place = await selectDeployment(change, deployment)
       .select(["deployment.environmentId", "environment.projectId"])
-      .where("deployment.id", "=", deployment)
       .executeTakeFirst();
     if (place === undefined) return; // The deployment has been deleted.
     const at = this.#options.clock.now();

@@ -15,10 +15,11 @@ import { imageConfigSchema, resolveImageConfig } from "./image-config.ts";
 import { ImageFiles } from "./image-files.ts";
 import {
   imageInvalid,
-  imageNotFound,
-  tryParseJson,
-  type ImageReader,
   type ImageManifest,
+  imageNotFound,
+  type ImageReader,
+  type OciDescriptor,
+  tryParseJson,
 } from "./manifests.ts";
 
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386", ppc64: "ppc64le" };
@@ -142,13 +143,7 @@ async function ownPlatform(reader: ImageReader, index: ImageManifest, image: str
   return manifest;
 }
 
-function formatPlatform({
-  os,
-  architecture,
-}: {
-  readonly os: string;
-  readonly architecture: string;
-}): string {
+function formatPlatform({ os, architecture }: NonNullable<OciDescriptor["platform"]>): string {
   return `${os}/${architecture}`;
 }
 

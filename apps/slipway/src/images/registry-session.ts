@@ -105,17 +105,14 @@ export class RegistrySession {
     { method = "GET", headers, body, isStreamed }: RegistryCall,
     authorization?: string,
   ): Promise<RegistryResponse> {
-    const { silenceMs = SILENCE_MS, registry, logins } = this.#options;
+    const { registry, logins } = this.#options;
     const { environment } = logins;
     const fetch = (this.#transport ??= registryTransport(
       await readRegistryCerts(registry, environment),
       environment,
     ));
     const silence = new AbortController();
-    const timer = setTimeout(
-      () => silence.abort(new Error(`no response for ${silenceMs / 1_000} s`)),
-      silenceMs,
-    );
+    const timer = this.#abortWhenIdle(silence);
     async function* watched(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const chunk of content) {
         timer.refresh();
@@ -144,11 +141,7 @@ export class RegistrySession {
     body: AsyncIterable<Uint8Array>,
     request: AbortController,
   ): AsyncGenerator<Uint8Array> {
-    const { silenceMs = SILENCE_MS } = this.#options;
-    const timer = setTimeout(
-      () => request.abort(new Error(`no response for ${silenceMs / 1_000} s`)),
-      silenceMs,
-    );
+    const timer = this.#abortWhenIdle(request);
     try {
       for await (const chunk of body) {
         timer.refresh();
@@ -243,6 +236,11 @@ export class RegistrySession {
         : code || (error as Error).message;
     const message = `${host} is unreachable: ${reason}.`;
     return LASTING.test(code) ? registryUnavailable(message) : new RegistryUnavailableError(message);
+  }
+
+  #abortWhenIdle(request: AbortController): NodeJS.Timeout {
+    const { silenceMs = SILENCE_MS } = this.#options;
+    return setTimeout(() => request.abort(new Error(`no response for ${silenceMs / 1_000} s`)), silenceMs);
   }
 }
 

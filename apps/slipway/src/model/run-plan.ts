@@ -136,3 +136,7 @@ export function parsePlan(text: string | null): RunPlan | undefined {
   // Plans from earlier Slipway versions lack some settings.
   return { ...plan, settings: { ...DEFAULT_SETTINGS, ...plan.settings } };
 }
+
+export function toleratedRegions({ settings, regions }: RunPlan): number {
+  return settings.ready === "all but one" && regions.length > 1 ? 1 : 0;
+}

@@ -4,6 +4,7 @@
  */
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
+import { environmentsWithProject, updateRow } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinalStatus } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
@@ -65,15 +66,13 @@ export async function ensureBranch(
   const isProduction = branch === MAIN_BRANCH || (branch === "master" && main !== MAIN_BRANCH);
   const environment = isProduction ? PRODUCTION : previewName(branch, "branch", environments);
   const target = await ensureDestination(change, { ...to, environment, naming: "listed" }, at);
-  await change.updateTable("environment").set({ branch }).where("id", "=", target.environmentId).execute();
+  await updateRow(change, "environment", target.environmentId, { branch });
   const warning = isProduction ? undefined : envNameWarning(branch, environment, environments);
   return warning === undefined ? target : { ...target, warnings: [...target.warnings, warning] };
 }
 
 function readEnvironments(reader: DbReader, project: string) {
-  return reader
-    .selectFrom("environment")
-    .innerJoin("project", "project.id", "environment.projectId")
+  return environmentsWithProject(reader)
     .select(["environment.id", "environment.name", "environment.branch", "environment.givenName"])
     .where("project.name", "=", project)
     .where("project.deletionId", "is", null)

@@ -2,13 +2,14 @@ import { recordAudit } from "../database/audit.ts";
 import { runningCanary, writeCanary } from "../database/canaries.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { dispatch, readState } from "../database/environment-state.ts";
+import { selectDeployment } from "../database/queries.ts";
 import { findRequest } from "../database/requests.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { canCompareCanary } from "../model/request-order.ts";
 import { instanceProblem } from "../workflows/canary-health.ts";
 import { waitUntil } from "../workflows/request-precedence.ts";
 import { canaryView, type CanaryAction, type CanaryView } from "./canary-view.ts";
-import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { type OperationDeps, RefusedError, unknownDeployment } from "./dependencies.ts";
 import type { ActionRequest } from "./environments.ts";
 import { requireRevision } from "./revision-guard.ts";
 
@@ -28,10 +29,10 @@ const DONE: Readonly<Record<CanaryAction, readonly CanaryView["state"][]>> = {
 
 /** Carries out a user's decisions about a rollout. Each decision is one transaction, which the deployment's workflow follows. */
 export class Canaries {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
 
-  constructor(core: OperationDeps) {
-    this.#core = core;
+  constructor(deps: OperationDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -46,7 +47,7 @@ export class Canaries {
     intent: ActionRequest,
     signal = new AbortController().signal,
   ): Promise<CanaryResult> {
-    const { database, desired } = this.#core;
+    const { database, desired } = this.#deps;
     const outcome = await database.change((change) => this.#record(change, action, deployment, intent));
     await desired.apply();
     if (action === "promote") await this.#untilLive(deployment, signal);
@@ -59,7 +60,7 @@ export class Canaries {
     deployment: string,
     { actor, reason, ...guard }: ActionRequest,
   ): Promise<CanaryResult["outcome"]> {
-    const at = this.#core.clock.now();
+    const at = this.#deps.clock.now();
     const { view, status, environmentId } = await this.#find(change, deployment);
     await requireRevision(change, environmentId, guard);
     if (DONE[action].includes(view.state)) return "unchanged";
@@ -84,7 +85,7 @@ export class Canaries {
       if (!canCompareCanary(await readState(change, environmentId), deployment, at))
         throw reject("Another request is interrupting its rollout.");
       if (action === "promote") {
-        const problem = await instanceProblem(this.#core, change, deployment);
+        const problem = await instanceProblem(this.#deps, change, deployment);
         if (problem !== undefined)
           throw reject(`${problem.reason} Retry when the canary is healthy, or abort it.`);
         await dispatch(change, environmentId, "promoteCanary", ending("promoted"), at);
@@ -102,8 +103,8 @@ export class Canaries {
   }
 
   async #untilLive(deployment: string, signal: AbortSignal): Promise<void> {
-    const { database, desired } = this.#core;
-    await waitUntil(this.#core, signal, async () => {
+    const { database, desired } = this.#deps;
+    await waitUntil(this.#deps, signal, async () => {
       const { status, liveId, liveAt, failureMessage } = await this.#find(database.read, deployment);
       if (liveId === deployment || (status === "verifying" && liveAt === null))
         return { isMet: liveId === deployment };
@@ -120,15 +121,12 @@ export class Canaries {
   }
 
   async #find(reader: DbReader, deployment: string) {
-    const row = await reader
-      .selectFrom("deployment")
-      .innerJoin("environment", "environment.id", "deployment.environmentId")
+    const row = await selectDeployment(reader, deployment)
       .select(["deployment.id", "deployment.status", "deployment.canary", "deployment.liveAt"])
       .select(["deployment.environmentId", "deployment.failureMessage", "environment.liveId"])
-      .where("deployment.id", "=", deployment)
       .executeTakeFirst();
-    if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
-    const view = canaryView(row, this.#core.clock.now(), this.#core.regions);
+    if (row === undefined) throw unknownDeployment(deployment);
+    const view = canaryView(row, this.#deps.clock.now(), this.#deps.regions);
     if (view === undefined) throw new RefusedError("conflict", `${deployment} has no canary rollout.`);
     return { ...row, view };
   }

@@ -18,20 +18,20 @@ type ReadHistory = (environment: string, at: number) => Promise<TrafficCounts>;
  * are kept only in memory, so the time during which Slipway is down does not count either.
  */
 export class CanarySamples {
-  readonly #core: Pick<OperationDeps, "clock" | "database" | "desired">;
+  readonly #deps: Pick<OperationDeps, "clock" | "database" | "desired">;
   readonly #readHistory: ReadHistory;
   /** The sums that wait for the database. */
   readonly #waiting = new CanaryMeasurements();
   #isStoring = false;
 
-  constructor(core: Pick<OperationDeps, "clock" | "database" | "desired">, readHistory: ReadHistory) {
-    this.#core = core;
+  constructor(deps: Pick<OperationDeps, "clock" | "database" | "desired">, readHistory: ReadHistory) {
+    this.#deps = deps;
     this.#readHistory = readHistory;
   }
 
   /** Sums up samples in memory. Ignores the samples of routes without a canary. */
   add(samples: readonly TrafficSample[]): void {
-    this.#waiting.add(samples, this.#core.clock.now());
+    this.#waiting.add(samples, this.#deps.clock.now());
   }
 
   /** Stores the sums. Does nothing while an earlier call is still waiting for the database. */
@@ -47,7 +47,7 @@ export class CanarySamples {
   }
 
   async #storeFor(deployment: string, measurements: readonly CanaryMeasurement[]): Promise<void> {
-    const { database, desired, clock } = this.#core;
+    const { database, desired, clock } = this.#deps;
     const beforeRelease = await this.#beforeRelease(deployment);
     const hasNewRoute = await database.change(async (change) => {
       const canary = await runningCanary(change, deployment);
@@ -67,7 +67,7 @@ export class CanarySamples {
 
   /** Returns the value of `Canary.beforeRelease`, or undefined if the rollout does not need it. */
   async #beforeRelease(deployment: string): Promise<TrafficCounts | null | undefined> {
-    const { read } = this.#core.database;
+    const { read } = this.#deps.database;
     const canary = await runningCanary(read, deployment);
     if (canary === undefined || canary.beforeRelease !== undefined) return undefined;
     const release = await read

@@ -14,10 +14,10 @@ export interface PlannedDeletion {
 
 /** Schedules delayed project deletions. */
 export class ProjectDeletions {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
 
-  constructor(core: OperationDeps) {
-    this.#core = core;
+  constructor(deps: OperationDeps) {
+    this.#deps = deps;
   }
 
   /** Takes a project offline immediately and deletes it later, unless it is restored first. */
@@ -29,7 +29,7 @@ export class ProjectDeletions {
       ...options
     }: RevisionGuard & { readonly afterMs?: number; readonly reason?: string } = {},
   ): Promise<PlannedDeletion> {
-    const { engine, services, clock } = this.#core;
+    const { engine, services, clock } = this.#deps;
     const key = await this.#findId(project);
     const request = { ...options, id: newId("deletion"), dueAt: clock.now() + afterMs, actor };
     const outcome = await engine.call(services.project.delete, key, request);
@@ -42,7 +42,7 @@ export class ProjectDeletions {
 
   /** Cancels the deletion. The previously live deployments go live again shortly afterwards. */
   async restore(project: string, actor: string): Promise<void> {
-    const { engine, services } = this.#core;
+    const { engine, services } = this.#deps;
     const isRestored = await engine.call(services.project.restore, await this.#findId(project), actor);
     if (!isRestored)
       throw new RefusedError(
@@ -52,7 +52,7 @@ export class ProjectDeletions {
   }
 
   async #findId(project: string): Promise<string> {
-    const row = await this.#core.database.read
+    const row = await this.#deps.database.read
       .selectFrom("project")
       .select("id")
       .where("name", "=", project)

@@ -31,3 +31,7 @@ export function requireInScope(scope: TokenScope, project: string): void {
   if (scope !== undefined && !scope.includes(project))
     throw new RefusedError("project_denied", outOfScopeMessage(scope, project));
 }
+
+export function unknownDeployment(id: string): RefusedError {
+  return new RefusedError("not_found", `There is no deployment ${id}.`);
+}

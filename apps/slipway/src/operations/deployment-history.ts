@@ -1,5 +1,6 @@
 import type { DbReader } from "../database/database.ts";
 import { readState } from "../database/environment-state.ts";
+import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
 import { requestsToStart } from "../database/requests.ts";
 import { rollbackChain } from "../model/activation.ts";
 import type { ActionContext } from "../model/allowed-actions.ts";
@@ -13,10 +14,7 @@ export async function readActionContext(
   reader: DbReader,
   deployment: string,
 ): Promise<(ActionContext & { readonly environmentId: string }) | undefined> {
-  const row = await reader
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
-    .innerJoin("project", "project.id", "environment.projectId")
+  const row = await deploymentsWithProject(reader)
     .select(["deployment.status", "deployment.liveAt", "deployment.environmentId"])
     .select(["environment.liveId", "environment.heldUpTo", "project.deletionId"])
     .where("deployment.id", "=", deployment)
@@ -73,9 +71,7 @@ export async function listRollbackTargets(
 }
 
 async function earlierVersions(reader: DbReader, environmentId: string) {
-  const startable = await reader
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const startable = await deploymentsWithEnvironment(reader)
     .innerJoin("deployment as live", "live.id", "environment.liveId")
     .select(["deployment.id", "deployment.number", "live.number as liveNumber"])
     .where("deployment.environmentId", "=", environmentId)

@@ -1,15 +1,16 @@
 import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction } from "../database/database.ts";
-import { dispatch, readState } from "../database/environment-state.ts";
+import { dispatch, readPlan } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { linkVariables } from "../database/project-links.ts";
 import { deleteTag, storeTag } from "../database/pushed-images.ts";
+import { deploymentsWithProject, findRow, readRow, updateRow } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
 import { newDeploymentId } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinalStatus } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
-import { planAfterCommand, environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
+import { type EnvironmentPlan, planAfterCommand } from "../model/environment-plan.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { formatImageName, storedImageName } from "../model/image-name.ts";
 import { withWarnings } from "../model/image-warnings.ts";
@@ -20,7 +21,7 @@ import { parseScope, scopeColumn, type TokenScope } from "../model/token-scope.t
 import type { DeployResult } from "../workflows/deployment.ts";
 import { toDeploymentFailure, failDeployment } from "../workflows/fail-deployment.ts";
 import { ensureBranch } from "./branches.ts";
-import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { type OperationDeps, RefusedError, unknownDeployment } from "./dependencies.ts";
 import { ensureDestination, type DeployDestination, type EnvironmentRef } from "./destinations.ts";
 import { requireRevision, type RevisionGuard } from "./revision-guard.ts";
 
@@ -58,21 +59,21 @@ interface StartedWorkflow {
  * because the workflow's key is the deployment ID.
  */
 export class Deployments {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
   readonly #onBegun: (deployment: StartedDeployment) => void;
 
-  constructor(core: OperationDeps, onBegun: (deployment: StartedDeployment) => void = () => undefined) {
-    this.#core = core;
+  constructor(deps: OperationDeps, onBegun: (deployment: StartedDeployment) => void = () => undefined) {
+    this.#deps = deps;
     this.#onBegun = onBegun;
   }
 
   /** Records a deployment and starts it. Once recorded, the deployment proceeds even after a crash. */
   async create(requested: NewDeployment): Promise<StartedDeployment> {
-    const { database, clock, desired } = this.#core;
+    const { database, clock, desired } = this.#deps;
     if (requested.source.kind === "image") {
-      requireContainers(this.#core.images);
+      requireContainers(this.#deps.images);
       // Check access before creating the row, because the row itself gives the project read access to the image.
-      await this.#core.images.requireAccess(requested.scope, storedImageName(requested.source.image));
+      await this.#deps.images.requireAccess(requested.scope, storedImageName(requested.source.image));
     }
     const { begun, replaced } = await database.change(async (change) => {
       const at = clock.now();
@@ -86,11 +87,11 @@ export class Deployments {
         (await findByKey(change, place, requested)) ?? (await findSamePush(change, place, source));
       if (known !== undefined) return { begun: known, replaced: [] };
       await requireRevision(change, place.environmentId, requested);
-      const before = environmentPlan(await readState(change, place.environmentId));
+      const before = await readPlan(change, place.environmentId);
       const made = await this.#insert(change, place, requested, at);
       await recordDestination(change, made, warnings, at);
       const superseded = await dispatch(change, place.environmentId, "deploy", { deployment: made.id }, at);
-      const plan = planAfterCommand(before, environmentPlan(await readState(change, place.environmentId)));
+      const plan = planAfterCommand(before, await readPlan(change, place.environmentId));
       return { begun: { ...made, plan }, replaced: superseded };
     });
     if (replaced.length > 0) await desired.apply();
@@ -102,7 +103,7 @@ export class Deployments {
 
   /** Records a tag of Slipway's registry without deploying it. */
   async storeTag(project: string, tag: string, digest: string, scope: TokenScope): Promise<void> {
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     await database.change(async (change) => {
       const at = clock.now();
       const { projectId } = await ensureDestination(change, { name: project, project, scope }, at);
@@ -115,18 +116,14 @@ export class Deployments {
    * does not wait for it. Call `result` to wait.
    */
   async begin(id: string): Promise<StartedWorkflow> {
-    const { engine, services, database } = this.#core;
+    const { engine, services, database } = this.#deps;
     const submitted = await engine.workflow(services.deployment, id).submit({ deployment: id });
     // Keep an existing invocation ID. After an upgrade, the row may point to a restarted invocation instead of the original
     // one.
     const invocationId = await database.change(async (change) => {
-      const row = await change
-        .selectFrom("deployment")
-        .select("invocationId")
-        .where("id", "=", id)
-        .executeTakeFirst();
+      const row = await findRow(change, "deployment", id, ["invocationId"]);
       const current = row?.invocationId ?? submitted.invocationId;
-      await change.updateTable("deployment").set({ invocationId: current }).where("id", "=", id).execute();
+      await updateRow(change, "deployment", id, { invocationId: current });
       return current;
     });
     return { result: () => this.#awaitResult(id, invocationId) };
@@ -141,15 +138,11 @@ export class Deployments {
 
   /** Waits for the workflow's result. If the workflow is restarted after an upgrade, waits for the new invocation. */
   async #awaitResult(id: string, invocationId: string): Promise<DeployResult> {
-    const { engine, database } = this.#core;
+    const { engine, database } = this.#deps;
     try {
       return await engine.handle<DeployResult>(invocationId).attach();
     } catch (error) {
-      const row = await database.read
-        .selectFrom("deployment")
-        .select("invocationId")
-        .where("id", "=", id)
-        .executeTakeFirst();
+      const row = await findRow(database.read, "deployment", id, ["invocationId"]);
       const next = row?.invocationId ?? invocationId;
       if (next === invocationId) throw error;
       return this.#awaitResult(id, next);
@@ -162,15 +155,12 @@ export class Deployments {
     actor: string,
     options: Pick<NewDeployment, "environment" | "clientKey" | "scope" | "ifRevision" | "skipCanary"> = {},
   ): Promise<StartedDeployment> {
-    const row = await this.#core.database.read
-      .selectFrom("deployment")
-      .innerJoin("environment", "environment.id", "deployment.environmentId")
-      .innerJoin("project", "project.id", "environment.projectId")
+    const row = await deploymentsWithProject(this.#deps.database.read)
       .select(["deployment.source", "deployment.sourceDigest", "environment.name as environment"])
       .select(["project.name as project", "project.origins", "deployment.scope"])
       .where("deployment.id", "=", id)
       .executeTakeFirst();
-    if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
+    if (row === undefined) throw unknownDeployment(id);
     const { environment, project, sourceDigest } = row;
     const [origin = id] = JSON.parse(row.origins) as readonly string[];
     return this.create({
@@ -190,21 +180,21 @@ export class Deployments {
 
   /** Reports that the source has arrived. May be called more than once, and before the workflow waits for it. */
   async sourceArrived(id: string, tree: FileTree): Promise<void> {
-    const { engine, services } = this.#core;
+    const { engine, services } = this.#deps;
     await engine.promise(services.deployment, id, "uploaded").resolve(tree);
   }
 
   /** Fails the deployment because its source will not arrive. */
   async sourceFailed(id: string, failure: DeploymentFailure): Promise<void> {
-    const { engine, services } = this.#core;
-    await failDeployment(this.#core, id, failure);
+    const { engine, services } = this.#deps;
+    await failDeployment(this.#deps, id, failure);
     await engine.promise(services.deployment, id, "uploaded").reject(failure.message);
   }
 
   /** Fetches a deployment's source if it is already available to Slipway. */
   async bringSource(id: string): Promise<void> {
     try {
-      const tree = await this.#core.uploads.find(id);
+      const tree = await this.#deps.uploads.find(id);
       if (tree !== null) await this.sourceArrived(id, tree);
     } catch (error) {
       if (error instanceof StoreUnavailableError) return; // The workflow checks again and waits for the store.
@@ -219,14 +209,10 @@ export class Deployments {
    * instances that were starting. A canary loses its traffic and is drained first, unless it is cancelled a second time.
    */
   async cancel(id: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
-    const { database, clock, desired, engine } = this.#core;
+    const { database, clock, desired, engine } = this.#deps;
     const row = await database.change(async (change) => {
-      const found = await change
-        .selectFrom("deployment")
-        .select(["status", "invocationId", "environmentId"])
-        .where("id", "=", id)
-        .executeTakeFirst();
-      if (found === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
+      const found = await findRow(change, "deployment", id, ["status", "invocationId", "environmentId"]);
+      if (found === undefined) throw unknownDeployment(id);
       await requireRevision(change, found.environmentId, guard);
       const at = clock.now();
       const outcome = await dispatch(change, found.environmentId, "cancel", { deployment: id, actor }, at);
@@ -251,18 +237,10 @@ export class Deployments {
     at: number,
   ): Promise<StartedDeployment> {
     const { environmentId, projectId, project } = place;
-    const { latestNumber } = await change
-      .selectFrom("environment")
-      .select("latestNumber")
-      .where("id", "=", environmentId)
-      .executeTakeFirstOrThrow();
+    const { latestNumber } = await readRow(change, "environment", environmentId, ["latestNumber"]);
     const number = latestNumber + 1;
     const status = tree === undefined && source.kind !== "image" ? "awaiting_upload" : "queued";
-    await change
-      .updateTable("environment")
-      .set({ latestNumber: number })
-      .where("id", "=", environmentId)
-      .execute();
+    await updateRow(change, "environment", environmentId, { latestNumber: number });
     const id = newDeploymentId(project);
     await change
       .insertInto("deployment")
@@ -305,7 +283,7 @@ export class Deployments {
 
   /** Encrypts a snapshot of the current variables. Later changes apply only to the next deployment. */
   async #sealVariables(change: DbTransaction, environmentId: string): Promise<string> {
-    const { secrets } = this.#core;
+    const { secrets } = this.#deps;
     const rows = await readVariableRows(change, environmentId);
     const links = await linkVariables(change, environmentId);
     if (rows.length + links.length === 0) return "";

@@ -1,6 +1,7 @@
 import { randomBytes, randomInt } from "node:crypto";
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
+import { environmentsWithProject, updateRow } from "../database/queries.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { hostLabel } from "../model/host-label.ts";
 import { resolveEnvName, envNameWarning, previewName, type NamedEnvironment } from "../model/preview-name.ts";
@@ -157,9 +158,7 @@ export async function envNameWarnings(
 }
 
 function namedEnvironments(reader: DbReader, project: string): Promise<readonly NamedEnvironment[]> {
-  return reader
-    .selectFrom("environment")
-    .innerJoin("project", "project.id", "environment.projectId")
+  return environmentsWithProject(reader)
     .select(["environment.name", "environment.branch", "environment.givenName"])
     .where("project.name", "=", project)
     .execute();
@@ -176,7 +175,7 @@ async function assignPort(
   const taken = new Set(rows.map(({ port }) => port));
   let port = randomInt(LINK_PORTS.min, LINK_PORTS.max);
   while (taken.has(port)) port += 1;
-  await change.updateTable("environment").set({ port }).where("id", "=", environmentId).execute();
+  await updateRow(change, "environment", environmentId, { port });
 }
 
 async function ensureProject(change: DbTransaction, to: DestinationInput, at: number) {
@@ -214,11 +213,7 @@ async function ensureProject(change: DbTransaction, to: DestinationInput, at: nu
         `use --project ${name}. To create a new project, use --project another-name`,
     );
   }
-  await change
-    .updateTable("project")
-    .set({ origins: JSON.stringify([...origins, origin]) })
-    .where("id", "=", known.id)
-    .execute();
+  await updateRow(change, "project", known.id, { origins: JSON.stringify([...origins, origin]) });
   return known;
 }
 
@@ -238,9 +233,7 @@ async function findEnvironment(
   projectId: string,
   name: string,
 ): Promise<EnvironmentRef | undefined> {
-  const row = await reader
-    .selectFrom("environment")
-    .innerJoin("project", "project.id", "environment.projectId")
+  const row = await environmentsWithProject(reader)
     .select(["environment.id", "environment.name", "environment.label", "project.name as project"])
     .where("environment.projectId", "=", projectId)
     .where("environment.name", "=", name)

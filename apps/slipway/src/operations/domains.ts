@@ -4,6 +4,7 @@ import { domainToASCII } from "node:url";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import type { DbTransaction } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { readRow } from "../database/queries.ts";
 import type { CertificateState } from "../model/interfaces/certificates.ts";
 import { isHostName, publicHost } from "../model/public-hosts.ts";
 import { isInScope, type TokenScope } from "../model/token-scope.ts";
@@ -18,14 +19,14 @@ export interface DomainView {
 
 /** Manages custom domains. Each belongs to one environment. */
 export class Domains {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
 
-  constructor(core: OperationDeps) {
-    this.#core = core;
+  constructor(deps: OperationDeps) {
+    this.#deps = deps;
   }
 
   async list(environmentId: string): Promise<readonly DomainView[]> {
-    const rows = await this.#core.database.read
+    const rows = await this.#deps.database.read
       .selectFrom("domain")
       .select(["host", "createdAt"])
       .where("environmentId", "=", environmentId)
@@ -45,7 +46,7 @@ export class Domains {
     scope?: TokenScope,
     guard: DomainGuard = {},
   ): Promise<DomainView> {
-    const { database, clock, desired, baseDomain, publicDomains, certificates } = this.#core;
+    const { database, clock, desired, baseDomain, publicDomains, certificates } = this.#deps;
     const host = normalizeHost(name, baseDomain);
     const added = await database.change(async (change) => {
       await requireSame(change, host, guard);
@@ -73,7 +74,7 @@ export class Domains {
   }
 
   async remove(environmentId: string, name: string, actor: string, guard: DomainGuard = {}): Promise<void> {
-    const { database, desired, baseDomain } = this.#core;
+    const { database, desired, baseDomain } = this.#deps;
     const host = normalizeHost(name, baseDomain);
     await database.change(async (change) => {
       await requireSame(change, host, guard);
@@ -91,7 +92,7 @@ export class Domains {
 
   /** Returns a warning for each environment whose public host name is a custom domain of another environment. */
   async conflicts(): Promise<readonly string[]> {
-    const { database, publicDomains } = this.#core;
+    const { database, publicDomains } = this.#deps;
     if (publicDomains.length === 0) return [];
     const domains = await database.read.selectFrom("domain").selectAll().execute();
     const owners = new Map(domains.map(({ host, environmentId }) => [host, environmentId]));
@@ -113,7 +114,7 @@ export class Domains {
 
   /** Appends events, so that the dashboard shows the changed certificates. */
   async certificatesChanged(hosts: readonly string[]): Promise<void> {
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     await database.change(async (change) => {
       const rows = await change
         .selectFrom("domain")
@@ -129,7 +130,7 @@ export class Domains {
   }
 
   #view({ host, createdAt }: Pick<DomainView, "host" | "createdAt">): DomainView {
-    const { certificates } = this.#core;
+    const { certificates } = this.#deps;
     return { host, createdAt, ...(certificates && { certificate: certificates.stateOf(host) }) };
   }
 
@@ -138,12 +139,8 @@ export class Domains {
     environmentId: string,
     { action, host, actor }: { readonly action: string; readonly host: string; readonly actor: string },
   ): Promise<void> {
-    const at = this.#core.clock.now();
-    const { projectId } = await change
-      .selectFrom("environment")
-      .select("projectId")
-      .where("id", "=", environmentId)
-      .executeTakeFirstOrThrow();
+    const at = this.#deps.clock.now();
+    const { projectId } = await readRow(change, "environment", environmentId, ["projectId"]);
     const target = await environmentTitle(change, environmentId);
     const detail = { host, action };
     await appendEvent(change, { at, projectId, environmentId, kind: "domain", detail });
@@ -179,11 +176,7 @@ async function requireUnreserved(
 ): Promise<void> {
   const domain = host.slice(host.indexOf(".") + 1);
   if (!publicDomains.includes(domain)) return;
-  const { label } = await change
-    .selectFrom("environment")
-    .select("label")
-    .where("id", "=", environmentId)
-    .executeTakeFirstOrThrow();
+  const { label } = await readRow(change, "environment", environmentId, ["label"]);
   if (host === `${label}.${domain}`) return;
   throw new RefusedError(
     "invalid",

@@ -4,18 +4,14 @@ import { stopIfUnrouted, type Activation } from "../database/activate.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { findEndedCanary, runningCanary } from "../database/canaries.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { dispatch, readState } from "../database/environment-state.ts";
+import { dispatch, readPlan, readState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { findRow, readRow, updateRow } from "../database/queries.ts";
 import { actionBlocker, type DeploymentAction } from "../model/allowed-actions.ts";
 import type { AcceptedCommand } from "../model/environment-commands.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
-import {
-  plannedCanary,
-  planAfterCommand,
-  environmentPlan,
-  type WithPlan,
-} from "../model/environment-plan.ts";
-import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { planAfterCommand, plannedCanary, type WithPlan } from "../model/environment-plan.ts";
+import { type OperationDeps, RefusedError, unknownDeployment } from "./dependencies.ts";
 import { readActionContext, findRollbackTarget } from "./deployment-history.ts";
 import { reconcileAbandoned } from "./maintenance-loop.ts";
 import { submitRequest } from "./requests.ts";
@@ -37,10 +33,10 @@ export interface RollbackRequest extends ActionRequest {
 
 /** Switches environments' traffic between deployments, and stops and restarts environments. */
 export class Environments {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
 
-  constructor(core: OperationDeps) {
-    this.#core = core;
+  constructor(deps: OperationDeps) {
+    this.#deps = deps;
   }
 
   /** Like `withPlan`, for a command that names a deployment. */
@@ -48,12 +44,8 @@ export class Environments {
     deployment: string,
     command: () => Promise<Result>,
   ): Promise<WithPlan<Result>> {
-    const row = await this.#core.database.read
-      .selectFrom("deployment")
-      .select("environmentId")
-      .where("id", "=", deployment)
-      .executeTakeFirst();
-    if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
+    const row = await findRow(this.#deps.database.read, "deployment", deployment, ["environmentId"]);
+    if (row === undefined) throw unknownDeployment(deployment);
     return this.withPlan(row.environmentId, command);
   }
 
@@ -62,18 +54,15 @@ export class Environments {
     environmentId: string,
     command: () => Promise<Result>,
   ): Promise<WithPlan<Result>> {
-    const { read } = this.#core.database;
-    const before = environmentPlan(await readState(read, environmentId));
+    const { read } = this.#deps.database;
+    const before = await readPlan(read, environmentId);
     const result = await command();
-    return {
-      ...result,
-      plan: planAfterCommand(before, environmentPlan(await readState(read, environmentId))),
-    };
+    return { ...result, plan: planAfterCommand(before, await readPlan(read, environmentId)) };
   }
 
   /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
   async promote(deployment: string, intent: ActionRequest): Promise<Activation> {
-    if ((await runningCanary(this.#core.database.read, deployment)) !== undefined) {
+    if ((await runningCanary(this.#deps.database.read, deployment)) !== undefined) {
       const message = `${deployment} is in a canary rollout. To skip its remaining steps, run: slipway canary promote ${deployment}`;
       throw new RefusedError("conflict", message);
     }
@@ -86,7 +75,7 @@ export class Environments {
    * same request is sent several times, only one takes effect. The others return the current live deployment.
    */
   async rollBack(environmentId: string, intent: RollbackRequest): Promise<Activation> {
-    const { database } = this.#core;
+    const { database } = this.#deps;
     const state = await readState(database.read, environmentId);
     const { live } = state;
     if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
@@ -109,7 +98,7 @@ export class Environments {
         to,
         previous: await findRollbackTarget(change, environmentId),
       };
-      const before = environmentPlan(await readState(change, environmentId));
+      const before = await readPlan(change, environmentId);
       const accepted = await dispatch(change, environmentId, "rollback", command, at);
       if (accepted.target === undefined)
         throw new RefusedError("conflict", `There is no deployment before ${seen} to roll back to.`);
@@ -117,7 +106,7 @@ export class Environments {
         await rejectPossibleRepetition(change, environmentId, accepted.target);
       // A rollback that switches traffic is audited with the switch.
       if (accepted.request !== undefined) return accepted;
-      const { abandoned } = planAfterCommand(before, environmentPlan(await readState(change, environmentId)));
+      const { abandoned } = planAfterCommand(before, await readPlan(change, environmentId));
       const detail = {
         abandoned: abandoned.flatMap(({ deployment }) => deployment ?? []),
         ...(reason !== undefined && { reason }),
@@ -133,17 +122,13 @@ export class Environments {
   /** Stops the live deployment. Requests then get an offline page. */
   async stop(environmentId: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
     const invocationId = await this.#submit(environmentId, "stop", actor, guard);
-    await this.#core.engine.handle(invocationId).attach();
+    await this.#deps.engine.handle(invocationId).attach();
   }
 
   /** Stops a preview and deletes all of its data. The engine completes the removal even after a crash. */
   async removePreview(environmentId: string, actor: string): Promise<{ hasEnded(): Promise<boolean> }> {
-    const { database, engine } = this.#core;
-    const row = await database.read
-      .selectFrom("environment")
-      .select("name")
-      .where("id", "=", environmentId)
-      .executeTakeFirst();
+    const { database, engine } = this.#deps;
+    const row = await findRow(database.read, "environment", environmentId, ["name"]);
     if (row?.name === PRODUCTION)
       throw new RefusedError(
         "conflict",
@@ -151,11 +136,11 @@ export class Environments {
       );
     // Record which workflows have completed. The removal waits for this information, and `Watch` would otherwise record it
     // only every ten seconds.
-    await reconcileAbandoned(this.#core);
+    await reconcileAbandoned(this.#deps);
     const invocationId = await this.#submit(environmentId, "remove", actor);
     return {
       hasEnded: async () => {
-        await reconcileAbandoned(this.#core);
+        await reconcileAbandoned(this.#deps);
         const call = engine.describe(invocationId);
         return call === undefined || call.result !== undefined;
       },
@@ -164,8 +149,8 @@ export class Environments {
 
   /** Detaches the environment from its branch. The environment keeps running. */
   async releaseBranch(environmentId: string): Promise<void> {
-    await this.#core.database.change((change) =>
-      change.updateTable("environment").set({ branch: null }).where("id", "=", environmentId).execute(),
+    await this.#deps.database.change((change) =>
+      updateRow(change, "environment", environmentId, { branch: null }),
     );
   }
 
@@ -174,16 +159,12 @@ export class Environments {
    * rollback.
    */
   async unpin(environmentId: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     await database.change(async (change) => {
       await requireRevision(change, environmentId, guard);
       const at = clock.now();
       if (!(await dispatch(change, environmentId, "unpin", undefined, at))) return;
-      const { projectId } = await change
-        .selectFrom("environment")
-        .select("projectId")
-        .where("id", "=", environmentId)
-        .executeTakeFirstOrThrow();
+      const { projectId } = await readRow(change, "environment", environmentId, ["projectId"]);
       const detail = { held: false, actor };
       await appendEvent(change, { at, projectId, environmentId, kind: "environment", detail });
       const target = await environmentTitle(change, environmentId);
@@ -193,7 +174,7 @@ export class Environments {
 
   /** Stops a deployment. If it is live, requests then get an offline page. */
   async stopDeployment(deployment: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
-    const { database, clock, desired } = this.#core;
+    const { database, clock, desired } = this.#deps;
     const { environmentId, isLive, status } = await this.#require("stop", deployment, [
       "it is not running (status: stopped)",
     ]);
@@ -218,19 +199,19 @@ export class Environments {
 
   /** Restarts the environment's live deployment. */
   async wake(environmentId: string, intent: ActionRequest): Promise<Activation> {
-    const live = await findLiveId(this.#core.database.read, environmentId);
+    const live = await findLiveId(this.#deps.database.read, environmentId);
     if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
     return this.#activate(environmentId, "wake", live, intent);
   }
 
   /** Wakes a stopped live deployment because a request has arrived. Concurrent requests start it only once. */
   wakeForRequest(deployment: string): Promise<void> {
-    return wakeLive(this.#core, deployment, "visitor");
+    return wakeLive(this.#deps, deployment, "visitor");
   }
 
   async #require(action: DeploymentAction, deployment: string, allowed: readonly string[]) {
-    const info = await readActionContext(this.#core.database.read, deployment);
-    if (info === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
+    const info = await readActionContext(this.#deps.database.read, deployment);
+    if (info === undefined) throw unknownDeployment(deployment);
     const why = actionBlocker(action, info);
     // The obstacles in `allowed` mean that the deployment is already in the requested state, which is not an error.
     if (why !== undefined && !allowed.includes(why)) {
@@ -248,12 +229,12 @@ export class Environments {
     actor: string,
     guard: RevisionGuard = {},
   ): Promise<string> {
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     const { request } = await database.change(async (change) => {
       await requireRevision(change, environmentId, guard);
       return dispatch(change, environmentId, kind, { id: randomUUID(), actor }, clock.now());
     });
-    return submitRequest(this.#core, request);
+    return submitRequest(this.#deps, request);
   }
 
   async #activate(
@@ -278,7 +259,7 @@ export class Environments {
     guard: RevisionGuard,
     accept: (change: DbTransaction, id: string, at: number) => Promise<AcceptedCommand>,
   ): Promise<Activation | undefined> {
-    const { database, clock, engine, desired } = this.#core;
+    const { database, clock, engine, desired } = this.#deps;
     const own = randomUUID();
     const { request } = await database.change(async (change) => {
       await requireRevision(change, environmentId, guard);
@@ -288,18 +269,14 @@ export class Environments {
       await desired.apply(); // The command may have taken a canary's traffic.
       return undefined;
     }
-    const made = await engine.handle<Activation | null>(await submitRequest(this.#core, request)).attach();
+    const made = await engine.handle<Activation | null>(await submitRequest(this.#deps, request)).attach();
     // If identical requests run concurrently, only the first reports the switch.
     return made === null || (request !== own && made.outcome !== "superseded") ? undefined : made;
   }
 }
 
 async function findLiveId(reader: DbReader, environmentId: string): Promise<string | undefined> {
-  const row = await reader
-    .selectFrom("environment")
-    .select("liveId")
-    .where("id", "=", environmentId)
-    .executeTakeFirst();
+  const row = await findRow(reader, "environment", environmentId, ["liveId"]);
   return row?.liveId ?? undefined;
 }
 

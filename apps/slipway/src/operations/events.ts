@@ -19,15 +19,15 @@ const PAGE = 100;
 
 /** Reads the ordered event log. */
 export class EventLog {
-  readonly #core: Pick<OperationDeps, "database">;
+  readonly #deps: Pick<OperationDeps, "database">;
 
-  constructor(core: Pick<OperationDeps, "database">) {
-    this.#core = core;
+  constructor(deps: Pick<OperationDeps, "database">) {
+    this.#deps = deps;
   }
 
   /** Returns the sequence number of the newest event. */
   async latest(): Promise<number> {
-    const row = await this.#core.database.read
+    const row = await this.#deps.database.read
       .selectFrom("counter")
       .select("value")
       .where("name", "=", "event")
@@ -37,7 +37,7 @@ export class EventLog {
 
   /** Yields all events after `after`, then new events as they occur, until the signal aborts. */
   async *follow(after: number, signal: AbortSignal, scope?: TokenScope): AsyncGenerator<EventView> {
-    const { database } = this.#core;
+    const { database } = this.#deps;
     let changed = Promise.withResolvers<void>();
     const wake = (): void => changed.resolve();
     const stop = database.onChange(wake);
@@ -61,7 +61,7 @@ export class EventLog {
   }
 
   async #page(after: number): Promise<readonly { readonly project: string; readonly event: EventView }[]> {
-    const rows = await this.#core.database.read
+    const rows = await this.#deps.database.read
       .selectFrom("event")
       .leftJoin("project", "project.id", "event.projectId")
       .selectAll("event")

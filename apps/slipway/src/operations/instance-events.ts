@@ -1,4 +1,5 @@
 import { appendEvent } from "../database/event-log.ts";
+import { deploymentsWithEnvironment } from "../database/queries.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
 /** Changes within this time are combined into one event per deployment. */
@@ -6,7 +7,7 @@ const TOGETHER_MS = 200;
 
 /** Appends events when instances start, become healthy or exit, so that the dashboard and the CLI can update. */
 export class InstanceEvents {
-  readonly #core: Pick<OperationDeps, "database" | "clock" | "regions">;
+  readonly #deps: Pick<OperationDeps, "database" | "clock" | "regions">;
   readonly #onWarning: (message: string) => void;
   readonly #leave: ReadonlyArray<() => void>;
   /** The last recorded instance state of each deployment. */
@@ -15,13 +16,13 @@ export class InstanceEvents {
   #lock: Promise<void> = Promise.resolve();
 
   constructor(
-    core: Pick<OperationDeps, "database" | "clock" | "regions">,
+    deps: Pick<OperationDeps, "database" | "clock" | "regions">,
     onWarning: (message: string) => void,
   ) {
-    this.#core = core;
+    this.#deps = deps;
     this.#onWarning = onWarning;
     this.#noted = this.#snapshot();
-    this.#leave = core.regions.map((region) =>
+    this.#leave = deps.regions.map((region) =>
       region.onChange(() => {
         this.#timer ??= setTimeout(() => this.#recordChanges(), TOGETHER_MS).unref();
       }),
@@ -36,7 +37,7 @@ export class InstanceEvents {
 
   #snapshot(): ReadonlyMap<string, string> {
     const found = new Map<string, string>();
-    for (const region of this.#core.regions) {
+    for (const region of this.#deps.regions) {
       for (const { deployment, worker, index, status, restarts, trouble } of region.list()) {
         const before = found.get(deployment) ?? "";
         found.set(
@@ -64,12 +65,10 @@ export class InstanceEvents {
   }
 
   async #append(deployments: readonly string[]): Promise<void> {
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     if (deployments.length === 0) return;
     await database.change(async (change) => {
-      const rows = await change
-        .selectFrom("deployment")
-        .innerJoin("environment", "environment.id", "deployment.environmentId")
+      const rows = await deploymentsWithEnvironment(change)
         .select(["deployment.id as deploymentId", "deployment.environmentId", "environment.projectId"])
         .where("deployment.id", "in", deployments)
         .execute();

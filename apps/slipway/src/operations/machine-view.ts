@@ -37,11 +37,11 @@ export interface MachineInfo {
 
 /** Describes the machine. With a scope, counts only the instances of its projects. */
 export async function viewMachine(
-  core: OperationDeps,
+  deps: OperationDeps,
   { dataDirectory, program, backups, urlOf }: MachineInfo,
   scope?: TokenScope,
 ): Promise<MachineView> {
-  const { database, regions, instancesMax, baseDomain, publicDomains } = core;
+  const { database, regions, instancesMax, baseDomain, publicDomains } = deps;
   const isCounted = (deployment: string): boolean =>
     scope === undefined || scope.some((project) => isProjectDeployment(project, deployment));
   const running = await database.read

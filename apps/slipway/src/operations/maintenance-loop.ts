@@ -1,5 +1,6 @@
 import { dispatch } from "../database/environment-state.ts";
 import { imagesToKeep } from "../database/images-to-keep.ts";
+import { updateRow } from "../database/queries.ts";
 import { pendingRequests, requestsToStart } from "../database/requests.ts";
 import { isFinalStatus, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
@@ -28,23 +29,23 @@ const RETENTION_INTERVAL_MS = 3_600_000;
  * work or marks it as failed. Every action is idempotent and safe to run concurrently with other work.
  */
 export class MaintenanceLoop {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
   readonly #timers: readonly NodeJS.Timeout[];
   readonly #stopped: ProductionRestarter;
   #lock: Promise<void> = Promise.resolve();
   /** The time of the next check for old deployments. */
   #nextRetention = 0;
 
-  constructor(core: OperationDeps, onWarning: (message: string) => void) {
-    this.#core = core;
-    this.#stopped = new ProductionRestarter(core);
+  constructor(deps: OperationDeps, onWarning: (message: string) => void) {
+    this.#deps = deps;
+    this.#stopped = new ProductionRestarter(deps);
     const enqueue = (work: () => Promise<void>): void => {
       this.#lock = this.#lock
         .then(work)
         .catch((error: unknown) => onWarning(`Background cleanup failed: ${String(error)}`));
     };
     this.#timers = [
-      setTimeout(() => enqueue(() => restartIncompatible(core)), AFTER_START_MS).unref(),
+      setTimeout(() => enqueue(() => restartIncompatible(deps)), AFTER_START_MS).unref(),
       setInterval(() => enqueue(() => this.look()), INTERVAL_MS).unref(),
     ];
   }
@@ -56,28 +57,28 @@ export class MaintenanceLoop {
   }
 
   async look(): Promise<void> {
-    await restartIncompatible(this.#core);
+    await restartIncompatible(this.#deps);
     await this.#startOrphaned();
-    await reconcileAbandoned(this.#core);
-    await recoverRequests(this.#core);
+    await reconcileAbandoned(this.#deps);
+    await recoverRequests(this.#deps);
     await this.#settleInterrupted();
     await this.#deleteOverdue();
     await this.#stopIdle();
     await this.#stopped.restart();
     // All regions on this machine share one container engine.
-    const local = this.#core.regions.find(({ takes }) => takes !== "images");
-    await local?.pruneImages?.(() => imagesToKeep(this.#core.database.read));
-    const now = this.#core.clock.now();
+    const local = this.#deps.regions.find(({ takes }) => takes !== "images");
+    await local?.pruneImages?.(() => imagesToKeep(this.#deps.database.read));
+    const now = this.#deps.clock.now();
     if (now < this.#nextRetention) return;
     this.#nextRetention = now + RETENTION_INTERVAL_MS;
-    await pruneDeployments(this.#core);
-    await this.#core.caches.limit();
-    await this.#core.images.collect();
+    await pruneDeployments(this.#deps);
+    await this.#deps.caches.limit();
+    await this.#deps.images.collect();
   }
 
   /** Starts deployments that were recorded just before a crash and never started. */
   async #startOrphaned(): Promise<void> {
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     const rows = await database.read
       .selectFrom("deployment")
       .select("id")
@@ -88,7 +89,7 @@ export class MaintenanceLoop {
       .execute();
     for (const { id } of rows)
       if ((await requestsToStart(database.read, id)).length === 0)
-        await new Deployments(this.#core).begin(id);
+        await new Deployments(this.#deps).begin(id);
   }
 
   /**
@@ -96,7 +97,7 @@ export class MaintenanceLoop {
    * exclusive handler is free. The idempotency key ensures one call per environment state.
    */
   async #settleInterrupted(): Promise<void> {
-    const { database, engine, services } = this.#core;
+    const { database, engine, services } = this.#deps;
     const rows = await database.read
       .selectFrom("environment")
       .leftJoin("deployment", (join) =>
@@ -126,7 +127,7 @@ export class MaintenanceLoop {
   }
 
   async #deleteOverdue(): Promise<void> {
-    const { database, engine, services, clock } = this.#core;
+    const { database, engine, services, clock } = this.#deps;
     const rows = await database.read
       .selectFrom("deletion")
       .select(["id", "projectId", "dueAt"])
@@ -139,7 +140,7 @@ export class MaintenanceLoop {
 
   /** Stops previews that have no traffic and no running commands. The next request restarts them. */
   async #stopIdle(): Promise<void> {
-    const { database, engine, services, clock, edge, regions, baseDomain, publicDomains } = this.#core;
+    const { database, engine, services, clock, edge, regions, baseDomain, publicDomains } = this.#deps;
     const domains = await database.read.selectFrom("domain").selectAll().execute();
     const rows = await database.read
       .selectFrom("environment")
@@ -172,8 +173,8 @@ export class MaintenanceLoop {
  * Reconciles deployments with their workflows. Fails in-flight deployments whose workflows have already completed, and
  * cancels workflows whose deployments have ended.
  */
-export async function reconcileAbandoned(core: OperationDeps): Promise<void> {
-  const { database, engine } = core;
+export async function reconcileAbandoned(deps: OperationDeps): Promise<void> {
+  const { database, engine } = deps;
   const rows = await database.read
     .selectFrom("deployment")
     .select(["id", "status", "liveAt", "invocationId", "environmentId"])
@@ -196,11 +197,11 @@ export async function reconcileAbandoned(core: OperationDeps): Promise<void> {
       (await requestsToStart(database.read, id)).length === 0
     ) {
       const message = "The deployment's workflow was terminated externally, for example by an operator.";
-      await failDeployment(core, id, { code: "engine_killed", message });
+      await failDeployment(deps, id, { code: "engine_killed", message });
     }
     await database.change(async (change) => {
-      await change.updateTable("deployment").set({ invocationId: null }).where("id", "=", id).execute();
-      await dispatch(change, environmentId, "finish", { id }, core.clock.now());
+      await updateRow(change, "deployment", id, { invocationId: null });
+      await dispatch(change, environmentId, "finish", { id }, deps.clock.now());
     });
   }
 }

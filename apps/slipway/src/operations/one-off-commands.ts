@@ -3,6 +3,7 @@ import { once } from "node:events";
 
 import { quotePosix } from "../builders/host-shell.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
+import { environmentsWithProject } from "../database/queries.ts";
 import type { CommandOutput, RunningCommand } from "../model/interfaces/region.ts";
 import { originalCommand, parsePlan } from "../model/run-plan.ts";
 import { requireRegion } from "../workflows/regions.ts";
@@ -35,11 +36,11 @@ export interface CommandExit {
  * disconnects, its deployment stops, or this process exits.
  */
 export class OneOffCommands {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
   readonly #running = new Map<string, { readonly actor: string; readonly command: RunningCommand }>();
 
-  constructor(core: OperationDeps) {
-    this.#core = core;
+  constructor(deps: OperationDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -53,9 +54,9 @@ export class OneOffCommands {
     actor: string,
     requireHostAccess?: () => void,
   ): Promise<StartedCommand> {
-    const { database, clock, regions } = this.#core;
+    const { database, clock, regions } = this.#deps;
     const sleeping = await this.#live(environmentId);
-    if (sleeping.status !== "ready") await new Environments(this.#core).wake(environmentId, { actor });
+    if (sleeping.status !== "ready") await new Environments(this.#deps).wake(environmentId, { actor });
     const { deployment, plan } = await this.#live(environmentId);
     if (plan.image === undefined) requireHostAccess?.();
     const text = words.map(quotePosix).join(" ");
@@ -109,10 +110,8 @@ export class OneOffCommands {
   }
 
   async #live(environmentId: string) {
-    const { read } = this.#core.database;
-    const row = await read
-      .selectFrom("environment")
-      .innerJoin("project", "project.id", "environment.projectId")
+    const { read } = this.#deps.database;
+    const row = await environmentsWithProject(read)
       .innerJoin("deployment", "deployment.id", "environment.liveId")
       .select(["deployment.id", "deployment.status", "deployment.plan", "project.deletionId"])
       .select(["environment.isStopped", "environment.replacingId", "environment.isHandingOver"])

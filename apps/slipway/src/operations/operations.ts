@@ -38,23 +38,23 @@ export class Operations {
   readonly deeds: (page: Parameters<typeof listAuditEntries>[1]) => Promise<readonly AuditEntryView[]>;
 
   /** `logs` has one subdirectory per deployment. */
-  constructor(core: OperationDeps, logs: string, onDeployment?: (deployment: StartedDeployment) => void) {
-    this.presence = core.database.presence;
-    this.views = new Views(core);
-    this.events = new EventLog(core);
-    this.deployments = new Deployments(core, onDeployment);
-    this.environments = new Environments(core);
-    this.canaries = new Canaries(core);
-    this.commands = new OneOffCommands(core);
-    this.deletions = new ProjectDeletions(core);
-    this.variables = new Variables(core);
-    this.domains = new Domains(core);
-    const regions = core.regions.map(({ name }) => name);
-    this.logs = new Logs(logs, regions, core.clock);
-    this.tokens = new Tokens(core);
-    this.secrets = core.secrets;
-    this.uploads = new UploadRequests(core);
-    this.inventory = () => readInventory(core);
-    this.deeds = (page) => listAuditEntries(core, page);
+  constructor(deps: OperationDeps, logs: string, onDeployment?: (deployment: StartedDeployment) => void) {
+    this.presence = deps.database.presence;
+    this.views = new Views(deps);
+    this.events = new EventLog(deps);
+    this.deployments = new Deployments(deps, onDeployment);
+    this.environments = new Environments(deps);
+    this.canaries = new Canaries(deps);
+    this.commands = new OneOffCommands(deps);
+    this.deletions = new ProjectDeletions(deps);
+    this.variables = new Variables(deps);
+    this.domains = new Domains(deps);
+    const regions = deps.regions.map(({ name }) => name);
+    this.logs = new Logs(logs, regions, deps.clock);
+    this.tokens = new Tokens(deps);
+    this.secrets = deps.secrets;
+    this.uploads = new UploadRequests(deps);
+    this.inventory = () => readInventory(deps);
+    this.deeds = (page) => listAuditEntries(deps, page);
   }
 }

@@ -12,15 +12,15 @@ const DELAY_MS_MAX = 3_600_000;
  * each attempt, because every attempt adds steps to the deployment. It is kept in memory and starts over with Slipway.
  */
 export class ProductionRestarter {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
   readonly #retries = new Map<string, { readonly dueAt: number; readonly delayMs: number }>();
 
-  constructor(core: OperationDeps) {
-    this.#core = core;
+  constructor(deps: OperationDeps) {
+    this.#deps = deps;
   }
 
   async restart(): Promise<void> {
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     const rows = await database.read
       .selectFrom("environment")
       .innerJoin("deployment", "deployment.id", "environment.liveId")
@@ -43,7 +43,7 @@ export class ProductionRestarter {
       if (status !== "stopped" || (retry !== undefined && clock.now() < retry.dueAt)) continue;
       const delayMs = retry === undefined ? FIRST_DELAY_MS : Math.min(2 * retry.delayMs, DELAY_MS_MAX);
       this.#retries.set(id, { dueAt: clock.now() + delayMs, delayMs });
-      if (retry !== undefined) await wakeLive(this.#core, id, "slipway");
+      if (retry !== undefined) await wakeLive(this.#deps, id, "slipway");
     }
   }
 }

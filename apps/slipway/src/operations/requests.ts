@@ -1,4 +1,5 @@
 import { dispatch } from "../database/environment-state.ts";
+import { updateRow } from "../database/queries.ts";
 import { failDeployment } from "../workflows/fail-deployment.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
@@ -13,9 +14,7 @@ export async function submitRequest(
   id: string,
 ): Promise<string> {
   const { invocationId } = await engine.workflow(services.request, id).submit({ id });
-  await database.change((change) =>
-    change.updateTable("request").set({ invocationId }).where("id", "=", id).execute(),
-  );
+  await database.change((change) => updateRow(change, "request", id, { invocationId }));
   return invocationId;
 }
 
@@ -23,8 +22,8 @@ export async function submitRequest(
  * Submits requests that a crash left without a workflow, and deletes requests whose workflows were killed. Without this
  * recovery, earlier requests would yield to these requests forever.
  */
-export async function recoverRequests(core: OperationDeps): Promise<void> {
-  const { database, engine, clock } = core;
+export async function recoverRequests(deps: OperationDeps): Promise<void> {
+  const { database, engine, clock } = deps;
   const rows = await database.read
     .selectFrom("request")
     .leftJoin("deployment", "deployment.id", "request.id")
@@ -34,7 +33,7 @@ export async function recoverRequests(core: OperationDeps): Promise<void> {
   for (const { id, kind, deploymentId, invocationId, ofDeployment, endedAs, environmentId } of rows) {
     const workflow = kind === "deploy" ? ofDeployment : invocationId;
     if (workflow === null) {
-      if (kind !== "deploy") await submitRequest(core, id);
+      if (kind !== "deploy") await submitRequest(deps, id);
       continue;
     }
     const invocation = engine.describe(workflow);
@@ -43,7 +42,7 @@ export async function recoverRequests(core: OperationDeps): Promise<void> {
       dispatch(change, environmentId, "finish", { id }, clock.now()),
     );
     if (isLeft && endedAs === null && deploymentId !== null && kind !== "deploy")
-      await failDeployment(core, deploymentId, {
+      await failDeployment(deps, deploymentId, {
         code: "engine_killed",
         message: "The workflow that was starting it was killed.",
       });

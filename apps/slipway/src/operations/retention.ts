@@ -1,3 +1,4 @@
+import { deploymentsWithEnvironment } from "../database/queries.ts";
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { OperationDeps } from "./dependencies.ts";
@@ -13,12 +14,10 @@ const EVENTS_KEPT_MS = 30 * DAY_MS;
  * Deletes old deployments with their sources, artifacts and logs. Safe to interrupt and repeat, because the rows are deleted
  * last.
  */
-export async function pruneDeployments(core: OperationDeps): Promise<readonly string[]> {
-  const { database, store, workspace, clock } = core;
+export async function pruneDeployments(deps: OperationDeps): Promise<readonly string[]> {
+  const { database, store, workspace, clock } = deps;
   const now = clock.now();
-  const rows = await database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const rows = await deploymentsWithEnvironment(database.read)
     .select(["deployment.id", "deployment.environmentId", "deployment.liveAt", "deployment.createdAt"])
     .select(["deployment.status", "deployment.removeAt", "environment.liveId"])
     .orderBy("deployment.number", "desc")
@@ -46,7 +45,7 @@ export async function pruneDeployments(core: OperationDeps): Promise<readonly st
       .where("at", "<", now - EVENTS_KEPT_MS)
       .execute(),
   );
-  await deleteUploads(core).catch((error: unknown) => {
+  await deleteUploads(deps).catch((error: unknown) => {
     if (!(error instanceof StoreUnavailableError)) throw error; // If the store is unavailable, the rows remain for the next run.
   });
   return old.map(({ id }) => id);

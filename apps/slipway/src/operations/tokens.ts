@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 
 import { recordAudit } from "../database/audit.ts";
+import { findRow, updateRow } from "../database/queries.ts";
 import type { TokenTable } from "../database/tables.ts";
 import { hostLabel } from "../model/host-label.ts";
 import type { Role } from "../model/roles.ts";
@@ -31,15 +32,15 @@ const USE_NOTED_MS = 60_000;
 
 /** Manages the access tokens of remote users and programs. */
 export class Tokens {
-  readonly #core: Pick<OperationDeps, "database" | "clock">;
+  readonly #deps: Pick<OperationDeps, "database" | "clock">;
   readonly #removalListeners = new Set<(id: string) => void>();
 
-  constructor(core: Pick<OperationDeps, "database" | "clock">) {
-    this.#core = core;
+  constructor(deps: Pick<OperationDeps, "database" | "clock">) {
+    this.#deps = deps;
   }
 
   async list(): Promise<readonly TokenView[]> {
-    const rows = await this.#core.database.read
+    const rows = await this.#deps.database.read
       .selectFrom("token")
       .selectAll()
       .orderBy("createdAt")
@@ -59,7 +60,7 @@ export class Tokens {
     projects?: TokenScope,
   ): Promise<NewToken> {
     const scope = projects && checkedScope(projects);
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     const row = {
       id: newId("token"),
       name,
@@ -89,7 +90,7 @@ export class Tokens {
 
   /** Returns true if a token is valid. Unlike `find`, does not record a use. */
   async has(token: string): Promise<boolean> {
-    const query = this.#core.database.read
+    const query = this.#deps.database.read
       .selectFrom("token")
       .select("id")
       .where("hash", "=", hashToken(token));
@@ -98,9 +99,9 @@ export class Tokens {
 
   /** Revokes a token immediately. */
   async remove(id: string, actor: string): Promise<void> {
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     await database.change(async (change) => {
-      const row = await change.selectFrom("token").select("name").where("id", "=", id).executeTakeFirst();
+      const row = await findRow(change, "token", id, ["name"]);
       if (row === undefined) throw new RefusedError("not_found", `There is no token ${id}.`);
       await change.deleteFrom("token").where("id", "=", id).execute();
       await recordAudit(change, { at: clock.now(), actor, action: "token remove", target: row.name });
@@ -115,7 +116,7 @@ export class Tokens {
 
   /** Finds a token by its secret or by its ID. */
   async find(by: { readonly token: string } | { readonly id: string }): Promise<TokenView | undefined> {
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     const query = database.read.selectFrom("token").selectAll();
     const row = await (
       "id" in by ? query.where("id", "=", by.id) : query.where("hash", "=", hashToken(by.token))
@@ -123,9 +124,7 @@ export class Tokens {
     if (row === undefined) return undefined;
     const usedAt = clock.now();
     if (usedAt - (row.usedAt ?? 0) >= USE_NOTED_MS) {
-      await database.change((change) =>
-        change.updateTable("token").set({ usedAt }).where("id", "=", row.id).execute(),
-      );
+      await database.change((change) => updateRow(change, "token", row.id, { usedAt }));
     }
     return toView(row);
   }

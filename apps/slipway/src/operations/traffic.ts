@@ -1,5 +1,6 @@
 import { setImmediate as nextTick } from "node:timers/promises";
 
+import { environmentsWithProject, findRow } from "../database/queries.ts";
 import { TRAFFIC_RESOLUTIONS, sumByInterval, type TrafficHistory } from "../database/traffic-history.ts";
 import type { ActivationKind } from "../model/activation.ts";
 import { isInScope, type TokenScope } from "../model/token-scope.ts";
@@ -68,7 +69,7 @@ export interface TrafficOverview extends TrafficRange {
 export class TrafficStats {
   /** The requests that the edge proxies have reported since this process started. */
   readonly totals = { requests: 0, clientErrors: 0, serverErrors: 0 };
-  readonly #core: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">;
+  readonly #deps: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">;
   readonly #history: TrafficHistory;
   readonly #canaries: CanarySamples;
   /** The batches of samples that the history has not stored yet. */
@@ -78,10 +79,10 @@ export class TrafficStats {
   #isPruning = false;
   #isClosed = false;
 
-  constructor(core: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">, history: TrafficHistory) {
-    this.#core = core;
+  constructor(deps: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">, history: TrafficHistory) {
+    this.#deps = deps;
     this.#history = history;
-    this.#canaries = new CanarySamples(core, (environment, at) => this.#before(environment, at));
+    this.#canaries = new CanarySamples(deps, (environment, at) => this.#before(environment, at));
   }
 
   /** Starts collecting and pruning in the background. */
@@ -110,9 +111,9 @@ export class TrafficStats {
   }
 
   async of(environmentId: string, requested: RequestedRange): Promise<TrafficView> {
-    const range = toTrafficRange(requested, this.#core.clock.now());
+    const range = toTrafficRange(requested, this.#deps.clock.now());
     await this.#collect();
-    const rows = await this.#core.database.read
+    const rows = await this.#deps.database.read
       .selectFrom("activation")
       .leftJoin("deployment", "deployment.id", "activation.toId")
       .select(["activation.at", "activation.toId as deployment", "deployment.number", "activation.kind"])
@@ -135,11 +136,9 @@ export class TrafficStats {
 
   /** Returns the traffic of every environment in the scope, ordered by project name. */
   async overview(scope: TokenScope, requested: RequestedRange): Promise<TrafficOverview> {
-    const range = toTrafficRange(requested, this.#core.clock.now());
+    const range = toTrafficRange(requested, this.#deps.clock.now());
     await this.#collect();
-    const rows = await this.#core.database.read
-      .selectFrom("environment")
-      .innerJoin("project", "project.id", "environment.projectId")
+    const rows = await environmentsWithProject(this.#deps.database.read)
       .select(["environment.id", "project.name as project", "environment.name as environment"])
       .orderBy("project.name")
       .orderBy("environment.createdAt")
@@ -157,13 +156,9 @@ export class TrafficStats {
     if (this.#isPruning) return; // The database may be unavailable for longer than the interval.
     this.#isPruning = true;
     try {
-      const { database, clock } = this.#core;
+      const { database, clock } = this.#deps;
       for (let id = this.#history.environmentAfter(""); id !== undefined;) {
-        const row = await database.read
-          .selectFrom("environment")
-          .select("id")
-          .where("id", "=", id)
-          .executeTakeFirst();
+        const row = await findRow(database.read, "environment", id, ["id"]);
         await nextTick();
         if (this.#isClosed) return;
         this.#history.expire(id, row === undefined ? Number.POSITIVE_INFINITY : clock.now());
@@ -184,7 +179,7 @@ export class TrafficStats {
   async #before(environmentId: string, at: number): Promise<TrafficCounts> {
     await this.#collect();
     const from = at - BEFORE_RELEASE_MS;
-    const age = this.#core.clock.now() - from;
+    const age = this.#deps.clock.now() - from;
     const stepMs = TRAFFIC_RESOLUTIONS.find(({ keepMs }) => age < keepMs)?.stepMs ?? SAMPLE_INTERVAL_MS;
     const total = emptyCounts();
     for (const sum of this.#history.read(environmentId, stepMs, from - stepMs + 1, at - stepMs + 1))
@@ -193,7 +188,7 @@ export class TrafficStats {
   }
 
   async #take(): Promise<void> {
-    const samples = this.#core.edge.takeSamples();
+    const samples = this.#deps.edge.takeSamples();
     this.#taken.push(samples);
     for (let first = 0; first < samples.length; first += MERGED_MAX) {
       if (first > 0) await nextTick();
@@ -203,7 +198,7 @@ export class TrafficStats {
 
   /** Resolves when all counts that the edge proxy has reported are stored. Never rejects. */
   #collect(): Promise<void> {
-    const { clock } = this.#core;
+    const { clock } = this.#deps;
     this.#collecting = this.#collecting.then(async () => {
       await this.#take();
       const samples = this.#taken.splice(0).flat();

@@ -1,3 +1,4 @@
+import { findRow } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { ObjectInfo } from "../model/interfaces/object-store.ts";
 import type { TokenScope } from "../model/token-scope.ts";
@@ -26,15 +27,15 @@ export interface Uploader {
 
 /** Manages sources uploaded from other machines. A deployment may be created before, during or after its upload. */
 export class UploadRequests {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
 
-  constructor(core: OperationDeps) {
-    this.#core = core;
+  constructor(deps: OperationDeps) {
+    this.#deps = deps;
   }
 
   /** Creates an upload for a source archive and returns its URL. `api` is the address at which the client reaches Slipway. */
   async create({ bytes, sha256 }: ObjectInfo, api: string, { tokenId }: Uploader = {}): Promise<NewUpload> {
-    const { database, clock, objects } = this.#core;
+    const { database, clock, objects } = this.#deps;
     const upload = newId("upload");
     const createdAt = clock.now();
     const expiresAt = createdAt + UPLOAD_MS;
@@ -50,8 +51,8 @@ export class UploadRequests {
    */
   async renew(upload: string, api: string): Promise<NewUpload> {
     const { bytes, expiresAt } = await this.require(upload);
-    if (expiresAt <= this.#core.clock.now()) throw new RefusedError("conflict", "This upload has expired.");
-    return { upload, url: await this.#core.objects.addressFor(upload, { bytes, expiresAt, api }), expiresAt };
+    if (expiresAt <= this.#deps.clock.now()) throw new RefusedError("conflict", "This upload has expired.");
+    return { upload, url: await this.#deps.objects.addressFor(upload, { bytes, expiresAt, api }), expiresAt };
   }
 
   /**
@@ -59,12 +60,12 @@ export class UploadRequests {
    * or wrong.
    */
   async arrived(upload: string): Promise<void> {
-    const rows = await this.#core.database.read
+    const rows = await this.#deps.database.read
       .selectFrom("deployment")
       .select(["id", "source"])
       .where("status", "=", "awaiting_upload")
       .execute();
-    const deployments = new Deployments(this.#core);
+    const deployments = new Deployments(this.#deps);
     for (const { id, source } of rows) {
       const requested = JSON.parse(source) as DeploymentSource;
       if (requested.kind === "upload" && requested.upload === upload) await deployments.bringSource(id);
@@ -75,12 +76,8 @@ export class UploadRequests {
     upload: string,
     { tokenId, scope }: Uploader = {},
   ): Promise<{ readonly bytes: number; readonly expiresAt: number }> {
-    const { database } = this.#core;
-    const row = await database.read
-      .selectFrom("upload")
-      .select(["bytes", "expiresAt", "tokenId"])
-      .where("id", "=", upload)
-      .executeTakeFirst();
+    const { database } = this.#deps;
+    const row = await findRow(database.read, "upload", upload, ["bytes", "expiresAt", "tokenId"]);
     if (row === undefined || (scope !== undefined && row.tokenId !== tokenId))
       throw new RefusedError("not_found", `There is no upload ${upload}.`);
     return row;

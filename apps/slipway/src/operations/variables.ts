@@ -1,11 +1,10 @@
 import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { readState } from "../database/environment-state.ts";
+import { readPlan } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { readVariableRows } from "../database/variables.ts";
 import { EnvFileError, VARIABLE_NAME_RULE, RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
 import { ALL_PREVIEWS, PRODUCTION } from "../model/environment-names.ts";
-import { environmentPlan } from "../model/environment-plan.ts";
 import { hostLabel } from "../model/host-label.ts";
 import type { TokenScope } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
@@ -73,14 +72,14 @@ const NOTE_UNCHANGED = "Nothing has changed.";
 
 /** Manages the variables of environments. They are encrypted at rest, and each deployment gets a snapshot when it starts. */
 export class Variables {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
 
-  constructor(core: OperationDeps) {
-    this.#core = core;
+  constructor(deps: OperationDeps) {
+    this.#deps = deps;
   }
 
   async list(owner: VariableOwner): Promise<readonly VariableView[]> {
-    const { database, secrets } = this.#core;
+    const { database, secrets } = this.#deps;
     const location = await findLocation(database.read, owner);
     const rows = await (location.table === "variable"
       ? readVariableRows(database.read, location.environmentId)
@@ -105,7 +104,7 @@ export class Variables {
     guard: VariableGuard = {},
   ): Promise<VariableChange> {
     for (const variable of requested) check(variable);
-    const { database, clock } = this.#core;
+    const { database, clock } = this.#deps;
     return database.change(async (change) => {
       const { project } = owner;
       const { table, environment } = chooseTable(owner);
@@ -146,7 +145,7 @@ export class Variables {
     actor: string,
     guard: VariableGuard = {},
   ): Promise<VariableChange> {
-    return this.#core.database.change(async (change) => {
+    return this.#deps.database.change(async (change) => {
       const location = await findLocation(change, owner);
       await requireUnchanged(change, location, [{ name }], guard);
       const { numDeletedRows } = await change
@@ -177,12 +176,12 @@ export class Variables {
     action: { readonly actor: string; readonly action: string },
   ): Promise<VariableChange> {
     if (changed.length === 0) return { changed, note: NOTE_UNCHANGED };
-    const at = this.#core.clock.now();
+    const at = this.#deps.clock.now();
     const target = `${project}/${table === "variable" ? environment : ALL_PREVIEWS}`;
     const detail = { names: changed };
     await appendEvent(change, { at, projectId, environmentId, kind: "variable", detail });
     await recordAudit(change, { at, ...action, target, detail });
-    const { next } = environmentPlan(await readState(change, environmentId));
+    const { next } = await readPlan(change, environmentId);
     if (table !== "variable" || next?.kind !== "deploy") return { changed, note: NOTE };
     const inFlight = `${next.deployment} is in flight and does not get the change. To release it with the change, run: slipway redeploy ${next.deployment}`;
     return { changed, note: `${NOTE} ${inFlight}` };
@@ -194,7 +193,7 @@ export class Variables {
     { table, environmentId }: VariableLocation,
     { name, value, isSecret }: NewVariable,
   ) {
-    const { secrets, clock } = this.#core;
+    const { secrets, clock } = this.#deps;
     const row = await change
       .selectFrom(table)
       .select(["value", "isSecret"])

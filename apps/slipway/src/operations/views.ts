@@ -3,6 +3,7 @@
 import type { Selectable } from "kysely";
 
 import { linkName, linkVariables } from "../database/project-links.ts";
+import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
 import type { RequestRow } from "../database/requests.ts";
 import { projectRevision, environmentRevision } from "../database/revisions.ts";
 import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
@@ -22,7 +23,7 @@ import type { Worker } from "../model/workers.ts";
 import { decryptVariables } from "../workflows/desired-state.ts";
 import { readBranches, type Branch } from "./branches.ts";
 import { canaryView, type CanaryView } from "./canary-view.ts";
-import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { type OperationDeps, unknownDeployment } from "./dependencies.ts";
 import { readActionContext, readSwitchHistory, listRollbackTargets } from "./deployment-history.ts";
 import { findDestination, type EnvironmentRef } from "./destinations.ts";
 import { readActivity, type EnvironmentActivity } from "./environment-activity.ts";
@@ -202,27 +203,27 @@ export interface DeploymentFilter {
 const LIMIT = 50;
 
 export class Views {
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
   readonly #scope: TokenScope;
 
-  constructor(core: OperationDeps, scope?: TokenScope) {
-    this.#core = core;
+  constructor(deps: OperationDeps, scope?: TokenScope) {
+    this.#deps = deps;
     this.#scope = scope;
   }
 
   /** Returns views that hide the projects outside the scope. */
   within(scope: TokenScope): Views {
-    return new Views(this.#core, scope);
+    return new Views(this.#deps, scope);
   }
 
   async requireDeployment(id: string): Promise<void> {
     const row = await this.#deployments().where("deployment.id", "=", id).executeTakeFirst();
-    if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
+    if (row === undefined) throw unknownDeployment(id);
   }
 
   /** Returns an environment and its host name. By default, selects the production environment of the only project. */
   async place(project?: string, environment?: string): Promise<EnvironmentRef & { readonly host: string }> {
-    const { database, publicDomains } = this.#core;
+    const { database, publicDomains } = this.#deps;
     const place = await findDestination(database.read, project, environment, this.#scope);
     const domains = await database.read.selectFrom("domain").selectAll().execute();
     const [host] = environmentHosts({ id: place.environmentId, label: place.label }, publicDomains, domains);
@@ -230,11 +231,11 @@ export class Views {
   }
 
   branches(project: string): Promise<ReadonlyMap<string, Branch>> {
-    return readBranches(this.#core.database.read, project);
+    return readBranches(this.#deps.database.read, project);
   }
 
   async projects(): Promise<readonly ProjectView[]> {
-    const { read } = this.#core.database;
+    const { read } = this.#deps.database;
     const projects = await read
       .selectFrom("project")
       .leftJoin("deletion", "deletion.id", "project.deletionId")
@@ -258,7 +259,7 @@ export class Views {
   }
 
   async #environments(): Promise<readonly { readonly projectId: string; readonly view: EnvironmentView }[]> {
-    const { database, publicDomains } = this.#core;
+    const { database, publicDomains } = this.#deps;
     const rows = await database.read.selectFrom("environment").selectAll().orderBy("createdAt").execute();
     const domains = await database.read.selectFrom("domain").selectAll().orderBy("host").execute();
     const deployments = await this.#deployments()
@@ -286,7 +287,7 @@ export class Views {
         ...optional("reason", heldReason),
       };
       const canary = relevant
-        .map((each) => canaryView(each, this.#core.clock.now(), this.#core.regions))
+        .map((each) => canaryView(each, this.#deps.clock.now(), this.#deps.regions))
         .findLast((each) => each !== undefined && each.actions.length > 0);
       const view = {
         id: row.id,
@@ -298,9 +299,9 @@ export class Views {
         ...(live && this.#regionReport(live, requests)),
         ...optional("live", row.liveId),
         ...optional("awaited", row.replacingId),
-        ...optional("liveNumber", live?.number ?? null),
+        ...optional("liveNumber", live?.number),
         ...(await readActivity(database.read, row, relevant, requests.get(row.id) ?? [])),
-        ...optional("liveSince", live?.liveAt ?? null),
+        ...optional("liveSince", live?.liveAt),
         ...(latest === undefined ? {} : { latest: this.#view(latest) }),
         ...(canary && { canary }),
         ...(upTo === null ? {} : { held }),
@@ -312,7 +313,7 @@ export class Views {
 
   /** Adds an unexpected stop to the regions' report. A request in flight is about to start, replace or stop the deployment. */
   #regionReport(row: DeploymentRow, requests: ReadonlyMap<string, readonly RequestRow[]> | undefined) {
-    const report = buildRegionReport(this.#core.regions, row);
+    const report = buildRegionReport(this.#deps.regions, row);
     if (row.status !== "stopped" || !shouldRun(row) || requests?.has(row.environmentId) === true)
       return report;
     const notes = [...(report.notes ?? []), `${unexpectedStopText(row.id)}.`];
@@ -331,7 +332,7 @@ export class Views {
   }
 
   #listInstances(deployment: string | undefined): readonly RegionInstance[] {
-    return this.#core.regions.flatMap((region) =>
+    return this.#deps.regions.flatMap((region) =>
       region
         .list()
         .filter((instance) => instance.deployment === deployment)
@@ -353,14 +354,14 @@ export class Views {
     const views: DeploymentView[] = [];
     for (const row of await query.limit(filter.limit ?? LIMIT).execute()) {
       const blocker =
-        row.status === "building" ? await blockingRequest(this.#core, row.environmentId, row.id) : undefined;
-      views.push({ ...this.#view(row), ...optional("waitsFor", blocker ?? null) });
+        row.status === "building" ? await blockingRequest(this.#deps, row.environmentId, row.id) : undefined;
+      views.push({ ...this.#view(row), ...optional("waitsFor", blocker) });
     }
     return views;
   }
 
   async deployment(id: string): Promise<DeploymentDetail | undefined> {
-    const { database, engine } = this.#core;
+    const { database, engine } = this.#deps;
     const row = await this.#deployments().where("deployment.id", "=", id).executeTakeFirst();
     const info = await readActionContext(database.read, id);
     if (row === undefined || info === undefined) return undefined;
@@ -395,14 +396,14 @@ export class Views {
       })),
       regions: plan?.regions ?? [],
       ...(notes && { notes }),
-      ...optional("filesWarning", filesWarning ?? null),
-      ...optional("image", plan?.image ?? null),
+      ...optional("filesWarning", filesWarning),
+      ...optional("image", plan?.image),
       instances: instances.filter(({ worker }) => worker === undefined),
       ...(workers === undefined ? {} : { workers }),
       ...(againstLive === undefined ? {} : { againstLive }),
       ...(earlierProject === undefined ? {} : { earlierProject }),
       ...(problem === undefined ? {} : { trouble: problem }),
-      ...optional("waitsFor", (await blockingRequest(this.#core, row.environmentId, id)) ?? null),
+      ...optional("waitsFor", await blockingRequest(this.#deps, row.environmentId, id)),
     };
   }
 
@@ -411,7 +412,7 @@ export class Views {
     // worker would be reported as pending forever.
     if (row.liveId !== row.id || row.status !== "ready" || row.isHandingOver === 1) return null;
     if (readinessFields(settings.kubernetes, worker).length === 0) return null;
-    return this.#core.regions.find(({ name }) => name === regions[0])?.readinessOf?.(row.id, worker) ?? null;
+    return this.#deps.regions.find(({ name }) => name === regions[0])?.readinessOf?.(row.id, worker) ?? null;
   }
 
   async #diffWithLive(row: DeploymentRow): Promise<readonly VersionDifference[] | undefined> {
@@ -421,13 +422,13 @@ export class Views {
     // Hide the links to projects outside the scope, because a link's variable is named after its project.
     const visible = this.#scope?.map(linkName);
     const links =
-      visible === undefined ? [] : await linkVariables(this.#core.database.read, row.environmentId);
+      visible === undefined ? [] : await linkVariables(this.#deps.database.read, row.environmentId);
     const hidden = new Map(links.filter(([name]) => visible?.includes(name) === false));
     const versionOf = ({ sourceDigest, plan, variables, environmentId }: DeploymentRow): ComparedVersion => ({
       sourceDigest,
       plan: parsePlan(plan),
       variables: Object.fromEntries(
-        Object.entries(decryptVariables(this.#core.secrets, variables, environmentId)).filter(
+        Object.entries(decryptVariables(this.#deps.secrets, variables, environmentId)).filter(
           ([name, value]) => hidden.get(name) !== value,
         ),
       ),
@@ -443,10 +444,8 @@ export class Views {
     // Skip image sources. Unrelated projects can deploy the same image, so a shared origin does not indicate a rename.
     if (row.earlierId === null || (JSON.parse(row.source) as DeploymentSource).kind === "image")
       return undefined;
-    const { read } = this.#core.database;
-    const before = await read
-      .selectFrom("deployment")
-      .innerJoin("environment", "environment.id", "deployment.environmentId")
+    const { read } = this.#deps.database;
+    const before = await deploymentsWithEnvironment(read)
       .select("deployment.id")
       .where("environment.projectId", "=", row.projectId)
       .where("deployment.createdAt", "<", row.createdAt)
@@ -467,7 +466,7 @@ export class Views {
 
   /** Returns an environment's traffic switches, newest first. */
   async history(environmentId: string): Promise<readonly ActivationView[]> {
-    const { read } = this.#core.database;
+    const { read } = this.#deps.database;
     const history = await readSwitchHistory(read, environmentId);
     if (history.length === 0) return [];
     const ids = history.flatMap(({ fromId, toId }) => (fromId === null ? [toId] : [fromId, toId]));
@@ -486,7 +485,7 @@ export class Views {
 
   /** Returns the first versions of `listRollbackTargets`. */
   async rollbackTargets(environmentId: string): Promise<readonly DeploymentView[]> {
-    const ids = (await listRollbackTargets(this.#core.database.read, environmentId)).slice(0, LIMIT);
+    const ids = (await listRollbackTargets(this.#deps.database.read, environmentId)).slice(0, LIMIT);
     if (ids.length === 0) return [];
     const rows = await this.#deployments().where("deployment.id", "in", ids).execute();
     return rows
@@ -496,10 +495,7 @@ export class Views {
   }
 
   #deployments() {
-    const all = this.#core.database.read
-      .selectFrom("deployment")
-      .innerJoin("environment", "environment.id", "deployment.environmentId")
-      .innerJoin("project", "project.id", "environment.projectId")
+    const all = deploymentsWithProject(this.#deps.database.read)
       .selectAll("deployment")
       .select(["environment.name as environment", "environment.liveId", "environment.replacingId"])
       .select(["project.name as project", "project.id as projectId", "project.earlierId"])
@@ -508,7 +504,7 @@ export class Views {
   }
 
   #view(row: DeploymentRow): DeploymentView {
-    const { builder, publicDomains } = this.#core;
+    const { builder, publicDomains } = this.#deps;
     const { id, project, environment, environmentId, number, status, trigger, actor, createdAt } = row;
     const isVisible = (other: string): boolean =>
       this.#scope?.some((name) => isProjectDeployment(name, other)) ?? true;
@@ -538,7 +534,7 @@ export class Views {
       ...optional("liveAt", row.liveAt),
       ...optional("removeAt", row.removeAt),
       ...optional("supersededBy", row.supersededBy),
-      ...optional("canary", canaryView(row, this.#core.clock.now(), this.#core.regions) ?? null),
+      ...optional("canary", canaryView(row, this.#deps.clock.now(), this.#deps.regions)),
       ...(row.failureCode === null ? {} : { failure: failureView(row, row.failureCode) }),
       ...(queued === undefined
         ? {}
@@ -567,7 +563,7 @@ function failureView(row: DeploymentRow, code: FailureCode): FailureView {
 /** Returns an object with the given property, or an empty object if the value is null. */
 function optional<Name extends string, Value>(
   name: Name,
-  value: Value | null,
+  value: Value | null | undefined,
 ): Partial<Readonly<Record<Name, Value>>> {
-  return value === null ? {} : ({ [name]: value } as Readonly<Record<Name, Value>>);
+  return value === null || value === undefined ? {} : ({ [name]: value } as Readonly<Record<Name, Value>>);
 }

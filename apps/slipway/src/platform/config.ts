@@ -22,7 +22,14 @@ import { readClusters, type ClusterSettings } from "../runtimes/kubernetes/clust
 import { DEFAULT_DATA_DIR, SAMPLE_APP_DIR } from "./installation.ts";
 import { PUBLIC_SETTINGS, readPublicAddress, type PublicAddress } from "./public-address.ts";
 import { readSecretFiles, SECRET_FILE_SETTINGS, type SecretFiles } from "./secret-files.ts";
-import { readSetting, textSetting, UsageError, integerSetting, type Setting } from "./setting.ts";
+import {
+  integerSetting,
+  positiveSetting,
+  readSetting,
+  type Setting,
+  textSetting,
+  UsageError,
+} from "./setting.ts";
 
 export { readSetting, UsageError, type Setting };
 
@@ -179,14 +186,10 @@ export const SERVER_SETTINGS = {
     standard: 60,
     max: HEALTH_TIMEOUT_S_MAX,
   }),
-  linger: {
-    flag: "--linger S",
-    variable: "SLIPWAY_LINGER",
-    help: "seconds that applications keep running without Slipway; default: no limit",
-    read: (text: string) => (/^[1-9]\d*$/.test(text) ? Number(text) : undefined),
-    expected: "a positive integer",
-    standard: undefined,
-  },
+  linger: positiveSetting(
+    "--linger S",
+    "seconds that applications keep running without Slipway; default: no limit",
+  ),
   regions: {
     flag: "--regions NAMES",
     variable: "SLIPWAY_REGIONS",
@@ -235,14 +238,10 @@ export const SERVER_SETTINGS = {
     expected: 'a duration of at least one second, with a unit, such as "6h" or "1d"',
     standard: undefined,
   },
-  backupKeep: {
-    flag: "--backup-keep N",
-    variable: "SLIPWAY_BACKUP_KEEP",
-    help: `number of scheduled backups to keep; default: ${BACKUP_KEEP}`,
-    read: (text: string) => (/^[1-9]\d*$/.test(text) ? Number(text) : undefined),
-    expected: "a positive integer",
-    standard: undefined,
-  },
+  backupKeep: positiveSetting(
+    "--backup-keep N",
+    `number of scheduled backups to keep; default: ${BACKUP_KEEP}`,
+  ),
   containers: textSetting(
     "--containers ADDRESS",
     "container engine that runs images: docker, podman, or unix:///path/to/engine.sock; default: none",
@@ -262,42 +261,46 @@ export type SettingFlags = { readonly [Name in keyof typeof SERVER_SETTINGS]?: s
   readonly data?: string;
 };
 
+type Settings = typeof SERVER_SETTINGS;
+type SettingReader = <Name extends keyof Settings>(
+  name: Name,
+) => NonNullable<ReturnType<Settings[Name]["read"]>> | Settings[Name]["standard"];
+
+/** A flag takes precedence over its environment variable. */
+function settingReader(input: SettingFlags, environment: EnvVars): SettingReader {
+  return (name) => {
+    const setting: Setting<unknown> = SERVER_SETTINGS[name];
+    return readSetting(setting, input[name] ?? environment[setting.variable]) as never;
+  };
+}
+
 /**
  * Reads the configuration. Flags override the environment, which overrides the defaults. Throws `UsageError` for invalid
  * settings.
  */
 export function readConfig(input: SettingFlags, environment: EnvVars, cwd: string): Config {
-  const value = <Value>(name: keyof typeof SERVER_SETTINGS, setting: Setting<Value>): Value =>
-    readSetting(setting, input[name] ?? environment[setting.variable]);
+  const value = settingReader(input, environment);
   const rows = readDatabaseConfig(input, environment, cwd);
   return {
     ...rows,
     sampleDirectory: SAMPLE_APP_DIR,
-    edgePort: value("edgePort", SERVER_SETTINGS.edgePort),
-    edge: edgeConfig((name) => value(name, SERVER_SETTINGS[name]), workingDirectory(environment, cwd)),
-    controlPort: value("controlPort", SERVER_SETTINGS.controlPort),
-    apiHost: value("apiHost", SERVER_SETTINGS.apiHost),
-    limitedTokens: parseKind("--limited-tokens", value("limitedTokens", SERVER_SETTINGS.limitedTokens)),
-    applications: parseKind("--applications", value("applications", SERVER_SETTINGS.applications)),
-    healthTimeoutMs: 1_000 * value("healthTimeout", SERVER_SETTINGS.healthTimeout),
-    lingerMs: 1_000 * (value("linger", SERVER_SETTINGS.linger) ?? Number.POSITIVE_INFINITY),
-    regions: value("regions", SERVER_SETTINGS.regions),
+    edgePort: value("edgePort"),
+    edge: edgeConfig(value, workingDirectory(environment, cwd)),
+    controlPort: value("controlPort"),
+    apiHost: value("apiHost"),
+    limitedTokens: parseKind("--limited-tokens", value("limitedTokens")),
+    applications: parseKind("--applications", value("applications")),
+    healthTimeoutMs: 1_000 * value("healthTimeout"),
+    lingerMs: 1_000 * (value("linger") ?? Number.POSITIVE_INFINITY),
+    regions: value("regions"),
     ...readPublicAddress((name) => input[name] ?? environment[SERVER_SETTINGS[name].variable]),
-    ...readSecretFiles(
-      (name) => value(name, SERVER_SETTINGS[name]),
-      workingDirectory(environment, cwd),
-      rows.dataDirectory,
-    ),
-    instancesMax: value("instancesMax", SERVER_SETTINGS.instancesMax),
-    previewTags: value("previewTags", SERVER_SETTINGS.previewTags),
-    ...registryConfig((name) => value(name, SERVER_SETTINGS[name]), workingDirectory(environment, cwd)),
+    ...readSecretFiles(value, workingDirectory(environment, cwd), rows.dataDirectory),
+    instancesMax: value("instancesMax"),
+    previewTags: value("previewTags"),
+    ...registryConfig(value, workingDirectory(environment, cwd)),
     ...readBuckets(input, environment, cwd),
-    containers: containersConfig((name) => value(name, SERVER_SETTINGS[name]), environment),
-    kubernetes: clustersConfig(
-      value("kubernetes", SERVER_SETTINGS.kubernetes),
-      value("regions", SERVER_SETTINGS.regions),
-      workingDirectory(environment, cwd),
-    ),
+    containers: containersConfig(value, environment),
+    kubernetes: clustersConfig(value("kubernetes"), value("regions"), workingDirectory(environment, cwd)),
     npm: npmCommand(environment),
     environment,
   };
@@ -333,10 +336,7 @@ export type DatabaseConfig = Pick<Config, "dataDirectory" | "database">;
 
 export function readDatabaseConfig(input: SettingFlags, environment: EnvVars, cwd: string): DatabaseConfig {
   const dataDirectory = resolveDataDir(input, environment, cwd);
-  const url = readSetting(
-    SERVER_SETTINGS.database,
-    input.database ?? environment[SERVER_SETTINGS.database.variable],
-  );
+  const url = settingReader(input, environment)("database");
   try {
     const database =
       url === undefined ? undefined : readMysqlAddress(url, workingDirectory(environment, cwd));
@@ -357,11 +357,10 @@ function readBuckets(
   environment: EnvVars,
   cwd: string,
 ): Pick<Config, "store" | "backups"> {
-  const value = <Value>(name: keyof typeof SERVER_SETTINGS, setting: Setting<Value>): Value =>
-    readSetting(setting, input[name] ?? environment[setting.variable]);
-  const [store, to] = [value("store", SERVER_SETTINGS.store), value("backupTo", SERVER_SETTINGS.backupTo)];
-  const everyMs = value("backupEvery", SERVER_SETTINGS.backupEvery);
-  const keep = value("backupKeep", SERVER_SETTINGS.backupKeep);
+  const value = settingReader(input, environment);
+  const [store, to] = [value("store"), value("backupTo")];
+  const everyMs = value("backupEvery");
+  const keep = value("backupKeep");
   const access = readBucketAccess(input, environment, cwd);
   if ((store ?? to) === undefined && Object.keys(access).length > 0)
     throw new UsageError("The store settings require a bucket: --store s3://bucket/prefix");
@@ -395,9 +394,9 @@ export function readBucketAccess(
   environment: EnvVars,
   cwd: string,
 ): Omit<BucketConfig, "address"> {
-  const [endpoint, region, file] = (["storeEndpoint", "storeRegion", "storeCredentialsFile"] as const).map(
-    (name) => readSetting(SERVER_SETTINGS[name], input[name] ?? environment[SERVER_SETTINGS[name].variable]),
-  );
+  const value = settingReader(input, environment);
+  const [endpoint, region] = [value("storeEndpoint"), value("storeRegion")];
+  const file = value("storeCredentialsFile");
   const from = workingDirectory(environment, cwd);
   if (file !== undefined && !existsSync(resolve(from, file)))
     throw new UsageError(
@@ -410,10 +409,7 @@ export function readBucketAccess(
   };
 }
 
-function containersConfig(
-  input: (name: "containers" | "containerNetwork") => string | undefined,
-  environment: EnvVars,
-): ContainerSettings | undefined {
+function containersConfig(input: SettingReader, environment: EnvVars): ContainerSettings | undefined {
   const [address, network] = [input("containers"), input("containerNetwork")];
   if (address === undefined && network === undefined) return undefined;
   if (address === undefined)
@@ -442,14 +438,7 @@ function clustersConfig(
   }
 }
 
-type EdgeSetting =
-  | "host"
-  | "tlsPort"
-  | "certificates"
-  | `acme${"Email" | "Server" | "EabId" | "EabKeyFile"}`
-  | `trust${"Proxies" | "Headers"}`;
-
-function edgeConfig(input: (name: EdgeSetting) => string | undefined, from: string): EdgeConfig {
+function edgeConfig(input: SettingReader, from: string): EdgeConfig {
   const host = input("host") ?? LISTENER_DEFAULTS.host;
   if (isIP(host) === 0)
     throw new UsageError(`--host is "${host}", but must be an IP address, such as 0.0.0.0.`);
@@ -485,10 +474,7 @@ function readTrustedHeaders(list = ""): readonly string[] {
   }
 }
 
-function authorityConfig(
-  input: (name: EdgeSetting) => string | undefined,
-  from: string,
-): AcmeSettings | undefined {
+function authorityConfig(input: SettingReader, from: string): AcmeSettings | undefined {
   const server = input("acmeServer") ?? LETS_ENCRYPT;
   if (!URL.canParse(server)) throw new UsageError(`--acme-server is "${server}", but must be a URL.`);
   const [email, kid, file] = [input("acmeEmail"), input("acmeEabId"), input("acmeEabKeyFile")];
@@ -518,10 +504,7 @@ function readHmacKey(path: string): string {
 }
 
 /** Reads the registry settings. Error messages never quote the input, which may contain a password. */
-function registryConfig(
-  input: (name: "registry" | "registryAuth") => string | undefined,
-  from: string,
-): Pick<Config, "registry" | "registryAuth"> {
+function registryConfig(input: SettingReader, from: string): Pick<Config, "registry" | "registryAuth"> {
   const [registry, file] = [input("registry")?.replace(/\/$/, ""), input("registryAuth")];
   if (registry !== undefined && !isRegistryPath(registry))
     throw new UsageError(

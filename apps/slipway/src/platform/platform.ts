@@ -57,7 +57,7 @@ export class Platform extends Operations {
   readonly leftovers: number;
   readonly edgePort: number;
   readonly #closing = new AbortController();
-  readonly #core: OperationDeps;
+  readonly #deps: OperationDeps;
   readonly #engine: Holdfast;
   readonly #machine: LocalMachine;
   readonly #program: string;
@@ -67,7 +67,7 @@ export class Platform extends Operations {
   readonly #news: InstanceEvents;
 
   private constructor(parts: {
-    readonly core: OperationDeps;
+    readonly deps: OperationDeps;
     readonly engine: Holdfast;
     readonly machine: LocalMachine;
     readonly config: Config;
@@ -76,16 +76,16 @@ export class Platform extends Operations {
     readonly events: PlatformEvents;
     readonly schedule: BackupSchedule | undefined;
   }) {
-    const { core } = parts;
+    const { deps } = parts;
     const { onDeployment, onWarning } = parts.events;
-    super(core, parts.machine.deploymentsDirectory, onDeployment);
-    this.#core = core;
+    super(deps, parts.machine.deploymentsDirectory, onDeployment);
+    this.#deps = deps;
     this.#engine = parts.engine;
     this.#machine = parts.machine;
     this.#program = launchCommand(parts.config.environment);
     this.#publicProxy = parts.config.publicProxy;
-    this.#watch = new MaintenanceLoop(core, onWarning);
-    this.#news = new InstanceEvents(core, onWarning);
+    this.#watch = new MaintenanceLoop(deps, onWarning);
+    this.#news = new InstanceEvents(deps, onWarning);
     this.leftovers = parts.leftovers;
     this.edgePort = parts.edgePort;
     this.repositories = parts.machine.repositories;
@@ -94,14 +94,14 @@ export class Platform extends Operations {
     this.#schedule = parts.schedule;
     this.#schedule?.start((signal) => this.backups.open("schedule", signal));
     const history = new TrafficHistory(join(parts.machine.dataDirectory, "traffic.db"), onWarning);
-    this.traffic = new TrafficStats(core, history);
+    this.traffic = new TrafficStats(deps, history);
     this.traffic.start(onWarning);
-    core.certificates?.onChange((hosts) => {
+    deps.certificates?.onChange((hosts) => {
       this.domains
         .certificatesChanged(hosts)
         .catch((error: unknown) => onWarning(`Could not record certificate changes: ${String(error)}`));
     });
-    core.edge.onWanted((_, deployment) => {
+    deps.edge.onWanted((_, deployment) => {
       this.environments
         .wakeForRequest(deployment)
         .catch((error: unknown) =>
@@ -146,7 +146,7 @@ export class Platform extends Operations {
       },
       onWarning: events.onWarning,
     });
-    const core: OperationDeps = { ...machine, engine, services };
+    const deps: OperationDeps = { ...machine, engine, services };
 
     const projects = await machine.database.read.selectFrom("project").select("name").execute();
     await machine.repositories.keepOnly(projects.map(({ name }) => name));
@@ -154,7 +154,7 @@ export class Platform extends Operations {
     // 3. Start the desired instances and serve the live deployments.
     await machine.desired.apply();
     const edgePort = await machine.edge.listen(config.edgePort);
-    const platform = new Platform({ core, engine, machine, config, leftovers, edgePort, events, schedule });
+    const platform = new Platform({ deps, engine, machine, config, leftovers, edgePort, events, schedule });
     for (const conflict of await platform.domains.conflicts()) events.onWarning(conflict);
     return platform;
   }
@@ -171,7 +171,7 @@ export class Platform extends Operations {
   machine(scope?: TokenScope): Promise<MachineView> {
     const { dataDirectory } = this.#machine;
     return viewMachine(
-      this.#core,
+      this.#deps,
       {
         dataDirectory,
         program: this.#program,
@@ -211,7 +211,7 @@ export class Platform extends Operations {
 
   /** Resolves when an environment's live deployment is healthy and serves requests. */
   whenServed(host: string, live: string, signal: AbortSignal): Promise<void> {
-    return whenServed(this.#core, this.views, { host, live }, signal);
+    return whenServed(this.#deps, this.views, { host, live }, signal);
   }
 
   /**
@@ -229,6 +229,6 @@ export class Platform extends Operations {
     // Close the engine first. Its steps may wait for regions, which stop responding once they are closed.
     await this.#engine.close();
     await Promise.all(this.#machine.regions.map((region) => region.close(options)));
-    await this.#core.database.close();
+    await this.#deps.database.close();
   }
 }

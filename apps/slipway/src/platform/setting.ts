@@ -11,7 +11,7 @@ export interface Setting<Value> {
   readonly variable: string;
   readonly help: string;
   /** Returns undefined if the text is not valid. */
-  readonly read: (textSetting: string) => Value | undefined;
+  readonly read: (text: string) => Value | undefined;
   /** A description of the valid values, which completes the error message "… must be …". */
   readonly expected: string;
   readonly standard: Value;
@@ -60,4 +60,9 @@ export function integerSetting(
     expected: `an integer from 0 to ${max}`,
     standard,
   };
+}
+
+export function positiveSetting(flag: string, help: string): Setting<number | undefined> {
+  const read = (text: string): number | undefined => (/^[1-9]\d*$/.test(text) ? Number(text) : undefined);
+  return { ...textSetting(flag, help), read, expected: "a positive integer", standard: undefined };
 }

@@ -2,6 +2,8 @@ import { spawn, type ChildProcess } from "node:child_process";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 
+import { signalGroup } from "./process-group.ts";
+
 const WATCHDOG = fileURLToPath(new URL("watchdog.ts", import.meta.url));
 
 /** How long a program has to exit before it is killed. */
@@ -33,7 +35,7 @@ export class GuardedProcess {
     this.exited = new Promise((resolve) => {
       child.once("error", () => resolve(-1));
       child.once("exit", (code) => {
-        this.#killGroup();
+        signalGroup(this.pid, "SIGKILL");
         resolve(code ?? -1);
       });
     });
@@ -55,18 +57,8 @@ export class GuardedProcess {
   /** Asks the program to exit. Resolves when it has exited. */
   async stop(): Promise<void> {
     this.#child.stdin?.destroy();
-    const overdue = setTimeout(() => this.#killGroup(), 2 * GRACE_MS);
+    const overdue = setTimeout(() => signalGroup(this.pid, "SIGKILL"), 2 * GRACE_MS);
     await this.exited;
     clearTimeout(overdue);
-  }
-
-  /** Kills processes that the program has left behind, even if its watchdog was killed. */
-  #killGroup(): void {
-    if (this.pid === undefined || process.platform === "win32") return;
-    try {
-      process.kill(-this.pid, "SIGKILL");
-    } catch {
-      // ESRCH: no processes remain, as expected.
-    }
   }
 }

@@ -6,6 +6,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { findSource } from "../builders/source.ts";
 import type { Database } from "../database/database.ts";
+import { findRow } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { errorReason } from "../model/error-reason.ts";
 import type { ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
@@ -59,11 +60,7 @@ export class LocalSources implements Uploads {
   }
 
   async #fetch(deployment: string): Promise<FileTree | null> {
-    const row = await this.#parts.database.read
-      .selectFrom("deployment")
-      .select("source")
-      .where("id", "=", deployment)
-      .executeTakeFirst();
+    const row = await findRow(this.#parts.database.read, "deployment", deployment, ["source"]);
     if (row === undefined) return null;
     const source = JSON.parse(row.source) as DeploymentSource;
     switch (source.kind) {

@@ -1,9 +1,6 @@
-import { TerminalError } from "@holdfast/sdk";
-
 import type { UploadUrlOptions, ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
 import { throwUnavailable, type BucketLocation } from "./bucket-location.ts";
-import { writeUpload } from "./folder-objects.ts";
-import { TREE_BYTES_MAX } from "./tar-writer.ts";
+import { requireUploadSize, writeUpload } from "./folder-objects.ts";
 
 /**
  * Stores the uploads that clients send to a bucket through presigned URLs. `folder` holds the uploads whose URLs were issued
@@ -23,12 +20,7 @@ export class BucketObjects implements ObjectStore {
   }
 
   async addressFor(key: string, { bytes, expiresAt }: UploadUrlOptions): Promise<string> {
-    if (bytes > TREE_BYTES_MAX) {
-      throw new TerminalError(`The upload exceeds ${TREE_BYTES_MAX} bytes.`, {
-        code: "upload_too_large",
-        status: 413,
-      });
-    }
+    requireUploadSize(bytes);
     const seconds = Math.max(0, Math.floor((expiresAt - this.#now()) / 1_000));
     return this.#location.bucket.presignPut(this.#objectKey(key), bytes, seconds).catch(throwUnavailable);
   }

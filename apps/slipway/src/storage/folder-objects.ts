@@ -114,16 +114,17 @@ export async function writeUpload(part: string, content: AsyncIterable<Uint8Arra
   await using file = await open(part, "wx", 0o600);
   for await (const chunk of content) {
     bytes += chunk.length;
-    if (bytes > TREE_BYTES_MAX) {
-      throw new TerminalError(`The upload exceeds ${TREE_BYTES_MAX} bytes.`, {
-        code: "upload_too_large",
-        status: 413,
-      });
-    }
+    requireUploadSize(bytes);
     await requireFreeSpace(dirname(part), chunk.length);
     hash.update(chunk);
     await file.writeFile(chunk);
   }
   await file.sync();
   return { bytes, sha256: hash.digest("hex") };
+}
+
+export function requireUploadSize(bytes: number): void {
+  if (bytes <= TREE_BYTES_MAX) return;
+  const message = `The upload exceeds ${TREE_BYTES_MAX} bytes.`;
+  throw new TerminalError(message, { code: "upload_too_large", status: 413 });
 }

@@ -3,11 +3,12 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import type { DbReader } from "../database/database.ts";
+import { findRow, selectDeployment } from "../database/queries.ts";
 import type { InstanceProblem } from "../model/canary.ts";
 import { errorReason } from "../model/error-reason.ts";
 import { isHealthyStatus } from "../model/healthy-status.ts";
 import type { Instance } from "../model/interfaces/region.ts";
-import { parsePlan, type RunPlan } from "../model/run-plan.ts";
+import { parsePlan, toleratedRegions } from "../model/run-plan.ts";
 import type { Dependencies } from "./dependencies.ts";
 import { waitUntil, runUntilPreempted, type RequestRef } from "./request-precedence.ts";
 
@@ -20,19 +21,15 @@ const RESPONSE_MS = 30_000;
 
 /** Returns the reason why a canary must not advance or go live. Returns undefined if it is healthy or already live. */
 export async function instanceProblem(
-  machine: Pick<Dependencies, "regions" | "clock">,
+  deps: Pick<Dependencies, "regions" | "clock">,
   reader: DbReader,
   deployment: string,
 ): Promise<InstanceProblem | undefined> {
-  const row = await reader
-    .selectFrom("deployment")
-    .select(["plan", "liveAt"])
-    .where("id", "=", deployment)
-    .executeTakeFirst();
+  const row = await findRow(reader, "deployment", deployment, ["plan", "liveAt"]);
   const plan = parsePlan(row?.plan ?? null);
   if (plan === undefined || row?.liveAt !== null) return undefined;
   const problems = plan.regions.flatMap(
-    (name) => regionProblem(name, listInstances(machine, name, deployment), machine.clock.now()) ?? [],
+    (name) => regionProblem(name, listInstances(deps, name, deployment), deps.clock.now()) ?? [],
   );
   return problems.toSorted((one, other) => Number(other.isFatal) - Number(one.isFatal))[
     toleratedRegions(plan)
@@ -48,50 +45,39 @@ function listInstances(
   return all.filter((each) => each.deployment === deployment && each.worker === undefined);
 }
 
-function toleratedRegions({ settings, regions }: RunPlan): number {
-  return settings.ready === "all but one" && regions.length > 1 ? 1 : 0;
-}
-
 /**
  * Returns true if the canary can go live or is already live.
  *
  * @throws TerminalError "smoke_failed" if requests to the canary keep failing, or "interrupted" if the request must yield.
  */
 export async function isReadyForSwitch(
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   cancelled: AbortSignal,
 ): Promise<boolean> {
-  if (!(await becomesHealthy(machine, claim, cancelled))) return false;
-  await requireResponse(machine, claim, cancelled);
+  if (!(await becomesHealthy(deps, claim, cancelled))) return false;
+  await requireResponse(deps, claim, cancelled);
   // An instance that hung may have been restarted during the request.
-  return becomesHealthy(machine, claim, cancelled);
+  return becomesHealthy(deps, claim, cancelled);
 }
 
 /**
  * Sends a request to the canary in each region, because periodic health checks are too slow and ignore the status. Retries for
  * `STABLE_MS`.
  */
-async function requireResponse(
-  machine: Dependencies,
-  claim: RequestRef,
-  cancelled: AbortSignal,
-): Promise<void> {
-  const { database, clock, edge, baseDomain } = machine;
+async function requireResponse(deps: Dependencies, claim: RequestRef, cancelled: AbortSignal): Promise<void> {
+  const { database, clock, edge, baseDomain } = deps;
   const { deployment } = claim.request;
-  const row = await database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const row = await selectDeployment(database.read, deployment)
     .select(["deployment.plan", "deployment.liveAt", "environment.label"])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
   const plan = parsePlan(row.plan);
   if (plan === undefined || row.liveAt !== null) return;
   const { health } = plan.settings;
   const path = health ?? "/";
   const failureIn = async (region: string, signal: AbortSignal): Promise<string | undefined> => {
-    if (!listInstances(machine, region, deployment).some(({ status }) => status === "healthy"))
-      return `The canary has no healthy instance in ${region}${formatCause(machine, region)}`;
+    if (!listInstances(deps, region, deployment).some(({ status }) => status === "healthy"))
+      return `The canary has no healthy instance in ${region}${formatCause(deps, region)}`;
     const timeout = AbortSignal.timeout(RESPONSE_MS);
     try {
       const limit = AbortSignal.any([signal, timeout]);
@@ -100,12 +86,12 @@ async function requireResponse(
       return `The canary returned ${status} for GET ${path} in ${region}`;
     } catch (error) {
       const reason = timeout.aborted ? "the request timed out" : errorReason(error);
-      return `GET ${path} to the canary in ${region} got no response${formatCause(machine, region, reason)}`;
+      return `GET ${path} to the canary in ${region} got no response${formatCause(deps, region, reason)}`;
     }
   };
   const deadline = clock.now() + STABLE_MS;
-  await runUntilPreempted(machine, claim, cancelled, (signal) =>
-    waitUntil(machine, signal, async () => {
+  await runUntilPreempted(deps, claim, cancelled, (signal) =>
+    waitUntil(deps, signal, async () => {
       const results = await Promise.all(plan.regions.map((region) => failureIn(region, signal)));
       signal.throwIfAborted();
       const failure = results.filter((result) => result !== undefined)[toleratedRegions(plan)];
@@ -127,17 +113,17 @@ function formatCause({ regions }: Dependencies, name: string, reason?: string): 
 
 /** Returns true if the canary is healthy or already live. Waits up to `STABLE_MS` for an instance that has just restarted. */
 async function becomesHealthy(
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   cancelled: AbortSignal,
 ): Promise<boolean> {
-  const { database, clock } = machine;
+  const { database, clock } = deps;
   const check = (): Promise<InstanceProblem | undefined> =>
-    instanceProblem(machine, database.read, claim.request.deployment);
+    instanceProblem(deps, database.read, claim.request.deployment);
   if ((await check()) === undefined) return true;
   const deadline = clock.now() + STABLE_MS;
-  await runUntilPreempted(machine, claim, cancelled, (signal) =>
-    waitUntil(machine, signal, async () => {
+  await runUntilPreempted(deps, claim, cancelled, (signal) =>
+    waitUntil(deps, signal, async () => {
       const problem = await check();
       const canRecover = problem !== undefined && !problem.isFatal && clock.now() < deadline;
       return { isMet: !canRecover, recheckAt: clock.now() + HEALTH_RECHECK_MS };

@@ -12,6 +12,7 @@ import { interruptedError } from "../database/activate.ts";
 import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
 import type { DbReader } from "../database/database.ts";
 import { dispatch } from "../database/environment-state.ts";
+import { selectDeployment } from "../database/queries.ts";
 import { formatCanarySteps } from "../model/canary-settings.ts";
 import {
   advanceCanary,
@@ -32,6 +33,7 @@ import { awaitRequests } from "./drain-requests.ts";
 import { failDeployment } from "./fail-deployment.ts";
 import { conflictWarnings } from "./file-handover.ts";
 import { isFailing, promoteIfLiveIsDown } from "./live-health.ts";
+import { keepsFiles } from "./regions.ts";
 import {
   reportEvent,
   loadState,
@@ -50,23 +52,20 @@ interface Decision {
  *
  * @throws TerminalError "canary_unavailable" if the versions cannot be compared.
  */
-export async function planCanary(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<boolean> {
+export async function planCanary(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<boolean> {
   const { deployment } = claim.request;
   const describe = ({ note }: Decision): string => note;
   const step = { deployment, name: "canary", describe };
-  return (await trackedStep(ctx, machine, step, () => decide(machine, claim))).isNeeded;
+  return (await trackedStep(ctx, deps, step, () => decide(deps, claim))).isNeeded;
 }
 
-async function decide(machine: Dependencies, claim: RequestRef): Promise<Decision> {
+async function decide(deps: Dependencies, claim: RequestRef): Promise<Decision> {
   const { deployment } = claim.request;
-  const { database, clock } = machine;
-  const row = await database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const { database, clock } = deps;
+  const row = await selectDeployment(database.read, deployment)
     .leftJoin("deployment as live", "live.id", "environment.liveId")
     .select(["deployment.plan", "deployment.skipsCanary", "deployment.actor", "deployment.environmentId"])
     .select(["environment.name", "environment.liveId", "environment.replacingId", "live.plan as livePlan"])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
   const plan = parsePlan(row.plan);
   const settings = plan?.settings.canary;
@@ -98,14 +97,14 @@ async function decide(machine: Dependencies, claim: RequestRef): Promise<Decisio
   if (row.name !== PRODUCTION) return skip("the environment is a preview");
   const liveRegions = parsePlan(row.livePlan)?.regions ?? [];
   const isLiveOffline =
-    liveRegions.length > 0 && findMissingRegions(machine.regions, liveRegions).length === liveRegions.length;
+    liveRegions.length > 0 && findMissingRegions(deps.regions, liveRegions).length === liveRegions.length;
   // If a region of the new version is missing too, the configuration may only be mistyped.
-  const hasLostRegions = isLiveOffline && findMissingRegions(machine.regions, plan.regions).length === 0;
-  const info = { hasLostRegions, isFailing: await isFailing(machine, baseline) };
+  const hasLostRegions = isLiveOffline && findMissingRegions(deps.regions, plan.regions).length === 0;
+  const info = { hasLostRegions, isFailing: await isFailing(deps, baseline) };
   const reason = reasonToSkipCanary(await loadState(claim, database.read), info);
   if (reason !== undefined || baseline === null) return skip(reason ?? "no version is live");
   const isReplaced = row.replacingId !== null;
-  if (isReplaced || (plan.settings.keepsFiles ?? (await keepsFiles(machine, baseline, environmentId))))
+  if (isReplaced || (plan.settings.keepsFiles ?? (await keepsFiles(deps.regions, baseline, environmentId))))
     throw unavailable(`${baseline} keeps persistent files, so two versions cannot run concurrently`);
   const regions = plan.regions.filter((region) => liveRegions.includes(region));
   if (regions.length === 0) throw unavailable(`${baseline} runs in none of the regions of the new version`);
@@ -113,11 +112,6 @@ async function decide(machine: Dependencies, claim: RequestRef): Promise<Decisio
   const others = plan.regions.filter((region) => !regions.includes(region));
   const untested = others.length === 0 ? "" : `; not in ${others.join(", ")}, where ${baseline} does not run`;
   return { isNeeded: true, note: `${formatCanarySteps(settings)} in ${regions.join(", then ")}${untested}` };
-}
-
-/** Unlike `mustStopLiveFirst`, ignores running commands. If a command writes files, the switch stops the live version first. */
-async function keepsFiles({ regions }: Dependencies, live: string, environment: string): Promise<boolean> {
-  return (await Promise.all(regions.map((region) => region.keepsFiles(live, environment)))).includes(true);
 }
 
 function unavailable(why: string): TerminalError {
@@ -128,12 +122,12 @@ function unavailable(why: string): TerminalError {
  * Sends a growing share of traffic to a started deployment, and resolves when the deployment may go live. If this function
  * throws, or if the following switch is interrupted, the caller must call `withdrawCanary` and then `standDown`.
  */
-export async function rollOutCanary(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<void> {
+export async function rollOutCanary(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;
-  for (const { name, index } of await ctx.run("begin canary", () => begin(machine, claim))) {
+  for (const { name, index } of await ctx.run("begin canary", () => begin(deps, claim))) {
     const describe = ({ note }: Decision): string => note;
-    const { isNeeded } = await trackedStep(ctx, machine, { deployment, name, describe }, ({ signal }) =>
-      observe(machine, claim, index, signal),
+    const { isNeeded } = await trackedStep(ctx, deps, { deployment, name, describe }, ({ signal }) =>
+      observe(deps, claim, index, signal),
     );
     if (!isNeeded) return;
   }
@@ -142,17 +136,17 @@ export async function rollOutCanary(ctx: Context, machine: Dependencies, claim: 
 /** Routes all traffic to the live version and drains the canary. Returns the error that ends the attempt to go live. */
 export async function withdrawCanary(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   error: unknown,
 ): Promise<unknown> {
   const { deployment } = claim.request;
   // The row decides the outcome, because a rollback or an abort can be committed after the step was interrupted.
-  const failure = await ctx.cleanup((c) => c.run("withdraw canary", () => withdraw(machine, claim)));
-  const warn = (): Promise<readonly string[]> => conflictWarnings(machine, deployment);
+  const failure = await ctx.cleanup((c) => c.run("withdraw canary", () => withdraw(deps, claim)));
+  const warn = (): Promise<readonly string[]> => conflictWarnings(deps, deployment);
   const drainStep = (c: Context): Promise<string> =>
-    trackedStep(c, machine, { deployment, name: "drain", describe: String, warn }, ({ signal }) =>
-      drain(machine, deployment, failure, signal),
+    trackedStep(c, deps, { deployment, name: "drain", describe: String, warn }, ({ signal }) =>
+      drain(deps, deployment, failure, signal),
     );
   // A cancellation that ends the rollout drains the canary. A cancellation after the rollout has ended skips the drain.
   await (error instanceof CancelledError ? ctx.cleanup(drainStep) : drainStep(ctx));
@@ -160,18 +154,15 @@ export async function withdrawCanary(
 }
 
 /** Starts the first step, unless the rollout has already started. Returns the remaining steps. */
-function begin(
-  machine: Dependencies,
-  claim: RequestRef,
-): Promise<readonly { name: string; index: number }[]> {
+function begin(deps: Dependencies, claim: RequestRef): Promise<readonly { name: string; index: number }[]> {
   const { id, deployment } = claim.request;
-  return machine.database.change(async (change) => {
-    const now = machine.clock.now();
+  return deps.database.change(async (change) => {
+    const now = deps.clock.now();
     const canary = await readCanary(change, deployment);
     const first = canary?.steps[0];
     if (canary === undefined || first === undefined) throw interruptedError();
     if (canary.state === "pending") {
-      await requireComparable(machine, claim, change);
+      await requireComparable(deps, claim, change);
       canary.state = "running";
       first.startedAt = now;
       await writeCanary(change, deployment, canary, now);
@@ -200,12 +191,12 @@ async function requireComparable(
 
 /** Resolves when the step is complete. `isNeeded` is false if no further step must run. */
 async function observe(
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   index: number,
   cancelled: AbortSignal,
 ): Promise<Decision> {
-  const { database, desired, clock } = machine;
+  const { database, desired, clock } = deps;
   const { deployment } = claim.request;
   const isAtStep = (canary: Canary): boolean => canary.state === "running" && canary.current === index;
   const read = async (reader: DbReader): Promise<Canary> => {
@@ -213,19 +204,18 @@ async function observe(
     if (canary === undefined || canary.state === "interrupted") throw interruptedError();
     const failure = toFailure(canary);
     if (failure !== undefined) throw toError(failure);
-    if (isAtStep(canary)) await requireComparable(machine, claim, reader);
+    if (isAtStep(canary)) await requireComparable(deps, claim, reader);
     return canary;
   };
   await desired.apply();
   const since = clock.now();
-  await runUntilPreempted(machine, claim, cancelled, (signal) =>
-    waitUntil(machine, signal, async () => {
+  await runUntilPreempted(deps, claim, cancelled, (signal) =>
+    waitUntil(deps, signal, async () => {
       const canary = await read(database.read);
       const step = canary.steps[index];
       if (!isAtStep(canary) || step === undefined) return { isMet: true };
-      const problem = await instanceProblem(machine, database.read, deployment);
-      if (problem === undefined && (await promoteIfLiveIsDown(machine, claim, canary)))
-        return { isMet: true };
+      const problem = await instanceProblem(deps, database.read, deployment);
+      if (problem === undefined && (await promoteIfLiveIsDown(deps, claim, canary))) return { isMet: true };
       // Start a transaction only if there is a change to store, because every transaction triggers another check.
       if (advanceCanary(canary, clock.now(), problem, since)) {
         await database.change(async (change) => {
@@ -249,24 +239,24 @@ async function observe(
 }
 
 /** Routes all traffic to the live version. Returns the failure if the rollout has ended permanently. */
-async function withdraw(machine: Dependencies, claim: RequestRef): Promise<DeploymentFailure | null> {
-  await reportEvent(machine, claim, "withdraw", claim.request);
-  await machine.desired.apply();
-  return toFailure(await readCanary(machine.database.read, claim.request.deployment)) ?? null;
+async function withdraw(deps: Dependencies, claim: RequestRef): Promise<DeploymentFailure | null> {
+  await reportEvent(deps, claim, "withdraw", claim.request);
+  await deps.desired.apply();
+  return toFailure(await readCanary(deps.database.read, claim.request.deployment)) ?? null;
 }
 
 async function drain(
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
   failure: DeploymentFailure | null,
   cancelled: AbortSignal,
 ): Promise<string> {
-  const { edge } = machine;
-  const note = await awaitRequests(machine, deployment, cancelled, (signal) =>
+  const { edge } = deps;
+  const note = await awaitRequests(deps, deployment, cancelled, (signal) =>
     edge.whenDrained(deployment, signal),
   );
   // `standDown` sets the status for every other outcome.
-  if (failure?.code === "cancelled_by_user") await failDeployment(machine, deployment, failure);
+  if (failure?.code === "cancelled_by_user") await failDeployment(deps, deployment, failure);
   return note;
 }
 

@@ -2,9 +2,10 @@
 
 import { TerminalError, type Context } from "@holdfast/sdk";
 
+import { deploymentsWithProject } from "../database/queries.ts";
 import { withWarnings } from "../model/image-warnings.ts";
 import type { RegionCheckRequest, RegionCheckResult, Region } from "../model/interfaces/region.ts";
-import { parsePlan, type RunPlan } from "../model/run-plan.ts";
+import { parsePlan, type RunPlan, toleratedRegions } from "../model/run-plan.ts";
 import { trackedStep, type Dependencies } from "./dependencies.ts";
 import { buildWebSpec, buildWorkerSpecs } from "./desired-state.ts";
 import { mustStopLiveFirst, requireRegion } from "./regions.ts";
@@ -24,10 +25,10 @@ export function needsVersionCheck(regions: readonly Region[], plan: RunPlan | un
 }
 
 /** Runs the "check" step of a new deployment, which displays the warnings. */
-export async function runCheckStep(ctx: Context, machine: Dependencies, deployment: string): Promise<void> {
+export async function runCheckStep(ctx: Context, deps: Dependencies, deployment: string): Promise<void> {
   const describe = (warnings: readonly string[]): string => withWarnings("", warnings);
-  await trackedStep(ctx, machine, { deployment, name: "check", retry: RETRY, describe }, ({ signal }) =>
-    checkVersion(machine, deployment, signal),
+  await trackedStep(ctx, deps, { deployment, name: "check", retry: RETRY, describe }, ({ signal }) =>
+    checkVersion(deps, deployment, signal),
   );
 }
 
@@ -38,14 +39,11 @@ export async function runCheckStep(ctx: Context, machine: Dependencies, deployme
  * @throws TerminalError "cluster_refused", listing the problems of all regions.
  */
 export async function checkVersion(
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const row = await machine.database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
-    .innerJoin("project", "project.id", "environment.projectId")
+  const row = await deploymentsWithProject(deps.database.read)
     .select(["deployment.id", "deployment.plan", "deployment.variables", "deployment.environmentId"])
     .select([
       "deployment.status",
@@ -58,14 +56,14 @@ export async function checkVersion(
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan?.image === undefined) return [];
-  const web = buildWebSpec(machine, row, plan);
+  const web = buildWebSpec(deps, row, plan);
   const release = row.status === "queued" || row.status === "building" ? plan.release : undefined;
   const replacesLive =
     row.liveId !== null &&
-    (await mustStopLiveFirst(machine.regions, { live: row.liveId, environment: row.environmentId }, plan));
+    (await mustStopLiveFirst(deps.regions, { live: row.liveId, environment: row.environmentId }, plan));
   const results = new Map<string, RegionCheckResult>();
   const hasProblems = (): boolean => [...results.values()].some(({ problems }) => problems.length > 0);
-  const isOptional = plan.settings.ready === "all but one" && plan.regions.length > 1;
+  const isOptional = toleratedRegions(plan) > 0;
   await Promise.all(
     plan.regions.map(async (name, index) => {
       // Only the first region runs workers and the release command.
@@ -78,7 +76,7 @@ export async function checkVersion(
         return isOptional && results.size === plan.regions.length - 1;
       };
       const request = { web, ...programs, replacesLive, isDispensable };
-      const result = await requireRegion(machine.regions, name).check?.(request, signal);
+      const result = await requireRegion(deps.regions, name).check?.(request, signal);
       results.set(name, result ?? { problems: [], warnings: [] });
     }),
   );

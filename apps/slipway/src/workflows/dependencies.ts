@@ -70,13 +70,13 @@ export interface TrackedStep<Result> extends Omit<RunOptions<Result>, "timeout">
  */
 export function trackedStep<Result>(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   { deployment, name, isOnce = false, describe, warn, ...options }: TrackedStep<Result>,
   work: (step: StepContext) => Promise<Result>,
 ): Promise<Result> {
   const execute = (step: StepContext): Promise<Result> => {
     let warnings: readonly string[] | undefined;
-    return machine.recorder.record(
+    return deps.recorder.record(
       { deployment, name, key: isOnce ? `once:${name}` : step.idempotencyKey },
       async () => {
         const result = await work(step);

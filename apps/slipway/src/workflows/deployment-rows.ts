@@ -4,6 +4,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import type { DbTransaction } from "../database/database.ts";
 import { linkedServices } from "../database/project-links.ts";
+import { readRow, updateRow } from "../database/queries.ts";
 import { transitionStatus } from "../database/status-transition.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import { parseImageName } from "../model/image-name.ts";
@@ -14,23 +15,23 @@ import { parseScope } from "../model/token-scope.ts";
 import type { Dependencies } from "./dependencies.ts";
 
 export async function storePlan(
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
   built: BuildResult,
   beside: { readonly sourceDigest?: string } = {},
 ): Promise<void> {
-  const { database, regions } = machine;
+  const { database, regions } = deps;
   const plan = await withDefaultRequests(
-    machine,
-    await withDiscovery(machine, deployment, createRunPlan(built, regions)),
+    deps,
+    await withDiscovery(deps, deployment, createRunPlan(built, regions)),
   );
-  await requireSidecarAccess(machine, deployment, plan);
+  await requireSidecarAccess(deps, deployment, plan);
   await database.change((change) =>
-    change
-      .updateTable("deployment")
-      .set({ ...beside, plan: JSON.stringify(plan), instances: countInstances(plan) })
-      .where("id", "=", deployment)
-      .execute(),
+    updateRow(change, "deployment", deployment, {
+      ...beside,
+      plan: JSON.stringify(plan),
+      instances: countInstances(plan),
+    }),
   );
 }
 
@@ -55,11 +56,7 @@ async function withDiscovery(
     edge !== undefined && plan.regions.includes(name) ? [[name, edge.namespace] as const] : [],
   );
   if (namespaces.length === 0) return plan;
-  const { environmentId } = await database.read
-    .selectFrom("deployment")
-    .select("environmentId")
-    .where("id", "=", deployment)
-    .executeTakeFirstOrThrow();
+  const { environmentId } = await readRow(database.read, "deployment", deployment, ["environmentId"]);
   const links = await linkedServices(database.read, environmentId);
   return { ...plan, discovery: { namespaces: Object.fromEntries(namespaces), links } };
 }
@@ -80,11 +77,7 @@ async function requireSidecarAccess(
     );
   });
   if (named.length === 0) return;
-  const row = await database.read
-    .selectFrom("deployment")
-    .select("scope")
-    .where("id", "=", deployment)
-    .executeTakeFirstOrThrow();
+  const row = await readRow(database.read, "deployment", deployment, ["scope"]);
   const scope = parseScope(row.scope);
   if (scope !== undefined)
     for (const image of named) await images.requireAccess(scope, parseImageName(image));
@@ -97,13 +90,9 @@ export async function advanceStatus(
   to: DeploymentStatus,
   at: number,
 ): Promise<void> {
-  const isOnItsWay = await transitionStatus(change, { deployment, from: [from], to, at });
-  if (isOnItsWay) return;
-  const { status } = await change
-    .selectFrom("deployment")
-    .select("status")
-    .where("id", "=", deployment)
-    .executeTakeFirstOrThrow();
+  const hasAdvanced = await transitionStatus(change, { deployment, from: [from], to, at });
+  if (hasAdvanced) return;
+  const { status } = await readRow(change, "deployment", deployment, ["status"]);
   // A re-executed step sees the status left by its first execution, which is not an error.
   const isOver = status === "cancelled" || status === "superseded" || status === "failed";
   if (isOver)

@@ -2,6 +2,7 @@ import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { linkVariables } from "../database/project-links.ts";
+import { deploymentsWithProject, findRow, selectDeployment, updateRow } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
@@ -61,7 +62,7 @@ const uploadedTree = z.object({ digest: z.string(), files: z.number(), bytes: z.
  * interruption the workflow resumes after the last completed step. A permanent failure is recorded in the deployment's
  * status, which in turn determines which of its instances run.
  */
-export function defineDeployment(machine: Dependencies) {
+export function defineDeployment(deps: Dependencies) {
   return workflow(
     "deployment",
     {
@@ -73,32 +74,32 @@ export function defineDeployment(machine: Dependencies) {
     async (ctx, { deployment }): Promise<DeployResult> => {
       let entered: string | undefined;
       try {
-        const source = await ctx.run("look for the source", () => holdSource(machine, deployment));
-        if (source === false) await awaitSource(ctx, machine, deployment);
-        await (source === "image" ? resolveImage : build)(ctx, machine, deployment);
+        const source = await ctx.run("look for the source", () => holdSource(deps, deployment));
+        if (source === false) await awaitSource(ctx, deps, deployment);
+        await (source === "image" ? resolveImage : build)(ctx, deps, deployment);
         const { environment, host, artifact, hasImage, hasBucket, isChecked, hasCanary } = await ctx.run(
           "look",
-          () => readDeployInfo(machine, deployment),
+          () => readDeployInfo(deps, deployment),
         );
         // Fetch the image or artifact before calling the environment's exclusive handler, so that a rollback stays possible
         // while a registry or the store is unavailable.
         if (hasImage) {
           await trackedStep(
             ctx,
-            machine,
+            deps,
             {
               deployment,
               name: "pull",
               retry: UNPACK_RETRY,
-              warn: () => warningsBeforeStart(machine, deployment),
+              warn: () => warningsBeforeStart(deps, deployment),
             },
             async ({ attempt }) => {
-              await requireFileAccess(machine, deployment);
-              await unpackArtifact(machine, deployment, attempt);
+              await requireFileAccess(deps, deployment);
+              await unpackArtifact(deps, deployment, attempt);
             },
           );
-        } else if (hasBucket) await fetchArtifact(ctx, machine, deployment, artifact);
-        if (isChecked) await runCheckStep(ctx, machine, deployment);
+        } else if (hasBucket) await fetchArtifact(ctx, deps, deployment, artifact);
+        if (isChecked) await runCheckStep(ctx, deps, deployment);
         entered = environment;
         const request: ActivationRequest = {
           id: deployment,
@@ -106,33 +107,33 @@ export function defineDeployment(machine: Dependencies) {
           deployment,
           actor: "deployment",
         };
-        const { outcome, from } = await executeRequest(ctx, machine, environment, request, hasCanary);
+        const { outcome, from } = await executeRequest(ctx, deps, environment, request, hasCanary);
         if (outcome === "superseded") throw superseded(deployment);
         const previous = from === undefined || from === deployment ? {} : { previous: from };
         return { deployment, host, artifact, outcome: outcome === "held" ? "held" : "live", ...previous };
       } catch (error) {
         await ctx.cleanup((c) =>
-          c.run("give up", () => failDeployment(machine, deployment, toDeploymentFailure(error))),
+          c.run("give up", () => failDeployment(deps, deployment, toDeploymentFailure(error))),
         );
         throw error;
       } finally {
-        if (entered !== undefined) await finishRequest(ctx, machine, entered, deployment);
+        if (entered !== undefined) await finishRequest(ctx, deps, entered, deployment);
       }
     },
   );
 }
 
 /** Waits up to an hour for the upload, which runs outside this workflow and may already have finished. */
-async function awaitSource(ctx: Ctx, machine: Dependencies, deployment: string): Promise<void> {
+async function awaitSource(ctx: Ctx, deps: Dependencies, deployment: string): Promise<void> {
   for (const timeout of UPLOAD_LOOKS) {
-    const uploaded = await ctx.promise("uploaded").get({ timeout: timeout });
-    if (uploaded.ok) return ctx.run("source", () => recordSource(machine, deployment, uploaded.value));
+    const uploaded = await ctx.promise("uploaded").get({ timeout });
+    if (uploaded.ok) return ctx.run("source", () => recordSource(deps, deployment, uploaded.value));
     if (uploaded.reason === "rejected") {
       throw new TerminalError(uploaded.error.message, { code: "source_not_found", status: 422 });
     }
-    const look = withStoreRetry(STORE_RETRY.attempts, () => machine.uploads.find(deployment));
+    const look = withStoreRetry(STORE_RETRY.attempts, () => deps.uploads.find(deployment));
     const found = await ctx.run("look for the upload", look, { retry: STORE_RETRY });
-    if (found !== null) return ctx.run("source", () => recordSource(machine, deployment, found));
+    if (found !== null) return ctx.run("source", () => recordSource(deps, deployment, found));
   }
   throw new TerminalError("The source did not arrive within an hour.", {
     code: "upload_expired",
@@ -145,11 +146,7 @@ async function awaitSource(ctx: Ctx, machine: Dependencies, deployment: string):
  * deployment as a holder of the source. Returns "image" if no source is needed.
  */
 async function holdSource({ database, store }: Dependencies, deployment: string): Promise<boolean | "image"> {
-  const row = await database.read
-    .selectFrom("deployment")
-    .select(["source", "sourceDigest"])
-    .where("id", "=", deployment)
-    .executeTakeFirst();
+  const row = await findRow(database.read, "deployment", deployment, ["source", "sourceDigest"]);
   if (row !== undefined && (JSON.parse(row.source) as DeploymentSource).kind === "image") return "image";
   const digest = row?.sourceDigest ?? null;
   if (digest === null) return false;
@@ -174,26 +171,19 @@ async function recordSource(
   { digest }: FileTree,
 ): Promise<void> {
   await database.change(async (change) => {
-    await change
-      .updateTable("deployment")
-      .set({ sourceDigest: digest })
-      .where("id", "=", deployment)
-      .execute();
+    await updateRow(change, "deployment", deployment, { sourceDigest: digest });
     await advanceStatus(change, deployment, "awaiting_upload", "queued", clock.now());
   });
 }
 
-async function build(ctx: Ctx, machine: Dependencies, deployment: string): Promise<void> {
-  const { builder, database, clock, secrets } = machine;
+async function build(ctx: Ctx, deps: Dependencies, deployment: string): Promise<void> {
+  const { builder, database, clock, secrets } = deps;
   await trackedStep(
     ctx,
-    machine,
+    deps,
     { deployment, name: "build", isOnce: true, retry: STORE_RETRY, describe: describeBuild },
     withStoreRetry(BUILD_ATTEMPTS, async ({ signal, idempotencyKey: key }): Promise<BuildResult> => {
-      const row = await database.read
-        .selectFrom("deployment")
-        .innerJoin("environment", "environment.id", "deployment.environmentId")
-        .innerJoin("project", "project.id", "environment.projectId")
+      const row = await deploymentsWithProject(database.read)
         .select(["deployment.sourceDigest", "deployment.source", "deployment.variables"])
         .select(["deployment.trigger", "environment.id as environment", "environment.name"])
         .select([
@@ -239,7 +229,7 @@ async function build(ctx: Ctx, machine: Dependencies, deployment: string): Promi
         },
         signal,
       );
-      await storePlan(machine, deployment, built);
+      await storePlan(deps, deployment, built);
       return built;
     }),
   );
@@ -255,16 +245,13 @@ function describeBuild({ artifact, image, isCached, warnings }: BuildResult): st
  * Returns the deployment's environment and artifact, and flags that select the pull, fetch, check and canary steps. Older journals
  * do not have these flags.
  */
-async function readDeployInfo(machine: Dependencies, deployment: string) {
-  const { database, regions, baseDomain, hasBucket } = machine;
-  const row = await database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+async function readDeployInfo(deps: Dependencies, deployment: string) {
+  const { database, regions, baseDomain, hasBucket } = deps;
+  const row = await selectDeployment(database.read, deployment)
     .select(["environment.id", "environment.label", "deployment.plan"])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
   const plan = parsePlan(row.plan);
-  if (plan?.image === undefined) await requireFileAccess(machine, deployment); // An image is checked in its "pull" step.
+  if (plan?.image === undefined) await requireFileAccess(deps, deployment); // An image is checked in its "pull" step.
   return {
     environment: row.id,
     host: `${row.label}.${baseDomain}`,

@@ -1,5 +1,6 @@
 import { canarySplits } from "../database/canaries.ts";
 import type { Database } from "../database/database.ts";
+import { deploymentsWithProject, environmentsWithProject } from "../database/queries.ts";
 import { RUNNING_STATUSES } from "../model/deployment-status.ts";
 import { errorReason } from "../model/error-reason.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
@@ -45,7 +46,7 @@ export interface DesiredStateDeps {
  * catches up.
  */
 export class DesiredState {
-  readonly #parts: DesiredStateDeps;
+  readonly #deps: DesiredStateDeps;
   readonly #distributor: RouteDistributor;
   #generation = 0;
   #running: Promise<void> = Promise.resolve();
@@ -56,9 +57,9 @@ export class DesiredState {
   /** The host names that had a route in the last update of the edge proxy. */
   readonly #notified = new Set<string>();
 
-  constructor(parts: DesiredStateDeps) {
-    this.#parts = parts;
-    this.#distributor = new RouteDistributor(parts.regions, parts.baseDomain);
+  constructor(deps: DesiredStateDeps) {
+    this.#deps = deps;
+    this.#distributor = new RouteDistributor(deps.regions, deps.baseDomain);
   }
 
   /** Resolves when everything that was committed before this call has been propagated. */
@@ -69,7 +70,7 @@ export class DesiredState {
         () => void (this.#failure = undefined),
         (error: unknown) => {
           this.#failure = `Could not apply a change to the regions and the edge proxy: ${String(error)}`;
-          this.#parts.onWarning(this.#failure);
+          this.#deps.onWarning(this.#failure);
         },
       );
       return this.#running;
@@ -84,7 +85,7 @@ export class DesiredState {
   }
 
   async #reconcile(): Promise<void> {
-    const { regions, edge } = this.#parts;
+    const { regions, edge } = this.#deps;
     this.#generation += 1;
     // Read the deployments that may be running a release command before reading the desired instances. A deployment that
     // starts between the two reads then appears in both results instead of neither.
@@ -94,7 +95,7 @@ export class DesiredState {
     const live = await this.#live();
     const desired = await this.#desiredPrograms();
     // The regions and the routes use the same splits, so that a region knows of a canary before its first request.
-    const splits = await canarySplits(this.#parts.database.read);
+    const splits = await canarySplits(this.#deps.database.read);
     const canaries = [...splits.values()].map(({ deployment }) => deployment);
     for (const region of regions) {
       const instances = desired.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
@@ -108,7 +109,7 @@ export class DesiredState {
       const balance = balances.get(route.deployment ?? "");
       if (balance !== undefined) all.set(host, { ...route, balance });
     }
-    const routes = await this.#distributor.distribute(this.#parts.database.read, all, desired);
+    const routes = await this.#distributor.distribute(this.#deps.database.read, all, desired);
     for (const host of this.#notified) if (!routes.has(host)) routes.set(host, { deployment: undefined });
     this.#notified.clear();
     for (const [host, route] of routes) {
@@ -118,7 +119,7 @@ export class DesiredState {
   }
 
   async #releasing(): Promise<readonly string[]> {
-    const { read } = this.#parts.database;
+    const { read } = this.#deps.database;
     const rows = await read
       .selectFrom("deployment")
       .select("id")
@@ -145,7 +146,7 @@ export class DesiredState {
 
   /** See `DesiredInstances.live`. */
   async #live(): Promise<Readonly<Record<string, string>>> {
-    const rows = await this.#parts.database.read
+    const rows = await this.#deps.database.read
       .selectFrom("environment")
       .innerJoin("deployment", "deployment.id", "environment.liveId")
       .select(["environment.id as environment", "deployment.id"])
@@ -158,11 +159,8 @@ export class DesiredState {
 
   /** Returns the programs that must run, with their regions. Only an environment's live deployment has workers. */
   async #desiredPrograms(): Promise<readonly DesiredProgram[]> {
-    const { database, onWarning } = this.#parts;
-    const rows = await database.read
-      .selectFrom("deployment")
-      .innerJoin("environment", "environment.id", "deployment.environmentId")
-      .innerJoin("project", "project.id", "environment.projectId")
+    const { database, onWarning } = this.#deps;
+    const rows = await deploymentsWithProject(database.read)
       .select(["project.name as project", "environment.name as environment"])
       .select(["deployment.id", "deployment.plan", "deployment.variables", "deployment.environmentId"])
       .select(["environment.label", "environment.liveId", "environment.replacingId"])
@@ -179,7 +177,7 @@ export class DesiredState {
       const plan = parsePlan(row.plan);
       if (isTooEarly || plan === undefined) return [];
       try {
-        const spec = buildWebSpec(this.#parts, row, plan);
+        const spec = buildWebSpec(this.#deps, row, plan);
         const where = plan.regions;
         const isWorking = row.liveId === row.id && row.status === "ready" && row.isHandingOver === 0;
         const workers = (isWorking ? buildWorkerSpecs(spec, plan) : []).map((each) => ({
@@ -202,10 +200,8 @@ export class DesiredState {
     running: readonly DesiredProgram[],
     splits: Awaited<ReturnType<typeof canarySplits>>,
   ): Promise<Map<string, Route>> {
-    const { database, baseDomain } = this.#parts;
-    const environments = await database.read
-      .selectFrom("environment")
-      .innerJoin("project", "project.id", "environment.projectId")
+    const { database, baseDomain } = this.#deps;
+    const environments = await environmentsWithProject(database.read)
       .leftJoin("deletion", "deletion.id", "project.deletionId")
       .leftJoin("deployment as live", "live.id", "environment.liveId")
       .select(["environment.id", "environment.label", "environment.liveId", "environment.port"])
@@ -237,7 +233,7 @@ export class DesiredState {
       const { port: _, ...others } = route;
       for (const { host, environmentId } of domains) if (environmentId === row.id) routes.set(host, others);
     }
-    addPublicRoutes(routes, this.#parts.publicDomains);
+    addPublicRoutes(routes, this.#deps.publicDomains);
     return routes;
   }
 
@@ -246,7 +242,7 @@ export class DesiredState {
    * regions. A stopped deployment needs all of them to start.
    */
   #regionState(planned: readonly string[], isRunning: boolean): Pick<EdgeRoute, "state" | "reason"> {
-    const missing = findMissingRegions(this.#parts.regions, planned).length;
+    const missing = findMissingRegions(this.#deps.regions, planned).length;
     return missing === 0 || (isRunning && missing < planned.length) ? {} : REGION_MISSING;
   }
 }

@@ -2,6 +2,7 @@ import { once } from "node:events";
 
 import type { StepContext } from "@holdfast/sdk";
 
+import { findRow, updateRoute } from "../database/queries.ts";
 import { DEFAULT_SETTINGS } from "../model/app-settings.ts";
 import type { DrainOptions } from "../model/interfaces/edge.ts";
 import { parsePlan, type RunPlan } from "../model/run-plan.ts";
@@ -23,12 +24,12 @@ interface HandOver {
  * it restarts after a crash. Returns a user-facing description of the result.
  */
 export async function awaitRequests(
-  machine: Dependencies,
+  deps: Dependencies,
   next: string,
   signal: AbortSignal,
   wait: (signal: AbortSignal) => Promise<void>,
 ): Promise<string> {
-  const { drainMs } = (await storedPlan(machine, next))?.settings ?? DEFAULT_SETTINGS;
+  const { drainMs } = (await storedPlan(deps, next))?.settings ?? DEFAULT_SETTINGS;
   const limit = AbortSignal.timeout(drainMs);
   try {
     await wait(AbortSignal.any([signal, limit]));
@@ -44,32 +45,32 @@ export async function awaitRequests(
  * the `lingering` versions, and then stops its workers. Workers stop last, because requests may need them.
  */
 export async function drainLiveVersion(
-  machine: Dependencies,
+  deps: Dependencies,
   { environment, next, live, lingering }: HandOver,
   { signal: cancelled, idempotencyKey }: Pick<StepContext, "signal" | "idempotencyKey">,
 ): Promise<string> {
   // The waits below are shown to users as separate steps. The workflow runs them as one step, because a single timeout
   // covers them all.
   const shown = (name: string, work: () => Promise<void>, describe: () => string): Promise<void> =>
-    machine.recorder.record({ deployment: next, name, key: `${idempotencyKey}:${name}` }, work, describe);
-  const workers = workerLabels((await storedPlan(machine, live))?.workers).join(", ");
+    deps.recorder.record({ deployment: next, name, key: `${idempotencyKey}:${name}` }, work, describe);
+  const workers = workerLabels((await storedPlan(deps, live))?.workers).join(", ");
   const endWorkers = (): Promise<void> =>
     shown(
       "end workers",
-      () => handOver(machine, environment, live, cancelled),
+      () => handOver(deps, environment, live, cancelled),
       () => `${workers} of ${live}`,
     );
-  const hasCommands = (): boolean => commandExits(machine.regions, live).length > 0;
-  const note = await awaitRequests(machine, next, cancelled, async (signal) => {
+  const hasCommands = (): boolean => commandExits(deps.regions, live).length > 0;
+  const note = await awaitRequests(deps, next, cancelled, async (signal) => {
     const describe = (): string =>
       `a command on ${live} ${hasCommands() ? "is still running" : "has finished"}`;
-    if (hasCommands()) await shown("slipway run", () => awaitCommands(machine, live, signal), describe);
-    for (const deployment of lingering) await whenUnused(machine, deployment, signal);
+    if (hasCommands()) await shown("slipway run", () => awaitCommands(deps, live, signal), describe);
+    for (const deployment of lingering) await whenUnused(deps, deployment, signal);
     if (workers !== "") {
-      await whenUnused(machine, live, signal, { isLive: true, staysOpen: true });
+      await whenUnused(deps, live, signal, { isLive: true, staysOpen: true });
       await endWorkers();
     }
-    await whenUnused(machine, live, signal, { isLive: true });
+    await whenUnused(deps, live, signal, { isLive: true });
   });
   if (workers !== "") await endWorkers(); // The workers are still running if the timeout expired.
   return note;
@@ -82,29 +83,23 @@ async function handOver(
   signal: AbortSignal,
 ): Promise<void> {
   signal.throwIfAborted();
-  await database.change((change) =>
-    change
-      .updateTable("environment")
-      .set((row) => ({ isHandingOver: 1, routeVersion: row("routeVersion", "+", 1) }))
-      .where("id", "=", environment)
-      .execute(),
-  );
+  await database.change((change) => updateRoute(change, environment, { isHandingOver: 1 }));
   await desired.apply();
   await Promise.all(regions.map((region) => region.whenStopped(live)));
 }
 
 /** Resolves when a deployment has no long requests in flight. A running one-off command counts as a long request. */
 export async function whenUnused(
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
   signal: AbortSignal,
   options?: DrainOptions,
 ): Promise<void> {
   do {
-    await awaitCommands(machine, deployment, signal);
+    await awaitCommands(deps, deployment, signal);
     signal.throwIfAborted();
-    await machine.edge.whenDrained(deployment, signal, options);
-  } while (commandExits(machine.regions, deployment).length > 0);
+    await deps.edge.whenDrained(deployment, signal, options);
+  } while (commandExits(deps.regions, deployment).length > 0);
 }
 
 /** Resolves when no one-off command is running for the deployment, or when the signal aborts. */
@@ -121,10 +116,6 @@ export async function storedPlan(
   { database }: Dependencies,
   deployment: string,
 ): Promise<RunPlan | undefined> {
-  const row = await database.read
-    .selectFrom("deployment")
-    .select("plan")
-    .where("id", "=", deployment)
-    .executeTakeFirst();
+  const row = await findRow(database.read, "deployment", deployment, ["plan"]);
   return parsePlan(row?.plan ?? null);
 }

@@ -8,6 +8,7 @@ import {
 } from "../database/activate.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { dispatch } from "../database/environment-state.ts";
+import { findRow, readRow, updateRoute } from "../database/queries.ts";
 import { requestsToStart } from "../database/requests.ts";
 import { allowWake, transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
@@ -71,26 +72,26 @@ interface View {
  * interleave, however many are requested concurrently. Every long step is interrupted when a later request needs the
  * environment.
  */
-export function defineEnvironment(machine: Dependencies) {
+export function defineEnvironment(deps: Dependencies) {
   const options = { cancellation: "strict" } as const;
   return object("environment", options, {
     /** Switches the environment's traffic to a deployment, starting the deployment first if it is not running. */
     activate: async (ctx, request: ActivationRequest): Promise<Activation> => {
       const claim = { environment: ctx.key, request };
       for (let starts = 0; ; starts++) {
-        const view = await ctx.run("look", () => readView(machine, claim));
-        if (!view.isUp || view.ending !== undefined) await replace(ctx, machine, claim, view);
+        const view = await ctx.run("look", () => readView(deps, claim));
+        if (!view.isUp || view.ending !== undefined) await replace(ctx, deps, claim, view);
         // A cancelled step does not report whether it committed the switch, so the step must not be interrupted. The switch's
         // transaction rejects a request that a user has cancelled.
         const activation = await ctx.cleanup(async (c) => {
-          const result = await switchTraffic(c, machine, request, ctx.cancelSignal).catch((error: unknown) =>
-            abandon(c, machine, claim, view, error),
+          const result = await switchTraffic(c, deps, request, ctx.cancelSignal).catch((error: unknown) =>
+            abandon(c, deps, claim, view, error),
           );
-          await retire(c, machine, request, result);
+          await retire(c, deps, request, result);
           return result;
         });
         if (activation.outcome !== "not running") return activation;
-        if (starts === STARTS_MAX) return abandon(ctx, machine, claim, view, unstable(request.deployment));
+        if (starts === STARTS_MAX) return abandon(ctx, deps, claim, view, unstable(request.deployment));
       }
     },
 
@@ -99,23 +100,22 @@ export function defineEnvironment(machine: Dependencies) {
      * user, clients get an offline page until a user starts the deployment again.
      */
     stop: uninterruptible(async (ctx, by: StopCause): Promise<void> => {
-      const live = await ctx.run("close", () => closeEnvironment(machine, ctx.key, by));
+      const live = await ctx.run("close", () => closeEnvironment(deps, ctx.key, by));
       if (live === null) return;
-      await lastRequests(ctx, machine, live, DRAIN_BEFORE_STOP);
-      await ctx.run("stop", () => stopLive(machine, ctx.key, live, by));
+      await lastRequests(ctx, deps, live, DRAIN_BEFORE_STOP);
+      await ctx.run("stop", () => stopLive(deps, ctx.key, live, by));
     }),
 
     /** Stops a preview and deletes all its data. Deployments that are created for the preview during the removal are kept. */
     remove: uninterruptible(async (ctx, actor: string): Promise<void> => {
-      const { deployments, calls } = await ctx.run("end", () => endPreview(machine, ctx.key, actor));
+      const { deployments, calls } = await ctx.run("end", () => endPreview(deps, ctx.key, actor));
       for (const call of calls) ctx.cancel(call);
       // Wait for the deployment workflows to finish, because a running workflow still writes to its deployment's row.
-      while (await ctx.run("look", () => hasActiveWorkflow(machine, deployments)))
-        await ctx.sleep(LOOK_AGAIN);
+      while (await ctx.run("look", () => hasActiveWorkflow(deps, deployments))) await ctx.sleep(LOOK_AGAIN);
       for (const deployment of deployments)
-        await ctx.run(`delete ${deployment}`, () => deleteDeployment(machine, deployment));
-      const isGone = await ctx.run("delete rows", () => deletePreview(machine, ctx.key, deployments));
-      if (isGone) await ctx.run("delete files", () => machine.workspace.removeFiles(ctx.key));
+        await ctx.run(`delete ${deployment}`, () => deleteDeployment(deps, deployment));
+      const isGone = await ctx.run("delete rows", () => deletePreview(deps, ctx.key, deployments));
+      if (isGone) await ctx.run("delete files", () => deps.workspace.removeFiles(ctx.key));
     }),
 
     /**
@@ -123,23 +123,23 @@ export function defineEnvironment(machine: Dependencies) {
      * its traffic.
      */
     settle: uninterruptible(async (ctx): Promise<void> => {
-      const { live, halfway } = await ctx.run("look", () => findInterrupted(machine, ctx.key));
+      const { live, halfway } = await ctx.run("look", () => findInterrupted(deps, ctx.key));
       for (const deployment of halfway)
-        await ctx.run(`give up ${deployment}`, () => failDeployment(machine, deployment, CUT_OFF));
-      if (live !== null) await restartLive(ctx, machine, live);
+        await ctx.run(`give up ${deployment}`, () => failDeployment(deps, deployment, CUT_OFF));
+      if (live !== null) await restartLive(ctx, deps, live);
     }),
   });
 }
 
-async function readView(machine: Dependencies, claim: RequestRef): Promise<View> {
-  const { database, regions } = machine;
+async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
+  const { database, regions } = deps;
   const { environment, request } = claim;
-  const found = await readPrecedence(machine, claim);
+  const found = await readPrecedence(deps, claim);
   if (found.state !== "first") {
     // A restart has not started any instances yet, so it must not stop any. Another request may be starting the same
     // deployment.
     if (request.kind === "wake") await database.change((change) => allowWake(change, request.deployment));
-    else if (request.isCanary !== true) await stopStarted(machine, claim, interruptedError());
+    else if (request.isCanary !== true) await stopStarted(deps, claim, interruptedError());
   }
   requirePrecedence(found);
   const rows = await database.read
@@ -148,19 +148,19 @@ async function readView(machine: Dependencies, claim: RequestRef): Promise<View>
     .where("environmentId", "=", environment)
     .where("status", "in", RUNNING_STATUSES)
     .execute();
-  const { liveId, replacingId, isHandingOver } = await database.read
-    .selectFrom("environment")
-    .select(["liveId", "replacingId", "isHandingOver"])
-    .where("id", "=", environment)
-    .executeTakeFirstOrThrow();
+  const { liveId, replacingId, isHandingOver } = await readRow(database.read, "environment", environment, [
+    "liveId",
+    "replacingId",
+    "isHandingOver",
+  ]);
   const isUp =
     rows.some(({ id, status }) => id === request.deployment && UP.includes(status)) &&
     !lacksCapacity(regions, request.deployment) &&
-    !(await isUnhealthyCanary(machine, request));
+    !(await isUnhealthyCanary(deps, request));
   if (liveId === null || liveId === request.deployment) return { isUp };
   // An earlier request started to stop the live version and then yielded. This request continues from there.
   const isBegun = replacingId !== null || isHandingOver === 1;
-  const plan = await storedPlan(machine, request.deployment);
+  const plan = await storedPlan(deps, request.deployment);
   const isRunning = rows.some(({ id }) => id === liveId);
   if (!isBegun && !(isRunning && (await mustStopLiveFirst(regions, { live: liveId, environment }, plan))))
     return { isUp };
@@ -177,17 +177,15 @@ async function readView(machine: Dependencies, claim: RequestRef): Promise<View>
 
 /** A canary can fail between its last step and the switch. It must then pass its health checks again. */
 async function isUnhealthyCanary(
-  machine: Dependencies,
+  deps: Dependencies,
   { isCanary, deployment }: ActivationRequest,
 ): Promise<boolean> {
-  return (
-    isCanary === true && (await instanceProblem(machine, machine.database.read, deployment)) !== undefined
-  );
+  return isCanary === true && (await instanceProblem(deps, deps.database.read, deployment)) !== undefined;
 }
 
 function switchTraffic(
   ctx: ObjectContext,
-  machine: Dependencies,
+  deps: Dependencies,
   request: ActivationRequest,
   cancelSignal: AbortSignal,
 ): Promise<Activation> {
@@ -196,17 +194,17 @@ function switchTraffic(
   let lagging: readonly string[] = [];
   const describe = (activation: Activation): string =>
     describeSwitch(activation) + (lagging.length === 0 ? "" : `; not yet confirmed in ${lagging.join(", ")}`);
-  return trackedStep(ctx, machine, { deployment, name: "switch", describe }, async (step) => {
+  return trackedStep(ctx, deps, { deployment, name: "switch", describe }, async (step) => {
     // A cancellation ends the waits. It fails the step only before the transaction.
     const signal = AbortSignal.any([step.signal, cancelSignal]);
     // Check again, because the result of "look" may have been recorded before a crash.
-    if (request.isCanary === true && !(await isReadyForSwitch(machine, claim, signal)))
+    if (request.isCanary === true && !(await isReadyForSwitch(deps, claim, signal)))
       return { outcome: "not running" as const, to: deployment };
-    const activation = await machine.database.change((change) =>
-      activateDeployment(change, ctx.key, request, machine.clock.now()),
+    const activation = await deps.database.change((change) =>
+      activateDeployment(change, ctx.key, request, deps.clock.now()),
     );
-    await machine.desired.applyOrThrow();
-    lagging = await untilSwitched(machine, claim, activation, signal);
+    await deps.desired.applyOrThrow();
+    lagging = await untilSwitched(deps, claim, activation, signal);
     return activation;
   });
 }
@@ -220,12 +218,7 @@ function describeSwitch({ outcome, from, to }: Activation): string {
  * Starts the deployment. If the live version keeps files, waits for its long requests and stops it first. If the new version
  * then fails, restarts the live version with its files and rethrows the error.
  */
-async function replace(
-  ctx: ObjectContext,
-  machine: Dependencies,
-  claim: RequestRef,
-  view: View,
-): Promise<void> {
+async function replace(ctx: ObjectContext, deps: Dependencies, claim: RequestRef, view: View): Promise<void> {
   const { deployment } = claim.request;
   const { ending, lingering } = view;
   try {
@@ -233,44 +226,44 @@ async function replace(
       // Unpack while the live version is still serving traffic.
       await trackedStep(
         ctx,
-        machine,
+        deps,
         { deployment, name: "unpack", retry: UNPACK_RETRY },
         ({ attempt, signal }) =>
-          runUntilPreempted(machine, claim, signal, async (whileWanted) => {
-            await unpackArtifact(machine, deployment, attempt);
-            await checkVersion(machine, deployment, whileWanted);
-            if (claim.request.isCanary === true) await rejectConflictingFiles(machine, deployment);
-            await untilAbandonedStopped(machine, ctx.key, deployment);
+          runUntilPreempted(deps, claim, signal, async (whileWanted) => {
+            await unpackArtifact(deps, deployment, attempt);
+            await checkVersion(deps, deployment, whileWanted);
+            if (claim.request.isCanary === true) await rejectConflictingFiles(deps, deployment);
+            await untilAbandonedStopped(deps, ctx.key, deployment);
           }),
       );
       if (lingering !== undefined) {
         const handOver = { environment: ctx.key, next: deployment, live: ending, lingering };
-        await trackedStep(ctx, machine, { deployment, name: "long requests", describe: String }, (step) =>
-          runUntilPreempted(machine, claim, step.signal, (signal) =>
-            drainLiveVersion(machine, handOver, { signal, idempotencyKey: step.idempotencyKey }),
+        await trackedStep(ctx, deps, { deployment, name: "long requests", describe: String }, (step) =>
+          runUntilPreempted(deps, claim, step.signal, (signal) =>
+            drainLiveVersion(deps, handOver, { signal, idempotencyKey: step.idempotencyKey }),
           ),
         );
       }
-      await end(ctx, machine, claim, ending, lingering ?? []);
+      await end(ctx, deps, claim, ending, lingering ?? []);
     }
-    await startDeployment(ctx, machine, claim);
+    await startDeployment(ctx, deps, claim);
   } catch (error) {
-    await abandon(ctx, machine, claim, view, error);
+    await abandon(ctx, deps, claim, view, error);
   }
 }
 
 /** Stops the instances that the request started, restarts the live version if the request stopped it, and throws `error`. */
 async function abandon(
   ctx: ObjectContext,
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   { ending }: View,
   error: unknown,
 ): Promise<never> {
   if (claim.request.isCanary === true && ending === undefined && isInterruption(error)) throw error;
   await ctx.cleanup(async (c) => {
-    await c.run(`give up ${claim.request.deployment}`, () => stopStarted(machine, claim, error));
-    if (ending !== undefined) await restartLive(c, machine, ending);
+    await c.run(`give up ${claim.request.deployment}`, () => stopStarted(deps, claim, error));
+    if (ending !== undefined) await restartLive(c, deps, ending);
   });
   throw error;
 }
@@ -281,35 +274,29 @@ async function abandon(
  */
 async function end(
   ctx: ObjectContext,
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   ending: string,
   lingering: readonly string[],
 ): Promise<void> {
-  const { database, desired } = machine;
+  const { database, desired } = deps;
   const next = claim.request.deployment;
   await ctx.run("hold visitors", async () => {
-    requirePrecedence(await readPrecedence(machine, claim));
-    await database.change((change) =>
-      change
-        .updateTable("environment")
-        .set((row) => ({ replacingId: next, routeVersion: row("routeVersion", "+", 1) }))
-        .where("id", "=", ctx.key)
-        .execute(),
-    );
+    requirePrecedence(await readPrecedence(deps, claim));
+    await database.change((change) => updateRoute(change, ctx.key, { replacingId: next }));
     await desired.apply();
   });
-  await lastRequests(ctx, machine, ending, DRAIN_WHILE_HELD);
+  await lastRequests(ctx, deps, ending, DRAIN_WHILE_HELD);
   await trackedStep(
     ctx,
-    machine,
+    deps,
     { deployment: next, name: "end", describe: () => `stopped ${ending}, holding requests` },
     async ({ signal }) => {
       const all = [...lingering.filter((deployment) => deployment !== next), ending];
-      if (lingering.length > 0) await reportEvent(machine, claim, "freeCapacity", claim.request);
-      for (const deployment of all) await stopReady(machine, deployment);
-      await runUntilPreempted(machine, claim, signal, () =>
-        Promise.all(all.map((each) => untilStopped(machine, each))),
+      if (lingering.length > 0) await reportEvent(deps, claim, "freeCapacity", claim.request);
+      for (const deployment of all) await stopReady(deps, deployment);
+      await runUntilPreempted(deps, claim, signal, () =>
+        Promise.all(all.map((each) => untilStopped(deps, each))),
       );
     },
   );
@@ -369,13 +356,8 @@ async function closeEnvironment(
  * Stops the live version. If the environment has files, also stops a draining canary and the earlier versions that are
  * still running, because the next version would not get the files while they are running.
  */
-async function stopLive(
-  machine: Dependencies,
-  environment: string,
-  live: string,
-  by: StopCause,
-): Promise<void> {
-  const { database, regions, clock } = machine;
+async function stopLive(deps: Dependencies, environment: string, live: string, by: StopCause): Promise<void> {
+  const { database, regions, clock } = deps;
   if (await mustStopLiveFirst(regions, { live, environment }, undefined)) {
     const earlier = await database.read
       .selectFrom("deployment")
@@ -390,7 +372,7 @@ async function stopLive(
     if (id !== undefined)
       await database.change((change) => dispatch(change, environment, "freeCapacity", { id }, clock.now()));
   }
-  await stopReady(machine, live);
+  await stopReady(deps, live);
 }
 
 async function stopReady({ database, desired, clock }: Dependencies, deployment: string): Promise<void> {
@@ -405,28 +387,24 @@ async function stopReady({ database, desired, clock }: Dependencies, deployment:
  * another attempt. If another request, such as a rollback, needs the environment, traffic stays held and that request takes
  * over.
  */
-async function restartLive(ctx: ObjectContext, machine: Dependencies, live: string): Promise<void> {
-  const { database, desired, clock } = machine;
+async function restartLive(ctx: ObjectContext, deps: Dependencies, live: string): Promise<void> {
+  const { database, desired, clock } = deps;
   const request = { id: `revive:${live}`, kind: "wake", deployment: live, actor: "slipway" } as const;
   // The version may have been serving requests without a missing region until it was stopped.
   const claim = { environment: ctx.key, request, skipsMissingRegions: true };
   try {
-    await startDeployment(ctx, machine, claim);
+    await startDeployment(ctx, deps, claim);
   } catch (error) {
     const isTakenOver = await ctx.run(`give up ${live}`, async () => {
-      await stopStarted(machine, claim, error);
-      return isInterruption(error) && (await readPrecedence(machine, claim)).state !== "over";
+      await stopStarted(deps, claim, error);
+      return isInterruption(error) && (await readPrecedence(deps, claim)).state !== "over";
     });
     if (isTakenOver) return;
   }
   await ctx.run("let visitors in", async () => {
     await database.change(async (change) => {
       await transitionStatus(change, { deployment: live, from: ["verifying"], to: "ready", at: clock.now() });
-      await change
-        .updateTable("environment")
-        .set((row) => ({ replacingId: null, isHandingOver: 0, routeVersion: row("routeVersion", "+", 1) }))
-        .where("id", "=", ctx.key)
-        .execute();
+      await updateRoute(change, ctx.key, { replacingId: null, isHandingOver: 0 });
     });
     await desired.apply();
   });
@@ -437,11 +415,11 @@ async function restartLive(ctx: ObjectContext, machine: Dependencies, live: stri
  * request is waiting for must have been abandoned.
  */
 async function findInterrupted({ database }: Dependencies, environment: string) {
-  const row = await database.read
-    .selectFrom("environment")
-    .select(["liveId", "replacingId", "isHandingOver"])
-    .where("id", "=", environment)
-    .executeTakeFirst();
+  const row = await findRow(database.read, "environment", environment, [
+    "liveId",
+    "replacingId",
+    "isHandingOver",
+  ]);
   const halfway = await database.read
     .selectFrom("deployment")
     .select("id")
@@ -459,19 +437,19 @@ async function findInterrupted({ database }: Dependencies, environment: string) 
 /** Schedules the replaced version to stop after its keep-warm period and its last requests. */
 async function retire(
   ctx: ObjectContext,
-  machine: Dependencies,
+  deps: Dependencies,
   { id }: ActivationRequest,
   { outcome, from }: Activation,
 ): Promise<void> {
   const replaced = outcome === "switch" ? from : undefined;
   if (replaced === undefined) return;
-  const delay = await ctx.run("keep warm", () => keepWarmMs(machine, replaced));
+  const delay = await ctx.run("keep warm", () => keepWarmMs(deps, replaced));
   // Use the switch's id as the idempotency key, because the same deployment may go live and be replaced again.
   await ctx.send(retirementStop, { deployment: replaced, activation: id }, { delay: `${delay}ms`, id });
 }
 
-async function keepWarmMs(machine: Dependencies, deployment: string): Promise<number> {
-  return (await storedPlan(machine, deployment))?.settings.keepWarmMs ?? 0;
+async function keepWarmMs(deps: Dependencies, deployment: string): Promise<number> {
+  return (await storedPlan(deps, deployment))?.settings.keepWarmMs ?? 0;
 }
 
 function unstable(deployment: string): TerminalError {

@@ -1,6 +1,7 @@
 import { CancelledError, TerminalError } from "@holdfast/sdk";
 
 import { dispatch } from "../database/environment-state.ts";
+import { findRow } from "../database/queries.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { isFailureCode } from "../model/failure-codes.ts";
 import { describeFailure } from "../model/failure.ts";
@@ -11,20 +12,16 @@ import type { Dependencies } from "./dependencies.ts";
  * it can be started again. Does nothing if the deployment has already ended, for example because it was cancelled.
  */
 export async function failDeployment(
-  machine: Pick<Dependencies, "database" | "clock" | "desired">,
+  deps: Pick<Dependencies, "database" | "clock" | "desired">,
   deployment: string,
   failure: DeploymentFailure,
 ): Promise<void> {
-  const at = machine.clock.now();
-  await machine.database.change(async (change) => {
-    const row = await change
-      .selectFrom("deployment")
-      .select("environmentId")
-      .where("id", "=", deployment)
-      .executeTakeFirst();
+  const at = deps.clock.now();
+  await deps.database.change(async (change) => {
+    const row = await findRow(change, "deployment", deployment, ["environmentId"]);
     if (row !== undefined) await dispatch(change, row.environmentId, "fail", { deployment, failure }, at);
   });
-  await machine.desired.apply();
+  await deps.desired.apply();
 }
 
 export function toDeploymentFailure(error: unknown): DeploymentFailure {

@@ -1,11 +1,13 @@
 import { TerminalError } from "@holdfast/sdk";
 
+import { selectDeployment } from "../database/queries.ts";
 import { RUNNING_STATUSES } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import { parsePlan, type RunPlan } from "../model/run-plan.ts";
 import { setAsideWarning } from "../model/set-aside-files.ts";
 import { listPaths } from "../model/unsaved-files-text.ts";
 import type { Dependencies } from "./dependencies.ts";
+import { keepsFiles } from "./regions.ts";
 import { runUntilPreempted, type RequestRef } from "./request-precedence.ts";
 
 const SHOWN_MAX = 3;
@@ -19,14 +21,14 @@ interface Replacement {
 }
 
 /** @throws TerminalError "files_left_behind" if this deployment could not access the live version's files. */
-export async function requireFileAccess(machine: Dependencies, deployment: string): Promise<void> {
-  const message = await filesLeftBehind(machine, deployment);
+export async function requireFileAccess(deps: Dependencies, deployment: string): Promise<void> {
+  const message = await filesLeftBehind(deps, deployment);
   if (message !== undefined) throw new TerminalError(message, { code: "files_left_behind", status: 409 });
 }
 
 /** @throws TerminalError "files_conflict" if a canary and the live version have written files with the same path. */
-export async function rejectConflictingFiles(machine: Dependencies, canary: string): Promise<void> {
-  const [message] = await conflictWarnings(machine, canary);
+export async function rejectConflictingFiles(deps: Dependencies, canary: string): Promise<void> {
+  const [message] = await conflictWarnings(deps, canary);
   if (message !== undefined) throw new TerminalError(message, { code: "files_conflict", status: 409 });
 }
 
@@ -36,24 +38,20 @@ export async function rejectConflictingFiles(machine: Dependencies, canary: stri
  *
  * @throws TerminalError "files_in_use" if another version is not stopping, because a canary can run for hours.
  */
-export async function awaitFiles(
-  machine: Dependencies,
-  claim: RequestRef,
-  signal: AbortSignal,
-): Promise<void> {
+export async function awaitFiles(deps: Dependencies, claim: RequestRef, signal: AbortSignal): Promise<void> {
   const { deployment } = claim.request;
-  const succession = await findReplacement(machine, deployment);
+  const succession = await findReplacement(deps, deployment);
   if (succession === undefined) return;
   const { environment, plan, live } = succession;
   if (live === deployment || plan?.image !== undefined || plan?.settings.keepsFiles === false) return;
-  const versions = await machine.database.read
+  const versions = await deps.database.read
     .selectFrom("deployment")
     .select(["id", "status"])
     .where("environmentId", "=", environment)
     .execute();
   const running = versions.filter(({ status }) => RUNNING_STATUSES.includes(status)).map(({ id }) => id);
   if (running.includes(live) || running.includes(deployment)) return;
-  const region = localRegion(machine);
+  const region = localRegion(deps);
   if (region === undefined || !(await region.keepsFiles(live, environment))) return;
   const [other] = running;
   const paths = other === undefined ? [] : ((await region.filesElsewhere?.(deployment, environment)) ?? []);
@@ -63,19 +61,19 @@ export async function awaitFiles(
         `Cancel or stop ${other}, and try again.`,
       { code: "files_in_use", status: 409 },
     );
-  await machine.desired.apply(); // The regions may not know yet that a version has been stopped.
-  const local = machine.regions.filter(({ takes }) => takes !== "images");
-  await runUntilPreempted(machine, claim, signal, () =>
+  await deps.desired.apply(); // The regions may not know yet that a version has been stopped.
+  const local = deps.regions.filter(({ takes }) => takes !== "images");
+  await runUntilPreempted(deps, claim, signal, () =>
     Promise.all(versions.flatMap(({ id }) => local.map((each) => each.whenStopped(id)))),
   );
 }
 
 /** Describes the files that both a canary and the live version have written. */
-export async function conflictWarnings(machine: Dependencies, canary: string): Promise<readonly string[]> {
-  const succession = await findReplacement(machine, canary);
+export async function conflictWarnings(deps: Dependencies, canary: string): Promise<readonly string[]> {
+  const succession = await findReplacement(deps, canary);
   if (succession === undefined || succession.plan?.settings.keepsFiles === false) return [];
   const { live } = succession;
-  const paths = (await localRegion(machine)?.conflictingFiles?.(canary, live)) ?? [];
+  const paths = (await localRegion(deps)?.conflictingFiles?.(canary, live)) ?? [];
   if (paths.length === 0) return [];
   return [
     `${live} and the canary ${canary} have each written their own ${listPaths(paths)}, and Slipway cannot combine them. ` +
@@ -84,16 +82,16 @@ export async function conflictWarnings(machine: Dependencies, canary: string): P
 }
 
 /** Describes the files that a started deployment does not see. They are warnings, because they must not prevent a rollback. */
-export async function fileWarnings(machine: Dependencies, deployment: string): Promise<readonly string[]> {
-  const succession = await findReplacement(machine, deployment);
+export async function fileWarnings(deps: Dependencies, deployment: string): Promise<readonly string[]> {
+  const succession = await findReplacement(deps, deployment);
   if (succession === undefined) return [];
   const { environment, plan, livePlan } = succession;
   // Both versions have declared their files disposable.
   if (plan?.settings.keepsFiles === false && livePlan?.settings.keepsFiles === false) return [];
-  const aside = setAsideWarning(machine.regions, environment) ?? [];
-  const leftBehind = await filesLeftBehind(machine, deployment);
+  const aside = setAsideWarning(deps.regions, environment) ?? [];
+  const leftBehind = await filesLeftBehind(deps, deployment);
   if (leftBehind !== undefined) return [leftBehind, aside].flat();
-  const paths = (await localRegion(machine)?.filesElsewhere?.(deployment, environment)) ?? [];
+  const paths = (await localRegion(deps)?.filesElsewhere?.(deployment, environment)) ?? [];
   const elsewhere =
     `${deployment} has started without files that another version wrote to its working directory: ${listPaths(paths)}. ` +
     'Slipway passes them on later or sets them aside, which "slipway status" reports. Only DATA_DIR is shared between versions.';
@@ -110,12 +108,9 @@ async function findReplacement(
   { database }: Dependencies,
   deployment: string,
 ): Promise<Replacement | undefined> {
-  const row = await database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const row = await selectDeployment(database.read, deployment)
     .innerJoin("deployment as live", "live.id", "environment.liveId")
     .select(["deployment.plan", "live.id as live", "live.plan as livePlan", "environment.id as environment"])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   return row && { ...row, plan: parsePlan(row.plan), livePlan: parsePlan(row.livePlan) };
 }
@@ -125,21 +120,17 @@ async function findReplacement(
  * version without an image sees no volumes, and a pod sees nothing on this machine. Without this check, the application would
  * start without that data and still appear healthy. Returns undefined if the deployment needs no files, or can access all of them.
  */
-async function filesLeftBehind(machine: Dependencies, deployment: string): Promise<string | undefined> {
-  const { environment = "", plan, live = "", livePlan } = (await findReplacement(machine, deployment)) ?? {};
+async function filesLeftBehind(deps: Dependencies, deployment: string): Promise<string | undefined> {
+  const { environment = "", plan, live = "", livePlan } = (await findReplacement(deps, deployment)) ?? {};
   if (plan === undefined || plan.settings.keepsFiles === false) return undefined;
-  const { regions } = machine;
+  const { regions } = deps;
   const local = regions.filter(({ takes }) => takes !== "images");
   const cluster = plan.regions.find((name) => !local.some((region) => region.name === name));
-  if (
-    plan.image !== undefined &&
-    cluster !== undefined &&
-    (await Promise.all(local.map((each) => each.keepsFiles(live, environment)))).includes(true)
-  )
+  if (plan.image !== undefined && cluster !== undefined && (await keepsFiles(local, live, environment)))
     return `${live} stores files on this machine, in DATA_DIR or its working directory. Pods in ${cluster} cannot access them.`;
   if (livePlan?.image !== undefined) {
     const [before, after] = [livePlan.imageConfig?.volumes ?? [], plan.imageConfig?.volumes ?? []];
-    const removed = (await localRegion(machine)?.removedVolumes?.(environment, before, after)) ?? [];
+    const removed = (await localRegion(deps)?.removedVolumes?.(environment, before, after)) ?? [];
     if (removed.length === 0) return undefined;
     return `${live} stores files in the VOLUME ${listPaths(removed)}, which ${deployment} does not declare.`;
   }

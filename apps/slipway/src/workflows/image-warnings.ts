@@ -2,6 +2,7 @@
 
 import type { DbReader } from "../database/database.ts";
 import { linkVariables } from "../database/project-links.ts";
+import { selectDeployment } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
 import { checkFailedWarning, clusterImageWarnings } from "../model/image-warnings.ts";
 import { parsePlan, commonSpec, type RunPlan } from "../model/run-plan.ts";
@@ -14,14 +15,11 @@ import { fileWarnings } from "./file-handover.ts";
  * version's containers.
  */
 export async function warningsBeforeStart(
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
 ): Promise<readonly string[]> {
-  const row = await machine.database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const row = await selectDeployment(deps.database.read, deployment)
     .select(["deployment.plan", "deployment.environmentId", "environment.liveId"])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan?.image === undefined) return [];
@@ -38,15 +36,15 @@ export async function warningsBeforeStart(
     ...commonSpec(plan),
     ...(health && { health }),
   };
-  const regions = machine.regions.filter(({ name }) => plan.regions.includes(name));
+  const regions = deps.regions.filter(({ name }) => plan.regions.includes(name));
   const local = regions.find(({ takes }) => takes !== "images");
   return [
     ...(regions.some(({ takes }) => takes === "images") ? clusterImageWarnings(plan) : []),
-    ...(await linkWarnings(machine.database.read, row.environmentId, plan)),
+    ...(await linkWarnings(deps.database.read, row.environmentId, plan)),
     ...((await local?.imageWarnings?.(version).catch(checkFailedWarning)) ?? []),
     ...(row.liveId === null || row.liveId === deployment
       ? []
-      : await unsavedFilesWarning(machine, row.liveId, plan)),
+      : await unsavedFilesWarning(deps, row.liveId, plan)),
   ];
 }
 
@@ -69,15 +67,15 @@ async function linkWarnings(
 
 /** Returns the warnings that are known only after the release command and the first containers have run. */
 export async function warningsAfterStart(
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
   plan: RunPlan,
 ): Promise<readonly string[]> {
-  const ofFiles = await fileWarnings(machine, deployment);
+  const ofFiles = await fileWarnings(deps, deployment);
   if (plan.image === undefined) return ofFiles;
-  const local = machine.regions.filter(({ takes }) => takes !== "images");
+  const local = deps.regions.filter(({ takes }) => takes !== "images");
   const notes = local.flatMap((region) => region.notes?.().get(deployment) ?? []);
-  return [ofFiles, notes, await unsavedFilesWarning(machine, deployment, plan)].flat();
+  return [ofFiles, notes, await unsavedFilesWarning(deps, deployment, plan)].flat();
 }
 
 async function unsavedFilesWarning(

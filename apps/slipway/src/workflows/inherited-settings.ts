@@ -3,6 +3,7 @@
  * differ between the two versions are reported as warnings.
  */
 
+import { findRow, selectDeployment } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { parsePlan, type RunPlan } from "../model/run-plan.ts";
 import { diffVersions } from "../model/version-diff.ts";
@@ -26,18 +27,11 @@ export async function findPreviousVersion(
   { tag, settings, settingsFrom }: ImageSource,
 ): Promise<PreviousVersion | undefined> {
   if (settings !== undefined) return undefined;
-  const place = await database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const place = await selectDeployment(database.read, deployment)
     .select("environment.liveId")
-    .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   for (const id of [settingsFrom, place?.liveId]) {
-    const row = await database.read
-      .selectFrom("deployment")
-      .select(["id", "plan", "source"])
-      .where("id", "=", id ?? "")
-      .executeTakeFirst();
+    const row = await findRow(database.read, "deployment", id ?? "", ["id", "plan", "source"]);
     const plan = parsePlan(row?.plan ?? null);
     if (row === undefined || plan === undefined) continue;
     const source = JSON.parse(row.source) as DeploymentSource;

@@ -32,11 +32,11 @@ export async function isFailing(
 
 /** Ends a healthy canary's rollout in its favor if the live version is down. A user's pause takes precedence. */
 export async function promoteIfLiveIsDown(
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   canary: Canary,
 ): Promise<boolean> {
-  if (canary.pausedBy !== undefined || !(await isFailing(machine, canary.baseline))) return false;
+  if (canary.pausedBy !== undefined || !(await isFailing(deps, canary.baseline))) return false;
   const reason = "The remaining steps were skipped, because the live version is down.";
-  return reportEvent(machine, claim, "promoteCanary", { deployment: claim.request.deployment, reason });
+  return reportEvent(deps, claim, "promoteCanary", { deployment: claim.request.deployment, reason });
 }

@@ -2,6 +2,7 @@
 
 import { dispatch } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { findRow, updateRoute } from "../database/queries.ts";
 import { transitionStatus } from "../database/status-transition.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import type { Dependencies } from "./dependencies.ts";
@@ -22,17 +23,12 @@ export async function endPreview(
       .select(["id", "status", "liveAt", "invocationId"])
       .where("environmentId", "=", environment)
       .execute();
-    await change
-      .updateTable("environment")
-      .set((row) => ({
-        branch: null,
-        liveId: null,
-        replacingId: null,
-        isHandingOver: 0,
-        routeVersion: row("routeVersion", "+", 1),
-      }))
-      .where("id", "=", environment)
-      .execute();
+    await updateRoute(change, environment, {
+      branch: null,
+      liveId: null,
+      replacingId: null,
+      isHandingOver: 0,
+    });
     await dispatch(change, environment, "cancelRequests", undefined, at);
     const failure = {
       code: "cancelled_by_user",
@@ -108,11 +104,7 @@ export async function deletePreview(
       .limit(1)
       .executeTakeFirst();
     if (other !== undefined) return false;
-    const row = await change
-      .selectFrom("environment")
-      .select(["projectId", "name"])
-      .where("id", "=", environment)
-      .executeTakeFirst();
+    const row = await findRow(change, "environment", environment, ["projectId", "name"]);
     // An earlier execution of this step has already deleted the environment.
     if (row === undefined) return true;
     for (const table of ["variable", "domain"] as const)

@@ -1,9 +1,10 @@
 import { object, type ObjectContext } from "@holdfast/sdk";
 
 import { recordAudit } from "../database/audit.ts";
-import type { DbTransaction } from "../database/database.ts";
+import type { DbReader, DbTransaction } from "../database/database.ts";
 import { dispatch } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { deploymentsWithEnvironment, updateRow } from "../database/queries.ts";
 import { projectRevision, readRevisions } from "../database/revisions.ts";
 import { transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
@@ -40,8 +41,8 @@ export type DeletionOutcome =
  * Defines the virtual object that deletes and restores a project. Its handlers run one at a time, so if a restore races with
  * the purge, the first one wins.
  */
-export function defineProject(machine: Dependencies) {
-  const { database, desired, clock } = machine;
+export function defineProject(deps: Dependencies) {
+  const { database, desired, clock } = deps;
   const options = { cancellation: "strict" } as const;
   return object("project", options, {
     /** Takes the project offline and schedules its deletion. */
@@ -54,7 +55,11 @@ export function defineProject(machine: Dependencies) {
       if (outcome.kind !== "scheduled") return outcome;
       const delay = `${Math.max(0, outcome.dueAt - (await ctx.date.now()))}ms` as const;
       const purge = await ctx.send(projectPurge, ctx.key, outcome.id, { delay, id: outcome.id });
-      await ctx.run("note the call", () => recordCall(machine, outcome.id, purge.invocationId));
+      await ctx.run("note the call", () =>
+        database.change((change) =>
+          updateRow(change, "deletion", outcome.id, { invocationId: purge.invocationId }),
+        ),
+      );
       return outcome;
     }),
 
@@ -67,8 +72,15 @@ export function defineProject(machine: Dependencies) {
       });
       if (restored === null) return false;
       if (restored.call !== null) ctx.cancel(restored.call);
-      for (const { environment, live } of restored.stopped)
-        await wake(ctx, environment, live, restored.id, actor);
+      for (const { environment, live } of restored.stopped) {
+        const id = `restore:${restored.id}:${live}`;
+        await ctx.send(
+          environmentActivate,
+          environment,
+          { id, kind: "wake", deployment: live, actor },
+          { id },
+        );
+      }
       return true;
     }),
 
@@ -79,26 +91,15 @@ export function defineProject(machine: Dependencies) {
       );
       if (deployments === null) return;
       for (const deployment of deployments) {
-        await ctx.run(`delete ${deployment}`, () => deleteDeployment(machine, deployment));
+        await ctx.run(`delete ${deployment}`, () => deleteDeployment(deps, deployment));
       }
-      await ctx.run("delete files", () => deleteFiles(machine, ctx.key));
+      await ctx.run("delete files", () => deleteFiles(deps, ctx.key));
       await ctx.run("delete rows", async () => {
         await database.change((change) => deleteRows(change, ctx.key, deletion));
         await desired.apply();
       });
     }),
   });
-}
-
-async function wake(
-  ctx: ObjectContext,
-  environment: string,
-  deployment: string,
-  deletion: string,
-  actor: string,
-): Promise<void> {
-  const id = `restore:${deletion}:${deployment}`;
-  await ctx.send(environmentActivate, environment, { id, kind: "wake", deployment, actor }, { id });
 }
 
 async function schedule(
@@ -137,7 +138,7 @@ async function schedule(
       invocationId: null,
     })
     .execute();
-  await change.updateTable("project").set({ deletionId: id }).where("id", "=", projectId).execute();
+  await updateRow(change, "project", projectId, { deletionId: id });
   await bumpRouteVersions(change, projectId);
   await stopAll(change, projectId, at);
   await appendEvent(change, {
@@ -161,15 +162,9 @@ async function bumpRouteVersions(change: DbTransaction, projectId: string): Prom
 }
 
 async function stopAll(change: DbTransaction, projectId: string, at: number): Promise<void> {
-  const environments = await change
-    .selectFrom("environment")
-    .select("id")
-    .where("projectId", "=", projectId)
-    .execute();
-  for (const { id } of environments) await dispatch(change, id, "cancelRequests", undefined, at);
-  const running = await change
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  for (const id of await environmentIds(change, projectId))
+    await dispatch(change, id, "cancelRequests", undefined, at);
+  const running = await deploymentsWithEnvironment(change)
     .select(["deployment.id", "deployment.status", "deployment.liveAt"])
     .where("environment.projectId", "=", projectId)
     .where("deployment.status", "in", [...new Set([...IN_FLIGHT_STATUSES, ...RUNNING_STATUSES])])
@@ -184,12 +179,6 @@ async function stopAll(change: DbTransaction, projectId: string, at: number): Pr
         : { deployment, from: IN_FLIGHT_STATUSES, to: "cancelled", at, failure },
     );
   }
-}
-
-async function recordCall({ database }: Dependencies, deletion: string, invocationId: string): Promise<void> {
-  await database.change((change) =>
-    change.updateTable("deletion").set({ invocationId }).where("id", "=", deletion).execute(),
-  );
 }
 
 /** Cancels a project's scheduled deletion. Returns null if there is nothing to restore. */
@@ -212,12 +201,8 @@ async function restore(
   // An earlier execution of this step may have committed. The purge call then remains, and does nothing when it is due.
   const isRepeated = deletion.state === "restored";
   if (!isRepeated) {
-    await change
-      .updateTable("deletion")
-      .set({ state: "restored", invocationId })
-      .where("id", "=", deletion.id)
-      .execute();
-    await change.updateTable("project").set({ deletionId: null }).where("id", "=", projectId).execute();
+    await updateRow(change, "deletion", deletion.id, { state: "restored", invocationId });
+    await updateRow(change, "project", projectId, { deletionId: null });
     await bumpRouteVersions(change, projectId);
     await appendEvent(change, { at, projectId, kind: "deletion", detail: { state: "restored", actor } });
     await recordAudit(change, { at, actor, action: "restore", target: deletion.name });
@@ -247,10 +232,8 @@ async function beginPurge(
   const row = await change.selectFrom("deletion").selectAll().where("id", "=", deletion).executeTakeFirst();
   if (row?.state !== "scheduled" && row?.state !== "purging") return null;
   if (row.state === "scheduled" && row.dueAt > now + EARLY_MS) return null;
-  await change.updateTable("deletion").set({ state: "purging" }).where("id", "=", deletion).execute();
-  const deployments = await change
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  await updateRow(change, "deletion", deletion, { state: "purging" });
+  const deployments = await deploymentsWithEnvironment(change)
     .select("deployment.id")
     .where("environment.projectId", "=", projectId)
     .execute();
@@ -258,21 +241,11 @@ async function beginPurge(
 }
 
 async function deleteFiles({ database, workspace }: Dependencies, projectId: string): Promise<void> {
-  const environments = await database.read
-    .selectFrom("environment")
-    .select("id")
-    .where("projectId", "=", projectId)
-    .execute();
-  for (const { id } of environments) await workspace.removeFiles(id);
+  for (const id of await environmentIds(database.read, projectId)) await workspace.removeFiles(id);
 }
 
 async function deleteRows(change: DbTransaction, projectId: string, deletion: string): Promise<void> {
-  const environments = await change
-    .selectFrom("environment")
-    .select("id")
-    .where("projectId", "=", projectId)
-    .execute();
-  const ids = environments.map(({ id }) => id);
+  const ids = await environmentIds(change, projectId);
   if (ids.length > 0) {
     const deployments = change.selectFrom("deployment").select("id").where("environmentId", "in", ids);
     await change.deleteFrom("step").where("deploymentId", "in", deployments).execute();
@@ -283,5 +256,14 @@ async function deleteRows(change: DbTransaction, projectId: string, deletion: st
   await change.deleteFrom("storedTag").where("projectId", "=", projectId).execute();
   await change.deleteFrom("event").where("projectId", "=", projectId).execute();
   await change.deleteFrom("project").where("id", "=", projectId).execute();
-  await change.updateTable("deletion").set({ state: "done" }).where("id", "=", deletion).execute();
+  await updateRow(change, "deletion", deletion, { state: "done" });
+}
+
+async function environmentIds(reader: DbReader, projectId: string): Promise<readonly string[]> {
+  const rows = await reader
+    .selectFrom("environment")
+    .select("id")
+    .where("projectId", "=", projectId)
+    .execute();
+  return rows.map(({ id }) => id);
 }

@@ -1,5 +1,6 @@
 import { TerminalError } from "@holdfast/sdk";
 
+import { findRow } from "../database/queries.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import type { RunPlan } from "../model/run-plan.ts";
 import type { Dependencies } from "./dependencies.ts";
@@ -37,7 +38,7 @@ export async function mustStopLiveFirst(
   if (next?.settings.keepsFiles !== undefined) return next.settings.keepsFiles;
   const local = regions.filter(({ takes }) => takes !== "images"); // Files written in a pod are lost anyway.
   if (commandExits(local, live).length > 0) return true;
-  return (await Promise.all(regions.map((region) => region.keepsFiles(live, environment)))).includes(true);
+  return keepsFiles(regions, live, environment);
 }
 
 export async function untilStopped({ regions }: Dependencies, deployment: string): Promise<void> {
@@ -49,15 +50,19 @@ export async function untilStopped({ regions }: Dependencies, deployment: string
  * environment's files, so `next` must not start before then.
  */
 export async function untilAbandonedStopped(
-  machine: Dependencies,
+  deps: Dependencies,
   environment: string,
   next: string,
 ): Promise<void> {
-  const row = await machine.database.read
-    .selectFrom("environment")
-    .select("replacingId")
-    .where("id", "=", environment)
-    .executeTakeFirst();
+  const row = await findRow(deps.database.read, "environment", environment, ["replacingId"]);
   const abandoned = row?.replacingId ?? next;
-  if (abandoned !== next) await untilStopped(machine, abandoned);
+  if (abandoned !== next) await untilStopped(deps, abandoned);
+}
+
+export async function keepsFiles(
+  regions: readonly Region[],
+  live: string,
+  environment: string,
+): Promise<boolean> {
+  return (await Promise.all(regions.map((region) => region.keepsFiles(live, environment)))).includes(true);
 }

@@ -42,24 +42,22 @@ export type RunReleaseCommand = (
  */
 export async function withReleaseLock(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   graceMs: number | undefined,
   step: (run: RunReleaseCommand) => Promise<void>,
 ): Promise<void> {
   await ctx.run("wait for other release commands", async ({ signal }) => {
-    if (await holdsReleaseLock(machine, claim)) return;
-    const failure = await runUntilPreempted(machine, claim, signal, (inner) =>
-      acquireLock(machine, claim, inner),
-    );
+    if (await holdsReleaseLock(deps, claim)) return;
+    const failure = await runUntilPreempted(deps, claim, signal, (inner) => acquireLock(deps, claim, inner));
     if (failure === undefined) return;
-    await reportEvent(machine, claim, "supersede", { deployment: claim.request.deployment, failure });
+    await reportEvent(deps, claim, "supersede", { deployment: claim.request.deployment, failure });
     throw new TerminalError(failure.message, { code: failure.code, status: 409 });
   });
   let running: Promise<unknown> = Promise.resolve();
   try {
     await step((signal, command) => {
-      const ended = runStoppably(machine, claim, graceMs ?? RELEASE_GRACE_MS, signal, command);
+      const ended = runStoppably(deps, claim, graceMs ?? RELEASE_GRACE_MS, signal, command);
       running = ended.catch(() => undefined);
       return ended;
     });
@@ -68,7 +66,7 @@ export async function withReleaseLock(
     await ctx.cleanup((c) => c.run("wait for the release command to stop", async () => void (await running)));
     throw error;
   }
-  await ctx.run("end release turn", () => reportEvent(machine, claim, "endRelease", claim.request));
+  await ctx.run("end release turn", () => reportEvent(deps, claim, "endRelease", claim.request));
 }
 
 export async function holdsReleaseLock(
@@ -81,15 +79,15 @@ export async function holdsReleaseLock(
 
 /** Returns a failure if the release command must not run. */
 async function acquireLock(
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   signal: AbortSignal,
 ): Promise<DeploymentFailure | undefined> {
-  const { database, clock } = machine;
+  const { database, clock } = deps;
   const { environment, request } = claim;
-  await reportEvent(machine, claim, "awaitRelease", request);
+  await reportEvent(deps, claim, "awaitRelease", request);
   for (;;) {
-    await waitUntil(machine, signal, async () => ({
+    await waitUntil(deps, signal, async () => ({
       isMet: blockingRelease(await loadState(claim, database.read), request.id) === undefined,
     }));
     const outcome = await database.change(async (change) => {
@@ -103,7 +101,7 @@ async function acquireLock(
 }
 
 async function runStoppably(
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   graceMs: number,
   signal: AbortSignal,
@@ -113,7 +111,7 @@ async function runStoppably(
   const both = AbortSignal.any([signal, stop.signal]);
   let reason: TerminalError | undefined;
   const check = async (): Promise<WaitCondition> => {
-    const found = await reasonToStop(machine, claim, graceMs);
+    const found = await reasonToStop(deps, claim, graceMs);
     if (!(found instanceof TerminalError)) return { isMet: false, recheckAt: found };
     reason = found;
     stop.abort(found);
@@ -122,13 +120,13 @@ async function runStoppably(
   try {
     await check();
     both.throwIfAborted();
-    waitUntil(machine, both, check).catch(() => undefined);
+    waitUntil(deps, both, check).catch(() => undefined);
     await command(both);
   } catch (error) {
     if (reason === undefined || signal.aborted) throw error;
     const { deployment } = claim.request;
     const failure = { code: "superseded_by_newer", message: reason.message } as const;
-    await reportEvent(machine, claim, "supersede", { deployment, failure });
+    await reportEvent(deps, claim, "supersede", { deployment, failure });
     throw reason;
   } finally {
     stop.abort();

@@ -31,11 +31,11 @@ export function loadState({ environment, request }: RequestRef, reader: DbReader
 }
 
 export async function readPrecedence(
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
-  reader: DbReader = machine.database.read,
+  reader: DbReader = deps.database.read,
 ): Promise<Precedence> {
-  return getPrecedence(await loadState(claim, reader), claim.request, machine.clock.now());
+  return getPrecedence(await loadState(claim, reader), claim.request, deps.clock.now());
 }
 
 /** Reports an event to the environment's state machine, in a transaction of its own. */
@@ -89,16 +89,16 @@ export async function waitUntil(
  * @throws TerminalError "interrupted".
  */
 export async function runUntilPreempted<Result>(
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
-  requirePrecedence(await readPrecedence(machine, claim));
+  requirePrecedence(await readPrecedence(deps, claim));
   const done = new AbortController();
   const both = AbortSignal.any([signal, done.signal]);
-  const overtaken = waitUntil(machine, both, async () => {
-    const { state, recheckAt } = await readPrecedence(machine, claim);
+  const overtaken = waitUntil(deps, both, async () => {
+    const { state, recheckAt } = await readPrecedence(deps, claim);
     return { isMet: state !== "first", recheckAt };
   });
   try {
@@ -106,7 +106,7 @@ export async function runUntilPreempted<Result>(
   } catch (error) {
     // The error may mean that a later request stopped the instances, and the region noticed first. Report an interruption in
     // that case.
-    if (!signal.aborted) requirePrecedence(await readPrecedence(machine, claim));
+    if (!signal.aborted) requirePrecedence(await readPrecedence(deps, claim));
     throw error;
   } finally {
     done.abort();
@@ -122,14 +122,14 @@ export function isInterruption(error: unknown): boolean {
  * error fails the request.
  */
 export async function stopStarted(
-  machine: Dependencies,
+  deps: Dependencies,
   { environment, request }: RequestRef,
   error: unknown,
 ): Promise<void> {
-  const { database, desired, clock } = machine;
+  const { database, desired, clock } = deps;
   const { deployment } = request;
   const hasFailed = !isInterruption(error);
-  if (hasFailed) await failDeployment(machine, deployment, toDeploymentFailure(error));
+  if (hasFailed) await failDeployment(deps, deployment, toDeploymentFailure(error));
   await database.change(async (change) => {
     await dispatch(change, environment, "standDown", { ...request, hasFailed }, clock.now());
     if (request.kind === "wake") await allowWake(change, deployment);

@@ -3,6 +3,7 @@ import { z } from "zod";
 
 import { concludeRequest, type Activation } from "../database/activate.ts";
 import { dispatch } from "../database/environment-state.ts";
+import { findRow, selectDeployment } from "../database/queries.ts";
 import { findRequest } from "../database/requests.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { exclusiveRelease } from "../model/request-order.ts";
@@ -32,14 +33,14 @@ import { startDeployment, resumeRelease, unpackArtifact, UNPACK_RETRY } from "./
 const input = z.object({ id: z.string() });
 
 /** Carries out a promotion, rollback, restart, stop or removal that the state machine has accepted. */
-export function defineRequest(machine: Dependencies) {
+export function defineRequest(deps: Dependencies) {
   return workflow(
     "request",
     { input, key: ({ id }) => id, cancellation: "strict" },
     async (ctx, { id }): Promise<Activation | null> => {
       // A cancelled request also needs its row, for `finishRequest`.
       const row = await ctx.cleanup((c) =>
-        c.run("read", async () => (await findRequest(machine.database.read, id)) ?? null),
+        c.run("read", async () => (await findRequest(deps.database.read, id)) ?? null),
       );
       if (row === null) return null;
       const { environmentId: environment, kind, deploymentId, actor, reason } = row;
@@ -54,11 +55,11 @@ export function defineRequest(machine: Dependencies) {
             actor,
             ...(reason !== null && { reason }),
           };
-          return await executeRequest(ctx, machine, environment, request);
+          return await executeRequest(ctx, deps, environment, request);
         }
         return null;
       } finally {
-        await finishRequest(ctx, machine, environment, id);
+        await finishRequest(ctx, deps, environment, id);
       }
     },
   );
@@ -73,17 +74,17 @@ export function defineRequest(machine: Dependencies) {
  */
 export async function executeRequest(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   environment: string,
   requested: ActivationRequest,
   hasCanary = false,
 ): Promise<Activation> {
-  const { database, desired, clock } = machine;
+  const { database, desired, clock } = deps;
   const request = { ...requested, isRecorded: true };
   const claim = { environment, request };
   for (;;) {
     const next = await ctx.run("wait for later requests", ({ signal }) =>
-      awaitPrecedence(machine, claim, signal),
+      awaitPrecedence(deps, claim, signal),
     );
     if (next === "conclude") {
       return ctx.run("conclude", async () => {
@@ -95,8 +96,8 @@ export async function executeRequest(
       });
     }
     try {
-      const isCanary = await prepareSwitch(ctx, machine, claim, next, hasCanary);
-      if (isCanary) return await switchToCanary(ctx, machine, claim);
+      const isCanary = await prepareSwitch(ctx, deps, claim, next, hasCanary);
+      if (isCanary) return await switchToCanary(ctx, deps, claim);
       if (next !== "release") return await ctx.call(environmentActivate, environment, request);
     } catch (error) {
       if (!isInterruption(error)) throw error;
@@ -111,21 +112,19 @@ export async function executeRequest(
 type Preparation = "release" | "start" | "fetch" | "none";
 
 async function awaitPrecedence(
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   signal: AbortSignal,
 ): Promise<Preparation | "conclude"> {
-  const { database, regions } = machine;
+  const { database, regions } = deps;
   const { kind, deployment } = claim.request;
-  if (await holdsReleaseLock(machine, claim)) return "release";
-  await reportEvent(machine, claim, "enter", claim.request);
-  await waitUntil(machine, signal, async () => ({
-    isMet: (await readPrecedence(machine, claim)).state !== "behind",
+  if (await holdsReleaseLock(deps, claim)) return "release";
+  await reportEvent(deps, claim, "enter", claim.request);
+  await waitUntil(deps, signal, async () => ({
+    isMet: (await readPrecedence(deps, claim)).state !== "behind",
   }));
-  if ((await readPrecedence(machine, claim)).state === "over") return "conclude";
-  const { status, liveId, liveStatus, replacingId } = await database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  if ((await readPrecedence(deps, claim)).state === "over") return "conclude";
+  const { status, liveId, liveStatus, replacingId } = await selectDeployment(database.read, deployment)
     .leftJoin("deployment as live", "live.id", "environment.liveId")
     .select([
       "deployment.status",
@@ -133,10 +132,9 @@ async function awaitPrecedence(
       "environment.replacingId",
       "live.status as liveStatus",
     ])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
   if (status === "ready") return "none";
-  const plan = await storedPlan(machine, deployment);
+  const plan = await storedPlan(deps, deployment);
   // A cluster does not know whether a stopped version keeps files.
   const isUnknown = replacingId !== null || (kind !== "deploy" && liveStatus !== "ready");
   if (
@@ -150,71 +148,67 @@ async function awaitPrecedence(
 /** Returns true if the deployment has completed a rollout and still receives its share of the traffic. */
 async function prepareSwitch(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   what: Preparation,
   hasCanary: boolean,
 ): Promise<boolean> {
-  const { database } = machine;
+  const { database } = deps;
   const { id, deployment } = claim.request;
   let hasTraffic = false;
   try {
     if (what === "release") {
-      await resumeRelease(ctx, machine, claim);
+      await resumeRelease(ctx, deps, claim);
       return false;
     }
-    const isCanary = hasCanary && (await planCanary(ctx, machine, claim));
-    if (what === "start" || isCanary) await startDeployment(ctx, machine, claim);
+    const isCanary = hasCanary && (await planCanary(ctx, deps, claim));
+    if (what === "start" || isCanary) await startDeployment(ctx, deps, claim);
     hasTraffic = isCanary;
-    if (isCanary) await rollOutCanary(ctx, machine, claim);
+    if (isCanary) await rollOutCanary(ctx, deps, claim);
     if (what === "fetch") {
       // Pull the image before calling the exclusive handler, where retries and their backoff would delay later requests.
-      await trackedStep(
-        ctx,
-        machine,
-        { deployment, name: "pull", retry: UNPACK_RETRY },
-        ({ attempt, signal }) =>
-          runUntilPreempted(machine, claim, signal, () => unpackArtifact(machine, deployment, attempt)),
+      await trackedStep(ctx, deps, { deployment, name: "pull", retry: UNPACK_RETRY }, ({ attempt, signal }) =>
+        runUntilPreempted(deps, claim, signal, () => unpackArtifact(deps, deployment, attempt)),
       );
     }
     await ctx.run("queue", async ({ signal }) => {
-      await reportEvent(machine, claim, "queue", { id });
+      await reportEvent(deps, claim, "queue", { id });
       // Wait here for any release command that is running in the exclusive handler. A call that is queued for that handler
       // would not notice a cancellation until the command had ended.
-      await runUntilPreempted(machine, claim, signal, (inner) =>
-        waitUntil(machine, inner, async () => ({
+      await runUntilPreempted(deps, claim, signal, (inner) =>
+        waitUntil(deps, inner, async () => ({
           isMet: exclusiveRelease(await loadState(claim, database.read), id) === undefined,
         })),
       );
     });
     return hasTraffic;
   } catch (error) {
-    return stopInstances(ctx, machine, claim, error, hasTraffic);
+    return stopInstances(ctx, deps, claim, error, hasTraffic);
   }
 }
 
 /** If the switch is interrupted, drains the canary outside the exclusive handler, so that the later request can proceed. */
-async function switchToCanary(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<Activation> {
+async function switchToCanary(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<Activation> {
   try {
     return await ctx.call(environmentActivate, claim.environment, { ...claim.request, isCanary: true });
   } catch (error) {
     if (!isInterruption(error)) throw error;
-    return stopInstances(ctx, machine, claim, error, true);
+    return stopInstances(ctx, deps, claim, error, true);
   }
 }
 
 /** Stops the instances that the request has started, and throws. Drains them first if they receive traffic as a canary. */
 async function stopInstances(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   error: unknown,
   hasTraffic: boolean,
 ): Promise<never> {
   const cause = hasTraffic
-    ? await withdrawCanary(ctx, machine, claim, error).catch((cancellation: unknown) => cancellation)
+    ? await withdrawCanary(ctx, deps, claim, error).catch((cancellation: unknown) => cancellation)
     : error;
-  await ctx.cleanup((c) => c.run("stand down", () => stopStarted(machine, claim, cause)));
+  await ctx.cleanup((c) => c.run("stand down", () => stopStarted(deps, claim, cause)));
   throw cause;
 }
 
@@ -232,11 +226,7 @@ export async function finishRequest(
     const isHeld = await c.run("finish", () =>
       database.change(async (change) => {
         await dispatch(change, environment, "finish", { id }, clock.now());
-        const row = await change
-          .selectFrom("environment")
-          .select(["replacingId", "isHandingOver"])
-          .where("id", "=", environment)
-          .executeTakeFirst();
+        const row = await findRow(change, "environment", environment, ["replacingId", "isHandingOver"]);
         return row !== undefined && (row.replacingId !== null || row.isHandingOver === 1);
       }),
     );

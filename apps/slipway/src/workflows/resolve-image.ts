@@ -1,5 +1,6 @@
 import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
 
+import { readRow } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { storedImageName } from "../model/image-name.ts";
 import { withWarnings } from "../model/image-warnings.ts";
@@ -22,15 +23,11 @@ type ResolvedImage = BuildResult & { readonly inheritance?: string };
  * Resolves a deployment's image to a digest. For image deployments, this step takes the place of the upload and build steps.
  * The tag is never read again.
  */
-export function resolveImage(
-  ctx: Context,
-  machine: Dependencies,
-  deployment: string,
-): Promise<ResolvedImage> {
-  const { database, images, clock } = machine;
+export function resolveImage(ctx: Context, deps: Dependencies, deployment: string): Promise<ResolvedImage> {
+  const { database, images, clock } = deps;
   return trackedStep(
     ctx,
-    machine,
+    deps,
     {
       deployment,
       name: "image",
@@ -39,14 +36,10 @@ export function resolveImage(
       describe: ({ image = "", inheritance = "", warnings }) => withWarnings(image + inheritance, warnings),
     },
     async ({ signal, attempt }): Promise<ResolvedImage> => {
-      const row = await database.read
-        .selectFrom("deployment")
-        .select("source")
-        .where("id", "=", deployment)
-        .executeTakeFirstOrThrow();
+      const row = await readRow(database.read, "deployment", deployment, ["source"]);
       const source = JSON.parse(row.source) as Extract<DeploymentSource, { readonly kind: "image" }>;
       await database.change((change) => advanceStatus(change, deployment, "queued", "building", clock.now()));
-      const predecessor = await findPreviousVersion(machine, deployment, source);
+      const predecessor = await findPreviousVersion(deps, deployment, source);
       const requested = { ...source, ...(predecessor && { inherited: predecessor.inherited }) };
       const built = await images.adopt(requested, deployment, signal).catch((error: unknown) => {
         if (attempt < RETRY.attempts) throw error;
@@ -54,13 +47,13 @@ export function resolveImage(
         if (!(error instanceof RegistryUnavailableError)) throw error;
         throw new TerminalError(error.message, { code: "registry_unavailable", status: 503 });
       });
-      await storePlan(machine, deployment, built, {
+      await storePlan(deps, deployment, built, {
         sourceDigest: storedImageName(built.image ?? "").reference,
       });
       if (predecessor === undefined) return built;
       const warnings = [
         ...(built.warnings ?? []),
-        ...settingsWarnings(predecessor, createRunPlan(built, machine.regions)),
+        ...settingsWarnings(predecessor, createRunPlan(built, deps.regions)),
       ];
       const names = Object.keys(built.externalSettings ?? {}).join(", ");
       return {

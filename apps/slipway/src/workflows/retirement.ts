@@ -1,32 +1,31 @@
 import { CancelledError, service, TerminalError } from "@holdfast/sdk";
 
 import { stopIfUnrouted } from "../database/activate.ts";
+import { selectDeployment } from "../database/queries.ts";
 import type { Dependencies } from "./dependencies.ts";
 import { awaitRequests, whenUnused } from "./drain-requests.ts";
 import type { RetirementRequest } from "./handler-references.ts";
 
 /** Stops a deployment that has been replaced. It can be restarted from its artifact. */
-export function defineRetirement(machine: Dependencies) {
-  const { database, desired, clock } = machine;
+export function defineRetirement(deps: Dependencies) {
+  const { database, desired, clock } = deps;
   const options = { cancellation: "strict" } as const;
   return service("retirement", options, {
     stop: async (ctx, { deployment, activation }: RetirementRequest): Promise<void> => {
-      const isDue = await ctx.run("is it due", () => isStillReplaced(machine, deployment, activation));
+      const isDue = await ctx.run("is it due", () => isStillReplaced(deps, deployment, activation));
       if (!isDue) return;
       try {
         await ctx.run("last requests", async (step) => {
-          const next = (await findEnvironment(machine, deployment))?.liveId ?? deployment;
-          await awaitRequests(machine, next, step.signal, (signal) =>
-            whenUnused(machine, deployment, signal),
-          );
+          const next = (await findEnvironment(deps, deployment))?.liveId ?? deployment;
+          await awaitRequests(deps, next, step.signal, (signal) => whenUnused(deps, deployment, signal));
         });
       } catch (error) {
         // Older versions of Slipway recorded the drain timeout as a failure of this step.
         if (error instanceof CancelledError || !(error instanceof TerminalError)) throw error;
       }
       await ctx.run("stop", async () => {
-        const row = await findEnvironment(machine, deployment);
-        if (row === undefined || !(await isStillReplaced(machine, deployment, activation))) return;
+        const row = await findEnvironment(deps, deployment);
+        if (row === undefined || !(await isStillReplaced(deps, deployment, activation))) return;
         await database.change((change) => stopIfUnrouted(change, row.environmentId, deployment, clock.now()));
         await desired.apply();
       });
@@ -35,11 +34,8 @@ export function defineRetirement(machine: Dependencies) {
 }
 
 function findEnvironment({ database }: Dependencies, deployment: string) {
-  return database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  return selectDeployment(database.read, deployment)
     .select(["deployment.environmentId", "environment.liveId"])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirst();
 }
 

@@ -16,22 +16,16 @@ export interface Services {
 }
 
 /** Defines Slipway's durable services on the given machine. */
-export function defineServices(machine: Dependencies): Services {
+export function defineServices(deps: Dependencies): Services {
   return {
-    deployment: defineDeployment(machine),
-    environment: defineEnvironment(machine),
-    project: defineProject(machine),
-    request: defineRequest(machine),
-    retirement: defineRetirement(machine),
+    deployment: defineDeployment(deps),
+    environment: defineEnvironment(deps),
+    project: defineProject(deps),
+    request: defineRequest(deps),
+    retirement: defineRetirement(deps),
   };
 }
 
-export function servablesOf({
-  deployment,
-  environment,
-  project,
-  request,
-  retirement,
-}: Services): readonly Servable[] {
-  return [deployment, environment, project, request, retirement];
+export function servablesOf(services: Services): readonly Servable[] {
+  return Object.values<Servable>({ ...services });
 }

@@ -4,6 +4,7 @@ import { TerminalError, type Context, type RetryOptions, type StepContext } from
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { dispatch } from "../database/environment-state.ts";
+import { deploymentsWithProject, findRow, readRow, selectDeployment } from "../database/queries.ts";
 import { hasReleased, transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
@@ -13,7 +14,14 @@ import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address } from "../model/interfaces/region.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
 import { earlierStarts } from "../model/request-order.ts";
-import { clusterSpec, originalCommand, parsePlan, commonSpec, type RunPlan } from "../model/run-plan.ts";
+import {
+  clusterSpec,
+  commonSpec,
+  originalCommand,
+  parsePlan,
+  type RunPlan,
+  toleratedRegions,
+} from "../model/run-plan.ts";
 import { trackedStep, type Dependencies } from "./dependencies.ts";
 import { decryptVariables } from "./desired-state.ts";
 import { awaitFiles } from "./file-handover.ts";
@@ -57,20 +65,20 @@ interface StartInfo {
  * Starts a deployment, and resolves when it is healthy and has passed the "visit" step. It has received no traffic at that
  * point. The caller must call `standDown` if this fails or is interrupted.
  */
-export async function startDeployment(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<void> {
+export async function startDeployment(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;
   const info = await ctx.run(`look at ${deployment}`, async ({ signal }) => {
-    await awaitFiles(machine, claim, signal); // The release command needs the files too.
-    return readStartInfo(machine, claim);
+    await awaitFiles(deps, claim, signal); // The release command needs the files too.
+    return readStartInfo(deps, claim);
   });
   const { plan } = info;
-  if (info.isFirstTime && plan.release !== undefined) await releaseWithLock(ctx, machine, claim, info);
+  if (info.isFirstTime && plan.release !== undefined) await releaseWithLock(ctx, deps, claim, info);
   const describe = (): string => plan.regions.join(", ");
-  await trackedStep(ctx, machine, { deployment, name: "start", retry: UNPACK_RETRY, describe }, (step) =>
-    start(machine, claim, step),
+  await trackedStep(ctx, deps, { deployment, name: "start", retry: UNPACK_RETRY, describe }, (step) =>
+    start(deps, claim, step),
   );
-  await untilHealthy(ctx, machine, claim, plan);
-  await smokeTest(ctx, machine, claim, info);
+  await untilHealthy(ctx, deps, claim, plan);
+  await smokeTest(ctx, deps, claim, info);
 }
 
 /**
@@ -78,19 +86,19 @@ export async function startDeployment(ctx: Context, machine: Dependencies, claim
  * before it yields to a later request, because later requests wait for that lock. Simply releasing the lock is unsafe,
  * because the command may still be running in a cluster.
  */
-export async function resumeRelease(ctx: Context, machine: Dependencies, claim: RequestRef): Promise<void> {
-  const info = await ctx.run(`look at ${claim.request.deployment}`, () => readStartInfo(machine, claim));
-  await releaseWithLock(ctx, machine, claim, info);
+export async function resumeRelease(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
+  const info = await ctx.run(`look at ${claim.request.deployment}`, () => readStartInfo(deps, claim));
+  await releaseWithLock(ctx, deps, claim, info);
 }
 
 function releaseWithLock(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   info: StartInfo,
 ): Promise<void> {
-  return withReleaseLock(ctx, machine, claim, info.plan.settings.releaseGraceMs, (run) =>
-    release(ctx, machine, claim.request.deployment, info, run),
+  return withReleaseLock(ctx, deps, claim, info.plan.settings.releaseGraceMs, (run) =>
+    release(ctx, deps, claim.request.deployment, info, run),
   );
 }
 
@@ -100,11 +108,8 @@ async function readStartInfo(
 ): Promise<StartInfo> {
   const { request } = claim;
   const { deployment } = request;
-  const row = await database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const row = await selectDeployment(database.read, deployment)
     .select(["deployment.plan", "deployment.liveAt", "environment.label", "environment.id"])
-    .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw endedError(deployment);
@@ -122,7 +127,7 @@ async function readStartInfo(
 /** Runs the release command, such as a new version's migrations. If it fails, the previous version stays live. */
 function release(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
   info: StartInfo,
   run: RunReleaseCommand,
@@ -131,7 +136,7 @@ function release(
   const { release: command = "", artifact, start: startCommand, folder } = plan;
   return trackedStep(
     ctx,
-    machine,
+    deps,
     {
       deployment,
       name: "release",
@@ -141,23 +146,20 @@ function release(
     },
     (step) =>
       run(step.signal, async (signal) => {
-        const row = await machine.database.read
-          .selectFrom("deployment")
-          .innerJoin("environment", "environment.id", "deployment.environmentId")
-          .innerJoin("project", "project.id", "environment.projectId")
+        const row = await deploymentsWithProject(deps.database.read)
           .select(["deployment.variables", "project.name as project", "environment.name as environment"])
           .select("environment.projectId")
           .where("deployment.id", "=", deployment)
           .executeTakeFirstOrThrow();
-        await Promise.race([unpackArtifact(machine, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
+        await Promise.race([unpackArtifact(deps, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
         signal.throwIfAborted();
-        const region = requireRegion(machine.regions, plan.regions[0] ?? "");
+        const region = requireRegion(deps.regions, plan.regions[0] ?? "");
         // Apply the desired state, so that the region retains the command's outcome until Slipway has recorded it.
-        if (region.takes === "images") await machine.desired.apply();
-        const own = decryptVariables(machine.secrets, row.variables, environment);
+        if (region.takes === "images") await deps.desired.apply();
+        const own = decryptVariables(deps.secrets, row.variables, environment);
         // The command gets the build caches, because it may compile code such as the migration itself.
         const priority = row.environment === PRODUCTION ? "production" : "preview";
-        await machine.caches.use({ project: row.projectId, priority }, (caches) => {
+        await deps.caches.use({ project: row.projectId, priority }, (caches) => {
           const variables = plan.image === undefined ? { ...caches, ...own } : own;
           const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
           const place = { ...(folder === undefined ? {} : { folder }), ...imageField(plan) };
@@ -181,17 +183,17 @@ function imageField({ image }: RunPlan): { readonly image?: string } {
  */
 export function fetchArtifact(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
   artifact: string,
 ): Promise<void> {
   const fetch = withStoreRetry(STORE_RETRY.attempts, async ({ attempt }) => {
     // Check the store first. If a region had to wait for the store, no instance of the environment could start in the
     // meantime.
-    await machine.store.hold(artifact, deployment);
-    await prepare(machine, deployment, attempt);
+    await deps.store.hold(artifact, deployment);
+    await prepare(deps, deployment, attempt);
   });
-  return trackedStep(ctx, machine, { deployment, name: "fetch", retry: STORE_RETRY }, fetch);
+  return trackedStep(ctx, deps, { deployment, name: "fetch", retry: STORE_RETRY }, fetch);
 }
 
 /**
@@ -199,33 +201,29 @@ export function fetchArtifact(
  * the environment.
  */
 export async function unpackArtifact(
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
   attempt: number,
   claim?: RequestRef,
 ): Promise<void> {
-  await prepare(machine, deployment, attempt, claim).catch((error: unknown) => {
+  await prepare(deps, deployment, attempt, claim).catch((error: unknown) => {
     throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
   });
 }
 
 /** Creates the deployment's directory or pulls its image. For a large application, this takes longer than starting it. */
 async function prepare(
-  machine: Dependencies,
+  deps: Dependencies,
   deployment: string,
   attempt: number,
   claim?: RequestRef,
 ): Promise<void> {
-  const { database, regions } = machine;
-  const row = await database.read
-    .selectFrom("deployment")
-    .select(["plan", "environmentId"])
-    .where("id", "=", deployment)
-    .executeTakeFirst();
+  const { database, regions } = deps;
+  const row = await findRow(database.read, "deployment", deployment, ["plan", "environmentId"]);
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw endedError(deployment);
   const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageField(plan) };
-  const needed = neededRegions(machine, plan, claim).map((name) => requireRegion(regions, name));
+  const needed = neededRegions(deps, plan, claim).map((name) => requireRegion(regions, name));
   try {
     await Promise.all(needed.map((region) => region.prepare(version)));
   } catch (error) {
@@ -248,26 +246,18 @@ function neededRegions(
 }
 
 /** Adds the deployment's instances to the desired state, if there is capacity for them. */
-async function start(
-  machine: Dependencies,
-  claim: RequestRef,
-  { attempt, signal }: StepContext,
-): Promise<void> {
-  const { database, clock, desired } = machine;
+async function start(deps: Dependencies, claim: RequestRef, { attempt, signal }: StepContext): Promise<void> {
+  const { database, clock, desired } = deps;
   const { deployment } = claim.request;
   // Unpack first, so that the time spent unpacking does not count toward the health timeout.
-  await runUntilPreempted(machine, claim, signal, async () => {
-    await unpackArtifact(machine, deployment, attempt, claim);
-    await untilAbandonedStopped(machine, claim.environment, deployment);
+  await runUntilPreempted(deps, claim, signal, async () => {
+    await unpackArtifact(deps, deployment, attempt, claim);
+    await untilAbandonedStopped(deps, claim.environment, deployment);
   });
   await database.change(async (change) => {
-    requirePrecedence(await readPrecedence(machine, claim, change));
-    await reserveCapacity(change, machine, claim);
-    const { status } = await change
-      .selectFrom("deployment")
-      .select("status")
-      .where("id", "=", deployment)
-      .executeTakeFirstOrThrow();
+    requirePrecedence(await readPrecedence(deps, claim, change));
+    await reserveCapacity(change, deps, claim);
+    const { status } = await readRow(change, "deployment", deployment, ["status"]);
     if (RUNNING_STATUSES.includes(status)) return;
     const isStarted = await transitionStatus(change, {
       deployment,
@@ -311,11 +301,7 @@ async function capacityShortage(
     .where("status", "in", RUNNING_STATUSES)
     .where("id", "not in", [deployment, ...ignored])
     .executeTakeFirstOrThrow();
-  const { instances } = await reader
-    .selectFrom("deployment")
-    .select("instances")
-    .where("id", "=", deployment)
-    .executeTakeFirstOrThrow();
+  const { instances } = await readRow(reader, "deployment", deployment, ["instances"]);
   const running = Number(others.sum ?? 0);
   if (running + instances <= instancesMax) return undefined;
   return new TerminalError(
@@ -330,28 +316,23 @@ async function capacityShortage(
  */
 async function untilHealthy(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   plan: RunPlan,
 ): Promise<void> {
   const { deployment } = claim.request;
-  const failuresMax = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;
+  const failuresMax = toleratedRegions(plan);
   let failures = 0;
   const waits = plan.regions.map(async (name) => {
     const isDispensable = (): boolean =>
-      failuresMax > 0 &&
-      plan.regions.every((other) => other === name || isServedIn(machine, other, deployment));
+      failuresMax > 0 && plan.regions.every((other) => other === name || isServedIn(deps, other, deployment));
     try {
-      await trackedStep(
-        ctx,
-        machine,
-        { deployment, name: `healthy ${name}`, describe: addressText },
-        (step) =>
-          runUntilPreempted(machine, claim, step.signal, async (signal) => {
-            // A skipped region keeps its step, so that replay does not depend on the configuration.
-            if (!neededRegions(machine, plan, claim).includes(name)) return null;
-            return requireRegion(machine.regions, name).whenHealthy(deployment, signal, isDispensable);
-          }),
+      await trackedStep(ctx, deps, { deployment, name: `healthy ${name}`, describe: addressText }, (step) =>
+        runUntilPreempted(deps, claim, step.signal, async (signal) => {
+          // A skipped region keeps its step, so that replay does not depend on the configuration.
+          if (!neededRegions(deps, plan, claim).includes(name)) return null;
+          return requireRegion(deps.regions, name).whenHealthy(deployment, signal, isDispensable);
+        }),
       );
     } catch (error) {
       failures += 1;
@@ -378,38 +359,38 @@ function addressText(address: Address | null): string {
  */
 function smokeTest(
   ctx: Context,
-  machine: Dependencies,
+  deps: Dependencies,
   claim: RequestRef,
   { host, plan, isFirstTime }: StartInfo,
 ): Promise<number> {
   const { deployment } = claim.request;
-  const { clock, database, edge } = machine;
+  const { clock, database, edge } = deps;
   const { health } = plan.settings;
   let fallback: readonly string[] = [];
   return trackedStep(
     ctx,
-    machine,
+    deps,
     {
       deployment,
       name: "visit",
       retry: VISIT_RETRY,
       // With a public domain, `host` is an internal name that users cannot open.
       describe: (status) =>
-        `${machine.publicDomains.length === 0 ? `http://${host}` : "GET /"} returned ${status}`,
+        `${deps.publicDomains.length === 0 ? `http://${host}` : "GET /"} returned ${status}`,
       // Report `warningsBeforeStart` here for a rollback. A new deployment reports them in its "pull" step, which a rollback
       // does not have.
       warn: async () => [
         ...fallback,
-        ...(isFirstTime ? [] : await warningsBeforeStart(machine, deployment)),
-        ...(await warningsAfterStart(machine, deployment, plan)),
+        ...(isFirstTime ? [] : await warningsBeforeStart(deps, deployment)),
+        ...(await warningsAfterStart(deps, deployment, plan)),
       ],
     },
     ({ signal: cancelled, attempt }) =>
-      runUntilPreempted(machine, claim, cancelled, async (signal) => {
-        const isFine = await database.change((change) =>
+      runUntilPreempted(deps, claim, cancelled, async (signal) => {
+        const isVerifying = await database.change((change) =>
           transitionStatus(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
         );
-        if (!isFine && !(await isReady(machine, deployment))) throw endedError(deployment);
+        if (!isVerifying && !(await isReady(deps, deployment))) throw endedError(deployment);
         const limit = AbortSignal.timeout(VISIT_MS);
         const statusOf = async (path: string): Promise<number> => {
           const response = await edge
@@ -441,11 +422,7 @@ function smokeTest(
 }
 
 async function isReady({ database }: Dependencies, deployment: string): Promise<boolean> {
-  const row = await database.read
-    .selectFrom("deployment")
-    .select("status")
-    .where("id", "=", deployment)
-    .executeTakeFirst();
+  const row = await findRow(database.read, "deployment", deployment, ["status"]);
   return row?.status === "ready";
 }
 

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Activation } from "../database/activate.ts";
 import { pendingRequests } from "../database/requests.ts";
+import { toleratedRegions } from "../model/run-plan.ts";
 import type { Dependencies } from "./dependencies.ts";
 import { storedPlan } from "./drain-requests.ts";
 import { waitUntil, type RequestRef } from "./request-precedence.ts";
@@ -17,16 +18,16 @@ const DISPENSABLE_MS = 10_000;
  * the other regions. It also ends, without an error, when `cancelled` aborts.
  */
 export async function untilSwitched(
-  machine: Dependencies,
+  deps: Dependencies,
   { environment, request }: RequestRef,
   { outcome, from }: Activation,
   cancelled: AbortSignal,
 ): Promise<readonly string[]> {
-  if (outcome !== "switch" || machine.regions.every(({ edge }) => edge === undefined)) return [];
-  const plan = await storedPlan(machine, request.deployment);
-  const previous = from === undefined ? undefined : await storedPlan(machine, from);
+  if (outcome !== "switch" || deps.regions.every(({ edge }) => edge === undefined)) return [];
+  const plan = await storedPlan(deps, request.deployment);
+  const previous = from === undefined ? undefined : await storedPlan(deps, from);
   const names = new Set([...(plan?.regions ?? []), ...(previous?.regions ?? [])]);
-  const regions = machine.regions.filter(({ name, edge }) => edge !== undefined && names.has(name));
+  const regions = deps.regions.filter(({ name, edge }) => edge !== undefined && names.has(name));
   const pending = new Set(regions.map(({ name }) => name));
   const done = new AbortController();
   const signal = AbortSignal.any([cancelled, done.signal]);
@@ -37,14 +38,14 @@ export async function untilSwitched(
   // A region that the new version has left is always dispensable, because a deployment is the way to leave a lost region.
   const isEnough = (): boolean => {
     const required = plan?.regions.filter((name) => pending.has(name)) ?? [];
-    return required.length <= (plan?.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0);
+    return required.length <= (plan === undefined ? 0 : toleratedRegions(plan));
   };
   const dispensed = async (): Promise<void> => {
     do await sleep(DISPENSABLE_MS, undefined, { signal });
     while (!isEnough());
   };
-  const overtaken = waitUntil(machine, signal, async () => {
-    const requests = await pendingRequests(machine.database.read, environment);
+  const overtaken = waitUntil(deps, signal, async () => {
+    const requests = await pendingRequests(deps.database.read, environment);
     return { isMet: requests.some(({ id, isQueued }) => id !== request.id && isQueued === 1) };
   });
   await Promise.race([Promise.all(routed), dispensed(), overtaken])

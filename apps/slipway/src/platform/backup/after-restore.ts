@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { stopIfUnrouted } from "../../database/activate.ts";
 import { recordAudit } from "../../database/audit.ts";
 import type { DbTransaction, Database } from "../../database/database.ts";
+import { updateRow } from "../../database/queries.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import { DELETION_DELAY_MS } from "../../operations/deletions.ts";
 import { RESTORED_MARKER } from "../restore-markers.ts";
@@ -61,7 +62,7 @@ async function postponeDeletions(change: DbTransaction, at: number): Promise<rea
     .execute();
   const dueAt = at + DELETION_DELAY_MS;
   for (const { id, projectName: target } of rows) {
-    await change.updateTable("deletion").set({ dueAt }).where("id", "=", id).execute();
+    await updateRow(change, "deletion", id, { dueAt });
     await recordAudit(change, { at, actor: "restore", action: "postpone", target, detail: { dueAt } });
   }
   return rows.map(({ projectName }) => projectName);

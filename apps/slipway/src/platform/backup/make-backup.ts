@@ -12,6 +12,7 @@ import type { PackedBackup } from "@holdfast/server";
 import { Database, sqliteDialect, type DbReader } from "../../database/database.ts";
 import { migrations } from "../../database/migrations.ts";
 import { imagesInUse } from "../../database/pushed-images.ts";
+import { environmentsWithProject } from "../../database/queries.ts";
 import { ImageStore } from "../../images/image-store.ts";
 import { isFinalStatus } from "../../model/deployment-status.ts";
 import type { BlobStore } from "../../model/interfaces/blobs.ts";
@@ -96,9 +97,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
 
 /** Returns the environments that have a live version and whose project is not being purged. */
 export async function liveEnvironments(reader: DbReader): Promise<readonly string[]> {
-  const rows = await reader
-    .selectFrom("environment")
-    .innerJoin("project", "project.id", "environment.projectId")
+  const rows = await environmentsWithProject(reader)
     .leftJoin("deletion", "deletion.id", "project.deletionId")
     .select(["environment.id", "deletion.state"])
     .where("environment.liveId", "is not", null)
@@ -110,27 +109,23 @@ type Rows = Awaited<ReturnType<typeof readRows>>;
 
 /** Migrates the copied database to this version's schema and reads the rows that the backup needs. */
 async function readRows(path: string) {
-  const database = await Database.open(sqliteDialect(path));
+  await using database = await Database.open(sqliteDialect(path));
   const { read } = database;
-  try {
-    return {
-      projects: await read
-        .selectFrom("project")
-        .leftJoin("deletion", "deletion.id", "project.deletionId")
-        .select(["project.name", "deletion.dueAt"])
-        .orderBy("project.name")
-        .execute(),
-      environments: await read.selectFrom("environment").select(["id", "liveId"]).execute(),
-      deployments: await read
-        .selectFrom("deployment")
-        .select(["id", "status", "sourceDigest", "plan"])
-        .execute(),
-      served: await liveEnvironments(read),
-      images: await imagesInUse(read),
-    };
-  } finally {
-    await database.close();
-  }
+  return {
+    projects: await read
+      .selectFrom("project")
+      .leftJoin("deletion", "deletion.id", "project.deletionId")
+      .select(["project.name", "deletion.dueAt"])
+      .orderBy("project.name")
+      .execute(),
+    environments: await read.selectFrom("environment").select(["id", "liveId"]).execute(),
+    deployments: await read
+      .selectFrom("deployment")
+      .select(["id", "status", "sourceDigest", "plan"])
+      .execute(),
+    served: await liveEnvironments(read),
+    images: await imagesInUse(read),
+  };
 }
 
 async function snapshotOwn(

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readIfExists } from "../../runtimes/files/version-folder.ts";
 
 /** A line of `ledger.jsonl`, in which Slipway recorded a deployment's steps at commit 8fc2ad8. */
 export interface OldStepLine {
@@ -42,13 +42,7 @@ export function readOldSteps(path: string): readonly OldStep[] {
 }
 
 function readLines(path: string): readonly OldStepLine[] {
-  let text = "";
-  try {
-    text = readFileSync(path, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-  }
-  return text.split("\n").flatMap((line) => {
+  return (readIfExists(path) ?? "").split("\n").flatMap((line) => {
     if (!line.startsWith("{")) return [];
     try {
       return [JSON.parse(line) as OldStepLine];

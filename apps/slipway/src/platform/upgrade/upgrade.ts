@@ -14,6 +14,7 @@ import { join } from "node:path";
 import { BuildCache } from "../../builders/build-cache.ts";
 import { findSource, locateApp } from "../../builders/source.ts";
 import type { Database } from "../../database/database.ts";
+import { selectDeployment } from "../../database/queries.ts";
 import { DEFAULT_SETTINGS } from "../../model/app-settings.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
@@ -112,11 +113,8 @@ async function cacheBuild(
   const { deployment, status, tree, built } = known;
   if (status !== "open" || tree === undefined || built === undefined) return;
   const cache = new BuildCache(join(dataDirectory, "cache", "builds"), store);
-  const row = await database.read
-    .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
+  const row = await selectDeployment(database.read, deployment)
     .select("environment.projectId")
-    .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   if (row === undefined) return;
   await cache.add({ deployment, project: row.projectId, source: tree.digest, key: "" }, built);

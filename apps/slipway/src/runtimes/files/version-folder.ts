@@ -115,12 +115,6 @@ export function readIfExists(path: string): string | undefined {
 
 /** Replaces a file atomically, so that it is complete even after a power failure. */
 export async function replaceFile(path: string, text: string): Promise<void> {
-  const file = await open(`${path}.new`, "w", PRIVATE_MODE);
-  try {
-    await file.writeFile(text);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await writeFile(`${path}.new`, text, { mode: PRIVATE_MODE, flush: true });
   await renameWithRetry(`${path}.new`, path);
 }

@@ -27,7 +27,6 @@ export const GRANTED_KINDS = {
   ServiceAccount: ["v1", "serviceaccounts"],
   PersistentVolumeClaim: ["v1", "persistentvolumeclaims"],
 } as const;
-export type GrantedKind = keyof typeof GRANTED_KINDS;
 
 const RESOURCES = {
   ...RESOURCE_KINDS,

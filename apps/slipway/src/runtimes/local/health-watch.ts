@@ -29,6 +29,12 @@ export interface HealthTimings {
   readonly otherPortMs: number;
 }
 
+interface WatchOptions {
+  readonly clock: Clock;
+  readonly times: HealthTimings;
+  readonly ended: AbortSignal;
+}
+
 export interface WatchedProgram {
   readonly spec: InstanceSpec;
   readonly port: number;
@@ -57,11 +63,7 @@ export interface HealthListener {
 export async function watchHealth(
   program: WatchedProgram,
   listener: HealthListener,
-  {
-    clock,
-    times,
-    ended,
-  }: { readonly clock: Clock; readonly times: HealthTimings; readonly ended: AbortSignal },
+  { clock, times, ended }: WatchOptions,
 ): Promise<string | undefined> {
   const sleep = (ms: number): Promise<void> => clock.sleep(ms, ended).catch(() => undefined);
   if (program.spec.worker !== undefined) {
@@ -84,17 +86,7 @@ export async function watchHealth(
 async function untilHealthy(
   program: WatchedProgram,
   listener: HealthListener,
-  {
-    clock,
-    times,
-    ended,
-    sleep,
-  }: {
-    readonly clock: Clock;
-    readonly times: HealthTimings;
-    readonly ended: AbortSignal;
-    readonly sleep: (ms: number) => Promise<void>;
-  },
+  { clock, times, ended, sleep }: WatchOptions & Pace,
 ): Promise<void> {
   const { onHealthy, onReason } = listener;
   const { portGuess } = program.spec;
