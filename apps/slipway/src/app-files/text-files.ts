@@ -92,7 +92,7 @@ export function recodeForTools(directory: string): readonly string[] {
  * Returns whether the path is a regular file. For example, `.env` may be a directory that holds a Python virtual
  * environment. Also returns false if a parent component of the path is not a directory.
  */
-function isFile(path: string): boolean {
+export function isFile(path: string): boolean {
   try {
     return statSync(path).isFile();
   } catch {

@@ -1,10 +1,10 @@
-import { readdirSync, readFileSync } from "node:fs";
 import { lstat, readdir } from "node:fs/promises";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
+import { listPids, processGroup, readProcFile } from "../processes/process-table.ts";
 import { memoryWithPs } from "../processes/process-tools.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 
@@ -63,7 +63,7 @@ export class LimitMonitor implements Disposable {
   readonly #timers: readonly NodeJS.Timeout[];
   #memoryBytes = 0;
   #measureAt = 0;
-  #isLooking = false;
+  #isChecking = false;
 
   constructor(directory: string, limits: BuildLimits) {
     this.#directory = directory;
@@ -98,8 +98,8 @@ export class LimitMonitor implements Disposable {
 
   async #check(): Promise<void> {
     const { diskBytes, memoryBytes } = this.#limits;
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+    if (this.#isChecking) return;
+    this.#isChecking = true;
     try {
       await requireFreeSpace(dirname(this.#directory), 0);
       const begin = performance.now();
@@ -121,7 +121,7 @@ export class LimitMonitor implements Disposable {
       const end = performance.now();
       this.#measureAt = end + Math.max(MEASURE_INTERVAL_MS, MEASURE_PAUSE * (end - begin));
     } finally {
-      this.#isLooking = false;
+      this.#isChecking = false;
     }
   }
 
@@ -149,22 +149,8 @@ export async function sizeOnDisk(folder: string): Promise<number> {
 /** Returns the anonymous (not file-backed) resident memory of the processes in these groups. */
 function measureMemory(groups: ReadonlySet<number>): number {
   if (process.platform !== "linux") return 0;
-  return readdirSync("/proc")
-    .filter((name) => /^\d+$/.test(name) && groups.has(processGroup(name)))
-    .map((pid) => Number(/^RssAnon:\s*(\d+)/m.exec(readProc(pid, "status"))?.[1] ?? 0) * BYTES_PER_KB)
+  return listPids()
+    .filter((name) => groups.has(processGroup(name)))
+    .map((pid) => Number(/^RssAnon:\s*(\d+)/m.exec(readProcFile(pid, "status"))?.[1] ?? 0) * BYTES_PER_KB)
     .reduce((sum, bytes) => sum + bytes, 0);
-}
-
-/** Returns the process group: the third field after the program name, which may itself contain spaces and parentheses. */
-function processGroup(pid: string): number {
-  const stat = readProc(pid, "stat");
-  return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2]);
-}
-
-function readProc(pid: string, file: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/${file}`, "utf8");
-  } catch {
-    return ""; // The process has exited.
-  }
 }

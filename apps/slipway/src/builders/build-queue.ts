@@ -7,7 +7,7 @@ import type { BuildLimits } from "./build-limits.ts";
  * The interval between queue checks while builds are waiting. Between checks, a running build can exceed `turnMs` or free
  * memory.
  */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 type SlotRequest = Pick<BuildRequest, "deployment" | "project" | "priority" | "succession">;
 
@@ -95,7 +95,7 @@ export class BuildQueue {
       this.#begin(entry);
     }
     for (const entry of this.#waiting) void this.#preempt(entry);
-    if (this.#waiting.size > 0) this.#timer = setTimeout(() => this.#next(), LOOK_MS).unref();
+    if (this.#waiting.size > 0) this.#timer = setTimeout(() => this.#next(), POLL_MS).unref();
   }
 
   #begin(entry: QueueEntry): void {
@@ -144,9 +144,9 @@ export class BuildQueue {
 
   /** Returns the running builds that prevent `requested` from starting. */
   #findBlockers(requested: SlotRequest): readonly QueueEntry[] {
-    const { atOnce, atMost, turnMs, hasCapacity: hasRoom, now } = this.#options;
+    const { atOnce, atMost, turnMs, hasCapacity, now } = this.#options;
     if (this.#running.size < atOnce) return [];
-    if (this.#running.size >= atMost || !hasRoom()) return [...this.#running.keys()];
+    if (this.#running.size >= atMost || !hasCapacity()) return [...this.#running.keys()];
     const counted = [...this.#running].filter(
       ([one, begunAt]) =>
         now() - begunAt < turnMs ||

@@ -68,7 +68,7 @@ export class LocalBuilder implements Builder {
   constructor(options: LocalBuilderOptions) {
     this.#options = options;
     this.#limits = { ...BUILD_LIMITS, ...options.limits };
-    this.#queue = new BuildQueue({ ...this.#limits, hasCapacity: () => this.#hasRoom() });
+    this.#queue = new BuildQueue({ ...this.#limits, hasCapacity: () => this.#hasCapacity() });
     this.#cache = new BuildCache(
       join(options.caches.directory, "builds"),
       options.store,
@@ -93,7 +93,7 @@ export class LocalBuilder implements Builder {
   }
 
   /** Returns whether the running builds together use less than half of one build's memory limit. */
-  #hasRoom(): boolean {
+  #hasCapacity(): boolean {
     const bytes = [...this.#watches].reduce((sum, watch) => sum + watch.memoryBytes, 0);
     return bytes < this.#limits.memoryBytes / 2;
   }

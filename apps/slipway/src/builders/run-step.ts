@@ -6,11 +6,11 @@ import { TerminalError } from "@holdfast/sdk";
 import { GuardedProcess } from "../processes/guarded-process.ts";
 import { killByVariable } from "../processes/orphans.ts";
 import { BUILD_DIR_VARIABLE } from "./build-environment.ts";
-import type { LimitMonitor } from "./build-limits.ts";
 import { type BuildLog, LineSplitter } from "./build-log.ts";
+import type { BuildState } from "./build-state.ts";
 
 /** How long to wait for remaining output after a command exits. */
-const LAST_WORDS_MS = 1_000;
+const FINAL_OUTPUT_MS = 1_000;
 const NOT_FOUND = 127;
 const KILLED = 137;
 const UNPROCESSABLE = 422;
@@ -18,17 +18,14 @@ const UNPROCESSABLE = 422;
  * A shell prefix that gives builds lower priority than applications. Builds get less CPU time, and the OOM killer picks them
  * first. The build continues if the system or container does not allow the change.
  */
-const GIVE_WAY = "{ renice -n 5 -p $$; echo 700 > /proc/self/oom_score_adj; } > /dev/null 2>&1; ";
+const LOWER_PRIORITY = "{ renice -n 5 -p $$; echo 700 > /proc/self/oom_score_adj; } > /dev/null 2>&1; ";
 
-export interface BuildStepOptions {
+export interface BuildStepOptions extends Pick<BuildState, "log" | "watch" | "signal"> {
   /** The command as shown to the user. */
   readonly command: string;
   readonly commandLine: string;
   readonly directory: string;
   readonly environment: Readonly<Record<string, string>>;
-  readonly log: BuildLog;
-  readonly watch: LimitMonitor;
-  readonly signal: AbortSignal;
 }
 
 /**
@@ -44,7 +41,7 @@ export async function runBuildStep(options: BuildStepOptions): Promise<void> {
   signal.throwIfAborted();
   log.write([`$ ${command}`]);
   const child = GuardedProcess.start({
-    commandLine: process.platform === "win32" ? options.commandLine : GIVE_WAY + options.commandLine,
+    commandLine: process.platform === "win32" ? options.commandLine : LOWER_PRIORITY + options.commandLine,
     directory,
     environment,
     output: "pipe",
@@ -56,11 +53,11 @@ export async function runBuildStep(options: BuildStepOptions): Promise<void> {
   const exitCode = await child.exited;
   killByVariable(`${BUILD_DIR_VARIABLE}=${environment[BUILD_DIR_VARIABLE]}`);
   // On systems other than Linux, leftover processes may keep the command's output streams open forever.
-  const lastWords = setTimeout(() => {
+  const outputTimer = setTimeout(() => {
     for (const output of child.outputs) output.destroy();
-  }, LAST_WORDS_MS);
+  }, FINAL_OUTPUT_MS);
   await Promise.all(reading);
-  clearTimeout(lastWords);
+  clearTimeout(outputTimer);
   signal.removeEventListener("abort", stop);
   signal.throwIfAborted();
   if (exitCode !== 0) throw commandFailed(exitCode, options);

@@ -19,7 +19,6 @@ import type { Tables } from "./tables.ts";
 /** The SQLite busy timeout. It is needed because an operator might open the file with another program. */
 const BUSY_MS = 10_000;
 
-/** A database transaction. */
 export type DbTransaction = Transaction<Tables>;
 /** A handle for read-only statements, inside or outside a transaction. */
 export type DbReader = Kysely<Tables>;

@@ -23,18 +23,11 @@ export interface NewEvent {
  * gaps, and a reader that sees an event can also see all earlier ones.
  */
 export async function appendEvent(change: DbTransaction, event: NewEvent): Promise<void> {
+  const { at, projectId, environmentId = null, deploymentId = null, kind, detail } = event;
   const seq = await nextNumber(change, "event");
   await change
     .insertInto("event")
-    .values({
-      seq,
-      at: event.at,
-      projectId: event.projectId,
-      environmentId: event.environmentId ?? null,
-      deploymentId: event.deploymentId ?? null,
-      kind: event.kind,
-      detail: JSON.stringify(event.detail),
-    })
+    .values({ seq, at, projectId, environmentId, deploymentId, kind, detail: JSON.stringify(detail) })
     .execute();
 }
 

@@ -70,9 +70,6 @@ export class DatabaseRecorder implements StepRecorder {
           stepKey: key,
           status: "begun",
           begunAt: clock.now(),
-          endedAt: null,
-          note: null,
-          result: null,
         })
         .execute();
       await this.#appendEvent(change, step, "begun");

@@ -11,7 +11,6 @@ import type { Role } from "../model/roles.ts";
 export type EpochMs = number;
 /** 0 or 1, because not every database has a boolean type. */
 export type SqlBoolean = number;
-/** A JSON document as text. */
 export type JsonText = string;
 
 export interface Tables {
@@ -253,7 +252,6 @@ export interface EventTable {
   readonly detail: JsonText;
 }
 
-/** An access token. */
 export interface TokenTable {
   readonly id: string;
   /** The name recorded as the actor of everything done with the token. */

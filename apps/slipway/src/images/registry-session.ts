@@ -14,7 +14,7 @@ const SILENCE_MS = 60_000;
 const SHOWN_CHARACTERS = 200;
 const NO_TLS = /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
 /** Permanent errors, for which a retry would fail the same way. */
-const LASTING = /CERT|UNABLE_TO_VERIFY|^ERR_SSL_|^ENOTFOUND$/;
+const PERMANENT = /CERT|UNABLE_TO_VERIFY|^ERR_SSL_|^ENOTFOUND$/;
 
 const tokenBody = z.object({ token: z.string(), access_token: z.string() }).partial();
 const errorBody = z.object({ errors: z.array(z.object({ message: z.string() })) });
@@ -235,7 +235,7 @@ export class RegistrySession {
         ? errorReason((error as Error).cause)
         : code || (error as Error).message;
     const message = `${host} is unreachable: ${reason}.`;
-    return LASTING.test(code) ? registryUnavailable(message) : new RegistryUnavailableError(message);
+    return PERMANENT.test(code) ? registryUnavailable(message) : new RegistryUnavailableError(message);
   }
 
   #abortWhenIdle(request: AbortController): NodeJS.Timeout {

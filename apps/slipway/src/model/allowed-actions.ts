@@ -5,7 +5,7 @@
 
 import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "./deployment-status.ts";
 
-export type DeploymentAction = "cancel" | "promote" | "rollback" | "stop" | "wake" | "redeploy";
+export type DeploymentAction = (typeof DEPLOYMENT_ACTIONS)[number];
 
 export interface ActionContext {
   readonly status: DeploymentStatus;
@@ -50,14 +50,7 @@ export function actionBlocker(action: DeploymentAction, info: ActionContext): st
   }
 }
 
-export const DEPLOYMENT_ACTIONS: readonly DeploymentAction[] = [
-  "cancel",
-  "promote",
-  "rollback",
-  "stop",
-  "wake",
-  "redeploy",
-];
+export const DEPLOYMENT_ACTIONS = ["cancel", "promote", "rollback", "stop", "wake", "redeploy"] as const;
 
 export function possibleActions(info: ActionContext): readonly DeploymentAction[] {
   return DEPLOYMENT_ACTIONS.filter((action) => actionBlocker(action, info) === undefined);

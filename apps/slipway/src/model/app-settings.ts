@@ -1,10 +1,11 @@
 import { parseDuration, TerminalError } from "@holdfast/sdk";
 import { findNodeAtLocation, parse, parseTree, visit } from "jsonc-parser";
 
+import { isJsonObject } from "./as-record.ts";
 import { CANARY_FORMAT_HINT, parseCanarySettings, type CanarySettings } from "./canary-settings.ts";
 import { closestName } from "./closest-name.ts";
 import { jsonSyntaxError, jsonLimitError } from "./json-errors.ts";
-import type { PatchDocument } from "./patch/cluster-patch.ts";
+import { omit, type PatchDocument } from "./patch/cluster-patch.ts";
 import { readPatch } from "./patch/read-patch.ts";
 import { lineNumber } from "./text-decoding.ts";
 import { WORKER_NAME_PATTERN } from "./workers.ts";
@@ -138,7 +139,9 @@ const duration: Setting<number> = {
 };
 const processes: Setting<readonly ProcessSetting[]> = {
   read: (value, fault) =>
-    isObject(value) ? Object.entries(value).map(([name, each]) => readProcess(name, each, fault)) : undefined,
+    isJsonObject(value)
+      ? Object.entries(value).map(([name, each]) => readProcess(name, each, fault))
+      : undefined,
   expected: 'an object, such as { "worker": "node worker.js" }',
 };
 
@@ -193,24 +196,12 @@ const APP_SETTINGS = {
   },
   keepWarm: duration,
   idleStop: duration,
-  drain: {
-    read: (value, fault) => {
-      const ms = duration.read(value, fault);
-      return ms !== undefined && ms <= DRAIN_MS_MAX ? Math.ceil(ms) : undefined;
-    },
-    expected: 'a duration of at most one day, such as "30m"',
-  },
+  drain: durationUpTo(DRAIN_MS_MAX, 'a duration of at most one day, such as "30m"'),
   keepsFiles: {
     read: (value) => (typeof value === "boolean" ? value : undefined),
     expected: "true or false",
   },
-  grace: {
-    read: (value, fault) => {
-      const ms = duration.read(value, fault);
-      return ms !== undefined && ms <= HOUR_MS ? Math.ceil(ms) : undefined;
-    },
-    expected: 'a duration of at most one hour, such as "2m"',
-  },
+  grace: durationUpTo(HOUR_MS, 'a duration of at most one hour, such as "2m"'),
   releaseGrace: duration,
   memory: { read: readMemory, expected: 'a size of at least 16 MB, such as "512MB" or "2GB"' },
   cpus: {
@@ -258,51 +249,33 @@ export function parseSettings(content: string | undefined): SettingsFile {
       throw invalid(`"${key}" must be ${setting?.expected}, but it ${found}. ${formatLocation(json, key)}`);
     }
   }
-  const {
-    regions,
-    instances,
-    ready,
-    health,
-    protocol,
-    balance,
-    keepWarm,
-    idleStop,
-    drain,
-    keepsFiles,
-    grace,
-    releaseGrace,
-    memory,
-    cpus,
-    port,
-    canary,
-    kubernetes,
-    ...build
-  } = read as {
+  const own = read as {
     readonly [Key in keyof typeof APP_SETTINGS]?: ReturnType<(typeof APP_SETTINGS)[Key]["read"]>;
-  } & BuildSettings;
-  if (canary !== undefined && keepsFiles === true) {
+  };
+  const build = omit(read, Object.keys(APP_SETTINGS)) as BuildSettings;
+  if (own.canary !== undefined && own.keepsFiles === true) {
     const reason =
       '"canary" runs two versions concurrently, which "keepsFiles": true forbids. Remove one of the settings.';
     throw invalid(`${reason} ${formatLocation(json, "canary")}`);
   }
   const app = {
-    regions: regions ?? DEFAULT_SETTINGS.regions,
-    instances: instances ?? DEFAULT_SETTINGS.instances,
-    ready: ready ?? DEFAULT_SETTINGS.ready,
-    health: health ?? DEFAULT_SETTINGS.health,
-    protocol: protocol ?? DEFAULT_SETTINGS.protocol,
-    keepWarmMs: keepWarm ?? DEFAULT_SETTINGS.keepWarmMs,
-    idleStopMs: idleStop ?? DEFAULT_SETTINGS.idleStopMs,
-    drainMs: drain ?? DEFAULT_SETTINGS.drainMs,
-    keepsFiles,
-    ...(balance === undefined ? {} : { balance }),
-    ...(grace === undefined ? {} : { graceMs: grace }),
-    ...(releaseGrace === undefined ? {} : { releaseGraceMs: releaseGrace }),
-    ...(memory === undefined ? {} : { memoryBytes: memory }),
-    ...(cpus === undefined ? {} : { cpus }),
-    ...(port === undefined ? {} : { port }),
-    ...(canary === undefined ? {} : { canary }),
-    ...(kubernetes === undefined ? {} : { kubernetes }),
+    regions: own.regions ?? DEFAULT_SETTINGS.regions,
+    instances: own.instances ?? DEFAULT_SETTINGS.instances,
+    ready: own.ready ?? DEFAULT_SETTINGS.ready,
+    health: own.health ?? DEFAULT_SETTINGS.health,
+    protocol: own.protocol ?? DEFAULT_SETTINGS.protocol,
+    keepWarmMs: own.keepWarm ?? DEFAULT_SETTINGS.keepWarmMs,
+    idleStopMs: own.idleStop ?? DEFAULT_SETTINGS.idleStopMs,
+    drainMs: own.drain ?? DEFAULT_SETTINGS.drainMs,
+    keepsFiles: own.keepsFiles,
+    ...(own.balance === undefined ? {} : { balance: own.balance }),
+    ...(own.grace === undefined ? {} : { graceMs: own.grace }),
+    ...(own.releaseGrace === undefined ? {} : { releaseGraceMs: own.releaseGrace }),
+    ...(own.memory === undefined ? {} : { memoryBytes: own.memory }),
+    ...(own.cpus === undefined ? {} : { cpus: own.cpus }),
+    ...(own.port === undefined ? {} : { port: own.port }),
+    ...(own.canary === undefined ? {} : { canary: own.canary }),
+    ...(own.kubernetes === undefined ? {} : { kubernetes: own.kubernetes }),
   };
   return { app, build };
 }
@@ -339,8 +312,12 @@ function readProcess(name: string, value: unknown, fault: ErrorFactory): Process
   if (name === "release") throw refuse('is configured with the top-level setting "release"');
   if (!WORKER_NAME_PATTERN.test(name))
     throw refuse('must have a name of at most 40 lowercase letters, digits, "-" and "_"');
-  const input = isObject(value) ? value : typeof value === "number" ? { instances: value } : { start: value };
-  const { start, instances: count, ...others } = input as Readonly<Record<string, unknown>>;
+  const input = isJsonObject(value)
+    ? value
+    : typeof value === "number"
+      ? { instances: value }
+      : { start: value };
+  const { start, instances: count, ...others }: Readonly<Record<string, unknown>> = input;
   const [other] = Object.keys(others);
   if (other !== undefined)
     throw refuse(`has an unknown setting "${other}". Valid settings: start, instances`);
@@ -373,7 +350,7 @@ function parseObject(content: string): object {
   const fault = jsonSyntaxError(content, { allowTrailingComma: true });
   if (fault !== undefined) throw invalid(`the file is not valid JSON: ${fault}`);
   const value: unknown = parse(content);
-  if (!isObject(value)) {
+  if (!isJsonObject(value)) {
     throw invalid('the file must contain an object, such as { "start": "node server.js" }.');
   }
   return value;
@@ -388,18 +365,14 @@ function formatLocation(json: string, ...path: readonly string[]): string {
 function unknownKey(key: string): string {
   const known = Object.keys(ALL_SETTINGS);
   const closest = closestName(key, known);
-  const wayOut =
+  const advice =
     closest === undefined ? `Valid settings: ${known.join(", ")}.` : `Did you mean "${closest}"?`;
-  return `unknown setting "${key}". ${wayOut}`;
+  return `unknown setting "${key}". ${advice}`;
 }
 
 function isInside(folder: string): boolean {
   const parts = folder.split(/[/\\]/);
   return folder !== "" && !folder.startsWith("/") && !parts.includes("..") && !/^[a-z]:/i.test(folder);
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function isCount(value: unknown): value is number {
@@ -423,4 +396,12 @@ function invalid(reason: string): TerminalError {
   const shown =
     reason.length > MESSAGE_CHARACTERS_MAX ? `${reason.slice(0, half)}…${reason.slice(-half)}` : reason;
   return new TerminalError(`${SETTINGS_FILE}: ${shown}`, { code: "settings_invalid", status: 400 });
+}
+
+function durationUpTo(maxMs: number, expected: string): Setting<number> {
+  const read: Reader<number> = (value, fault) => {
+    const ms = duration.read(value, fault);
+    return ms !== undefined && ms <= maxMs ? Math.ceil(ms) : undefined;
+  };
+  return { read, expected };
 }

@@ -2,6 +2,7 @@
 
 import { formatDuration, parseDuration } from "@holdfast/sdk";
 
+import { isJsonObject } from "./as-record.ts";
 import type { CanaryLimits } from "./canary-verdict.ts";
 
 /** The limits of the comparison, and the rules for a step that gets no verdict. */
@@ -43,7 +44,7 @@ const LIMITS: Readonly<Record<keyof CanaryLimits, readonly [(value: number) => b
 
 /** Returns undefined if the value is not an object. Throws the result of `fault` for any other mistake. */
 export function parseCanarySettings(value: unknown, fault: ErrorFactory): CanarySettings | undefined {
-  if (!isObject(value)) return undefined;
+  if (!isJsonObject(value)) return undefined;
   const { steps: input, maxWait, onInconclusive, ...limits } = value;
   for (const [name, limit] of Object.entries(limits)) {
     if (!Object.hasOwn(LIMITS, name)) {
@@ -90,7 +91,7 @@ function readStep(
   percentBefore: number,
   fault: ErrorFactory,
 ): CanarySettings["steps"][number] {
-  if (!isObject(step)) throw fault(`must be an object, such as ${STEP}`);
+  if (!isJsonObject(step)) throw fault(`must be an object, such as ${STEP}`);
   const { percent, duration, ...others } = step;
   const [other] = Object.keys(others);
   if (other !== undefined)
@@ -111,8 +112,4 @@ function readStep(
 /** Formats the steps, such as "5% for 10m, 50% for 1h". */
 export function formatCanarySteps({ steps }: CanarySettings): string {
   return steps.map(({ percent, durationMs }) => `${percent}% for ${formatDuration(durationMs)}`).join(", ");
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

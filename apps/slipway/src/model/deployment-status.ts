@@ -57,7 +57,6 @@ export function canTransition(from: DeploymentStatus, to: DeploymentStatus): boo
   return NEXT[from].includes(to);
 }
 
-/** Returns whether the status is terminal. */
 export function isFinalStatus(status: DeploymentStatus): boolean {
   return NEXT[status].length === 0;
 }

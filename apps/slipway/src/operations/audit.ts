@@ -1,18 +1,14 @@
 import type { ExpressionBuilder } from "kysely";
 
+import type { AuditEntry } from "../database/audit.ts";
 import type { Tables } from "../database/tables.ts";
 import { deploymentIdPrefix, DEPLOYMENT_ID_DIGITS } from "../model/deployment-id.ts";
 import type { TokenScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
 /** An audit log entry for a user's action. */
-export interface AuditEntryView {
+export interface AuditEntryView extends Required<AuditEntry> {
   readonly id: string;
-  readonly at: number;
-  readonly actor: string;
-  readonly action: string;
-  readonly target: string;
-  readonly detail: Readonly<Record<string, unknown>>;
 }
 
 const LIMIT = 100;

@@ -13,7 +13,6 @@ import { ensureDestination, type DeployDestination } from "./destinations.ts";
 
 export const MAIN_BRANCH = "main";
 
-/** The deployment that a push started. */
 export interface PushDeployment {
   readonly id: string;
   readonly number: number;

@@ -52,7 +52,7 @@ export async function findRollbackTarget(
   reader: DbReader,
   environmentId: string,
 ): Promise<string | undefined> {
-  return (await earlierVersions(reader, environmentId)).way[0];
+  return (await earlierVersions(reader, environmentId)).chain[0];
 }
 
 /**
@@ -64,10 +64,10 @@ export async function listRollbackTargets(
   reader: DbReader,
   environmentId: string,
 ): Promise<readonly string[]> {
-  const { way, older } = await earlierVersions(reader, environmentId);
+  const { chain, older } = await earlierVersions(reader, environmentId);
   const state = await readState(reader, environmentId);
   const live = plannedCanary(state) === undefined ? [] : [state.live ?? []].flat();
-  return [...new Set([...live, ...way, ...older])];
+  return [...new Set([...live, ...chain, ...older])];
 }
 
 async function earlierVersions(reader: DbReader, environmentId: string) {
@@ -83,7 +83,7 @@ async function earlierVersions(reader: DbReader, environmentId: string) {
     .execute();
   const ids = startable.map(({ id }) => id);
   return {
-    way: rollbackChain(await readSwitchHistory(reader, environmentId), ids),
+    chain: rollbackChain(await readSwitchHistory(reader, environmentId), ids),
     older: startable.filter(({ number, liveNumber }) => number < liveNumber).map(({ id }) => id),
   };
 }

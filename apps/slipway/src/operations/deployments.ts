@@ -251,21 +251,13 @@ export class Deployments {
         status,
         source: JSON.stringify(source),
         sourceDigest: tree?.digest ?? null,
-        plan: null,
         skipsCanary: Number(skipCanary),
         variables: await this.#sealVariables(change, environmentId),
-        failureCode: null,
-        failureMessage: null,
-        failureLines: null,
         trigger,
         actor,
-        supersededBy: null,
         scope: scopeColumn(scope),
         clientKey: clientKey ?? null,
         createdAt: at,
-        endedAt: null,
-        liveAt: null,
-        invocationId: null,
       })
       .execute();
     await appendEvent(change, {

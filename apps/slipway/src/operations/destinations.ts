@@ -16,7 +16,6 @@ const ID_BYTES = 6;
 const LINK_PORTS = { min: 20_000, max: 32_000 };
 const HASH_BYTES = 3;
 
-/** The destination of a deployment. */
 export interface DeployDestination {
   /** The application's own name. */
   readonly name: string;
@@ -127,12 +126,6 @@ async function ensureEnvironment(
         change,
         environment === PRODUCTION ? project.name : `${project.name}-${environment}`,
       ),
-      liveId: null,
-      replacingId: null,
-      heldUpTo: null,
-      heldBy: null,
-      heldReason: null,
-      heldAt: null,
       createdAt: at,
     })
     .execute();

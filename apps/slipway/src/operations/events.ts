@@ -1,18 +1,14 @@
 import { setImmediate as nextTick } from "node:timers/promises";
 
+import type { NewEvent } from "../database/event-log.ts";
 import { isInScope, type TokenScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
 /** An entry of the event log. */
-export interface EventView {
+export interface EventView extends Omit<NewEvent, "kind"> {
   /** The sequence number, which increases without gaps. */
   readonly seq: number;
-  readonly at: number;
-  readonly projectId: string;
-  readonly environmentId?: string;
-  readonly deploymentId?: string;
   readonly kind: string;
-  readonly detail: Readonly<Record<string, unknown>>;
 }
 
 const PAGE = 100;

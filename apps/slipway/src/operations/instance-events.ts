@@ -3,7 +3,7 @@ import { deploymentsWithEnvironment } from "../database/queries.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
 /** Changes within this time are combined into one event per deployment. */
-const TOGETHER_MS = 200;
+const BATCH_MS = 200;
 
 /** Appends events when instances start, become healthy or exit, so that the dashboard and the CLI can update. */
 export class InstanceEvents {
@@ -24,7 +24,7 @@ export class InstanceEvents {
     this.#noted = this.#snapshot();
     this.#leave = deps.regions.map((region) =>
       region.onChange(() => {
-        this.#timer ??= setTimeout(() => this.#recordChanges(), TOGETHER_MS).unref();
+        this.#timer ??= setTimeout(() => this.#recordChanges(), BATCH_MS).unref();
       }),
     );
   }

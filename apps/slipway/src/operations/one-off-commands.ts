@@ -13,7 +13,7 @@ import { Environments } from "./environments.ts";
 /** The maximum number of characters of a command that the audit log records. */
 const RECORDED_LETTERS = 1_000;
 /** How long a write waits for the command to read its input. Shorter than typical proxy timeouts. */
-const INPUT_PATIENCE_MS = 20_000;
+const INPUT_TIMEOUT_MS = 20_000;
 
 export interface StartedCommand {
   readonly id: string;
@@ -91,7 +91,7 @@ export class OneOffCommands {
   async write(id: string, actor: string, data: Uint8Array, isLast: boolean): Promise<boolean> {
     const { input } = this.#own(id, actor);
     if (input.writableNeedDrain)
-      await once(input, "drain", { signal: AbortSignal.timeout(INPUT_PATIENCE_MS) }).catch(() => undefined); // The checks below handle a timeout or an error.
+      await once(input, "drain", { signal: AbortSignal.timeout(INPUT_TIMEOUT_MS) }).catch(() => undefined); // The checks below handle a timeout or an error.
     if (!input.writable) throw new RefusedError("not_found", "The command no longer accepts input.");
     if (input.writableNeedDrain) return false;
     if (isLast) input.end(data);

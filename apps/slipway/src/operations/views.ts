@@ -11,7 +11,7 @@ import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/
 import { isProjectDeployment } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
-import { FAILURE_KINDS, type FailureCode } from "../model/failure-codes.ts";
+import { FAILURE_KINDS, type FailureCode, type FailureKind } from "../model/failure-codes.ts";
 import type { Instance, InstanceFailure, WorkerReadiness } from "../model/interfaces/region.ts";
 import { readinessFields } from "../model/patch/worker-readiness.ts";
 import { environmentHosts, publicHost } from "../model/public-hosts.ts";
@@ -132,13 +132,10 @@ export interface DeploymentView {
   readonly waitsFor?: RequestView & { readonly for: "result" | "release" };
 }
 
-export interface FailureView {
+export interface FailureView extends FailureKind {
   readonly code: FailureCode;
   readonly message: string;
   readonly lines: readonly string[];
-  readonly meaning: string;
-  readonly hint: string;
-  readonly isRetryable: boolean;
 }
 
 export type RegionInstance = Instance & { readonly region: string };

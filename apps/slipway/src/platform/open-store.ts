@@ -19,7 +19,7 @@ import { UsageError, type BucketConfig, type Config } from "./config.ts";
  * Retry settings for the bucket, about four seconds in total. Longer outages are retried by the workflows, where users can
  * see the wait.
  */
-const PATIENCE = { attemptsMax: 5, firstRetryMs: 250, responseMsMax: 15_000 };
+const TIMEOUTS = { attemptsMax: 5, firstRetryMs: 250, responseMsMax: 15_000 };
 
 type StoreConfig = Pick<Config, "dataDirectory" | "store" | "environment">;
 
@@ -88,7 +88,7 @@ export function createBucketClient(
   signal?: AbortSignal,
   { subject, retries }: { readonly subject: string; readonly retries: S3Options } = {
     subject: "--store",
-    retries: PATIENCE,
+    retries: TIMEOUTS,
   },
 ): ReturnType<typeof openBucket> {
   try {

@@ -63,8 +63,8 @@ export class Platform extends Operations {
   readonly #program: string;
   readonly #publicProxy: Config["publicProxy"];
   readonly #schedule: BackupSchedule | undefined;
-  readonly #watch: MaintenanceLoop;
-  readonly #news: InstanceEvents;
+  readonly #maintenance: MaintenanceLoop;
+  readonly #instanceEvents: InstanceEvents;
 
   private constructor(parts: {
     readonly deps: OperationDeps;
@@ -84,8 +84,8 @@ export class Platform extends Operations {
     this.#machine = parts.machine;
     this.#program = launchCommand(parts.config.environment);
     this.#publicProxy = parts.config.publicProxy;
-    this.#watch = new MaintenanceLoop(deps, onWarning);
-    this.#news = new InstanceEvents(deps, onWarning);
+    this.#maintenance = new MaintenanceLoop(deps, onWarning);
+    this.#instanceEvents = new InstanceEvents(deps, onWarning);
     this.leftovers = parts.leftovers;
     this.edgePort = parts.edgePort;
     this.repositories = parts.machine.repositories;
@@ -223,7 +223,7 @@ export class Platform extends Operations {
     if (options.keep !== true) disownProcesses(this.#machine.dataDirectory);
     this.#machine.closeStore();
     await this.presence.ifAvailable(Promise.resolve(this.#schedule?.close()));
-    await this.presence.ifAvailable(Promise.all([this.#watch.close(), this.#news.close()]));
+    await this.presence.ifAvailable(Promise.all([this.#maintenance.close(), this.#instanceEvents.close()]));
     await this.#machine.edge.close(options);
     await this.traffic.close();
     // Close the engine first. Its steps may wait for regions, which stop responding once they are closed.

@@ -35,7 +35,7 @@ export class GuardedProcess {
     this.exited = new Promise((resolve) => {
       child.once("error", () => resolve(-1));
       child.once("exit", (code) => {
-        signalGroup(this.pid, "SIGKILL");
+        signalGroup(this.pid, "SIGKILL"); // The program may have left processes behind, even if its watchdog was killed.
         resolve(code ?? -1);
       });
     });

@@ -43,7 +43,7 @@ export const LINGER_MS = Number.POSITIVE_INFINITY;
 /** The timeout for a new process to accept a holder. */
 const START_MS_MAX = 30_000;
 /** The interval at which a process without a holder checks whether its lifeline file still points to its socket. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** The delay between attempts to connect to a starting process. */
 const CONNECT_PAUSE_MS = 10;
 /** The maximum length of the temporary directory's path. Systems allow about 100 bytes for a whole socket path. */
@@ -123,7 +123,7 @@ export class Lifeline {
       if (performance.now() >= until || !this.#canBeFound()) this.#options.onAbandoned();
       else this.#wait(until);
     };
-    this.#alone = setTimeout(look, Math.max(0, Math.min(until - performance.now(), LOOK_MS)));
+    this.#alone = setTimeout(look, Math.max(0, Math.min(until - performance.now(), POLL_MS)));
   }
 
   #canBeFound(): boolean {

@@ -7,9 +7,9 @@
  * another process cannot be read, so nothing is found.
  */
 
-import { readdirSync, readFileSync } from "node:fs";
 import { sep } from "node:path";
 
+import { listPids, readProcFile, signalProcess } from "./process-table.ts";
 import { findWithPs } from "./process-tools.ts";
 
 /** Set in every process that Slipway starts. Holds the data directory, or the subdirectory that the program belongs to. */
@@ -44,30 +44,18 @@ export function killByVariable(mark: string): number {
     if (pids.length === 0) break;
     for (const pid of pids) {
       killed.add(pid);
-      try {
-        process.kill(pid, "SIGKILL");
-      } catch {
-        // ESRCH: the process has already exited.
-      }
+      signalProcess(pid, "SIGKILL");
     }
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PAUSE_MS);
   }
   return killed.size;
 }
 
-function findByVariable(isMeant: (variable: string) => boolean): readonly number[] {
-  if (process.platform === "darwin") return findWithPs(isMeant).filter((pid) => pid !== process.pid);
+function findByVariable(matches: (variable: string) => boolean): readonly number[] {
+  if (process.platform === "darwin") return findWithPs(matches).filter((pid) => pid !== process.pid);
   if (process.platform !== "linux") return [];
-  return readdirSync("/proc")
-    .filter((name) => /^\d+$/.test(name) && name !== String(process.pid))
-    .filter((pid) => readEnvironment(pid).some(isMeant))
+  return listPids()
+    .filter((name) => name !== String(process.pid))
+    .filter((pid) => readProcFile(pid, "environ").split("\0").some(matches))
     .map(Number);
-}
-
-function readEnvironment(pid: string): readonly string[] {
-  try {
-    return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");
-  } catch {
-    return []; // The process has exited or belongs to another user.
-  }
 }

@@ -2,9 +2,10 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 
 import { killWindowsTree } from "./kill-windows-tree.ts";
+import { signalProcess } from "./process-table.ts";
 
 /** How long to wait for remaining output after a program exits. Its child processes may keep the output streams open forever. */
-const LAST_WORDS_MS = 1_000;
+const FINAL_OUTPUT_MS = 1_000;
 /** For a program killed by a signal, shells report this number plus the signal number as the exit code. */
 const SIGNALLED = 128;
 const isWindows = process.platform === "win32";
@@ -52,7 +53,7 @@ export class ProcessGroup {
     }).then(async (end) => {
       for (const timer of this.#overdue) clearTimeout(timer);
       signalGroup(this.pid, "SIGKILL"); // Kill any processes that the program left running.
-      if (this.pid !== undefined) await waitAtMost(LAST_WORDS_MS, closed);
+      if (this.pid !== undefined) await waitAtMost(FINAL_OUTPUT_MS, closed);
       child.stdout?.destroy();
       child.stderr?.destroy();
       return end;
@@ -84,11 +85,7 @@ export class ProcessGroup {
 /** Signals all processes of a group. Does nothing when there are none. */
 export function signalGroup(leader: number | undefined, signal: NodeJS.Signals): void {
   if (leader === undefined || isWindows) return;
-  try {
-    process.kill(-leader, signal);
-  } catch {
-    // ESRCH: no processes remain.
-  }
+  signalProcess(-leader, signal);
 }
 
 export function toExitStatus(exitCode: number | null, signal: NodeJS.Signals | null): ExitStatus {

@@ -1,5 +1,4 @@
-import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
-import type { TrafficSample } from "../model/traffic-counts.ts";
+import type { Edge } from "../model/interfaces/edge.ts";
 import type { Certificate } from "./certificate.ts";
 import type { RoutingSnapshot } from "./routing-snapshot.ts";
 
@@ -34,16 +33,11 @@ export interface EdgePorts {
 }
 
 /** The client-facing part of the edge proxy. It runs in this process, or in a separate process that outlives this one. */
-export interface EdgeListener {
+export interface EdgeListener extends Omit<Edge, "route" | "visit"> {
   /** Starts listening. May be called again with different settings, which leaves open connections intact. */
   listen(settings: ListenerSettings): Promise<EdgePorts>;
   take(snapshot: RoutingSnapshot): void;
   certificates(all: readonly Certificate[]): void;
-  whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void>;
-  onWanted(listener: (host: string, deployment: string) => void): void;
-  lastVisit(host: string): number | undefined;
-  traffic(): readonly HostTraffic[];
-  takeSamples(): readonly TrafficSample[];
   /**
    * Stops listening, and waits up to 30 s for in-flight requests. With `keep`, continues to serve traffic if that is
    * possible without this process.

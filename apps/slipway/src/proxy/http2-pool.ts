@@ -19,8 +19,8 @@ const RESETS_MAX = 500;
 /** How long an instance may take to send its settings after it accepts a connection, in milliseconds. */
 const GREETING_MS_MAX = 5_000;
 /** Flow-control windows for data from an instance, per response and per connection, in bytes. */
-const ANSWER_WINDOW = 512 * 1_024;
-const CONNECTION_WINDOW = 8 * ANSWER_WINDOW;
+const RESPONSE_WINDOW = 512 * 1_024;
+const CONNECTION_WINDOW = 8 * RESPONSE_WINDOW;
 /**
  * The session memory limit, in MB. Node rejects new requests on a connection that has buffered more. Flow control keeps
  * actual usage far below this limit.
@@ -99,7 +99,7 @@ export class Http2Pool {
     const socket = connectSocket({ host, port, noDelay: true });
     const session = connect("http://localhost", {
       createConnection: () => socket,
-      settings: { enablePush: false, initialWindowSize: ANSWER_WINDOW },
+      settings: { enablePush: false, initialWindowSize: RESPONSE_WINDOW },
       maxSessionMemory: MEMORY_MB_MAX,
     });
     const giveUp = (): void => void socket.destroy(new Error("the connection timed out"));

@@ -6,7 +6,7 @@ import type { RoutingSnapshot } from "./routing-snapshot.ts";
 /** The delay between attempts to listen, in milliseconds. The edge proxy being replaced may still hold the port. */
 const RETRY_MS = 200;
 /** After this many attempts, assume that another program holds the port. */
-const TRIES_MAX = 50;
+const ATTEMPTS_MAX = 50;
 
 export interface LinkPortsOptions {
   readonly createServer: () => Server;
@@ -58,7 +58,7 @@ export class LinkPorts {
         if (this.#servers.get(port) !== server) server.close();
         return;
       }
-      if (tries === TRIES_MAX) {
+      if (tries === ATTEMPTS_MAX) {
         const host = this.hostByPort(port);
         this.#options.onProblem(
           `Port ${port} is in use by another program, so applications cannot reach ${host} on it.`,

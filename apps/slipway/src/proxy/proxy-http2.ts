@@ -102,7 +102,7 @@ class Http2Exchange {
   /** The deadline on the `performance.now()` clock, or Infinity if there is none. */
   readonly #deadline: number;
   #state: "asking" | "answering" | "closing" | "over" = "asking";
-  #isGrpcAnswer = false;
+  #isGrpcResponse = false;
   /** Whether the request headers have been written. The client's body is not read until then. */
   #isSent = false;
   /** The reason the request was aborted. */
@@ -134,7 +134,7 @@ class Http2Exchange {
     );
     outgoing.once("response", (head, flags, raw: readonly string[]) => this.#onHead(head, flags, raw));
     outgoing.once("trailers", (trailers: IncomingHttpHeaders, _, raw: readonly string[]) => {
-      if (this.#isGrpcAnswer) exchange.onStatus(grpc.countedStatus(trailers["grpc-status"]));
+      if (this.#isGrpcResponse) exchange.onStatus(grpc.countedStatus(trailers["grpc-status"]));
       this.#onEnd(raw);
     });
     outgoing.once("end", () => this.#onEnd()).once("close", () => this.#onEnd());
@@ -152,7 +152,7 @@ class Http2Exchange {
     // At the deadline, the client's cancellation races with the instance's status. Both must count as the same error.
     if (performance.now() + DEADLINE_SLACK_MS >= this.#deadline)
       onStatus(grpc.countedStatus(grpc.DEADLINE_EXCEEDED));
-    else if (this.#isGrpcAnswer && !this.#outgoing.readableDidRead) onStatus(CLIENT_CLOSED);
+    else if (this.#isGrpcResponse && !this.#outgoing.readableDidRead) onStatus(CLIENT_CLOSED);
     this.#releaseInstance();
     this.#result.resolve(OVER);
   };
@@ -193,18 +193,18 @@ class Http2Exchange {
       response.statusCode = 200;
       return this.#fail(String(error), false);
     }
-    this.#isGrpcAnswer = grpc.isGrpcCall(request) && grpc.isGrpcType(headers["content-type"]);
-    if (!this.#isGrpcAnswer) onStatus(status);
+    this.#isGrpcResponse = grpc.isGrpcCall(request) && grpc.isGrpcType(headers["content-type"]);
+    if (!this.#isGrpcResponse) onStatus(status);
     else if (isAll) onStatus(grpc.countedStatus(headers["grpc-status"]));
     if (isAll) return this.#releaseInstance();
     this.#state = "answering";
-    if (this.#isGrpcAnswer && this.#deadline === Infinity) {
+    if (this.#isGrpcResponse && this.#deadline === Infinity) {
       const onMessage = (): void => void (this.#streamTimer ??= setTimeout(keep, STREAM_MS));
       const keep = this.#relay(new grpc.MessageFraming(onMessage), false);
       return;
     }
     const units = request.method === "GET" ? detectFraming(headers) : undefined;
-    if (!this.#isGrpcAnswer && detectFraming(headers) === undefined) this.#exchange.onBody(this.#outgoing);
+    if (!this.#isGrpcResponse && detectFraming(headers) === undefined) this.#exchange.onBody(this.#outgoing);
     const keep = this.#relay(units ?? BYTE_FRAMING, headers["content-length"] !== undefined);
     if (units === undefined) return;
     keep();
@@ -229,7 +229,7 @@ class Http2Exchange {
       onStatus(response.statusCode); // Closing a stream for a traffic switch is not an error.
       await stop(withinMs);
       if (response.destroyed) return;
-      if (this.#isGrpcAnswer)
+      if (this.#isGrpcResponse)
         this.#endWith(grpc.UNAVAILABLE, "Slipway: The server is being replaced. Retry the call.");
       else if (hasLength) response.destroy(new Error("closed"));
       else end(response);
@@ -249,8 +249,8 @@ class Http2Exchange {
     for (let rest: unknown; (rest = outgoing.read()) !== null;) response.write(rest);
     const isBroken = this.#reason !== undefined || (outgoing.rstCode ?? 0) !== NGHTTP2_NO_ERROR;
     if (trailers !== undefined) this.#passTrailers(trailers);
-    else if (this.#isGrpcAnswer && this.#isLate()) this.#endWith(grpc.DEADLINE_EXCEEDED, TOO_LATE);
-    else if (this.#isGrpcAnswer)
+    else if (this.#isGrpcResponse && this.#isLate()) this.#endWith(grpc.DEADLINE_EXCEEDED, TOO_LATE);
+    else if (this.#isGrpcResponse)
       this.#endWith(grpc.UNAVAILABLE, `Slipway: The instance aborted the call (${this.#failureReason()}).`);
     else if (isBroken) {
       this.#exchange.onCutOff();

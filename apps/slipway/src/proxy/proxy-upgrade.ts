@@ -4,9 +4,13 @@ import { finished, type Duplex } from "node:stream";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { requestPath, responseHeaders, upgradeHeaders } from "./forwarded-headers.ts";
-import type { InFlightRequest } from "./in-flight-tracker.ts";
-import { classifyError, RESPONSE_IDLE_MS, whenConnected, type ProxyOutcome } from "./proxy-request.ts";
-import type { RequestOrigin } from "./request-origin.ts";
+import {
+  classifyError,
+  type ProxyExchange,
+  type ProxyOutcome,
+  RESPONSE_IDLE_MS,
+  whenConnected,
+} from "./proxy-request.ts";
 import type { Upstream } from "./routing-snapshot.ts";
 import { BYTE_FRAMING, relayStream, type CloseStream } from "./stream-relay.ts";
 import {
@@ -22,14 +26,10 @@ const KEEP_MS_MAX = 1_000;
 /** How long a peer may take to read buffered data after the other side has closed, in milliseconds. */
 const FLUSH_MS_MAX = 10_000;
 
-export interface UpgradeExchange {
-  readonly request: IncomingMessage;
+export interface UpgradeExchange extends Pick<ProxyExchange, "request" | "origin" | "additions" | "passage"> {
   readonly client: Duplex;
   /** Bytes that the client has already sent in the new protocol. */
   readonly head: Uint8Array;
-  readonly origin: RequestOrigin;
-  readonly additions: Readonly<Record<string, string>>;
-  readonly passage: InFlightRequest;
   /** Called with the status of the instance's response. */
   readonly onStatus: (status: number) => void;
   /** Called when both sides have switched to the new protocol. */

@@ -53,16 +53,8 @@ export function collectTargets(regions: readonly RegionView[]): ReadonlyMap<stri
   >();
   const checked = new Set<string>();
   for (const region of regions) {
-    for (const {
-      deployment,
-      worker,
-      index,
-      status,
-      address,
-      trouble,
-      isUnresponsive,
-      isStalled,
-    } of region.list()) {
+    for (const instance of region.list()) {
+      const { deployment, worker, index, status, address, trouble, isUnresponsive, isStalled } = instance;
       if (worker !== undefined) continue;
       const entry = found.get(deployment) ?? {
         targets: [],

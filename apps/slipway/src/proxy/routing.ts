@@ -29,7 +29,7 @@ export const SAME_INSTANCE_DELAY_MS = 250;
  * The interval, in milliseconds, at which a held request rechecks its route. If the deployment is stopped, Slipway is asked
  * to start it again at the same interval.
  */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** Methods that are safe to retry. */
 const REPEATABLE = new Set(["GET", "HEAD", "OPTIONS"]);
 const SERVER_ERROR = 500;
@@ -130,7 +130,7 @@ export class RequestRouter {
     this.#track(call);
     let hasWaited = false;
     let droppedBy: string | undefined = undefined;
-    let leave: (() => void) | undefined = undefined; // Releases the request's turnstile slot.
+    let leave: (() => void) | undefined = undefined; // Releases the request's admission slot.
     for (let sent = 0; ;) {
       const resolved = this.#resolveRoute(call, client, silent, arrived);
       if (resolved.kind === "page" || (leave !== undefined && call.isGone())) {
@@ -145,7 +145,7 @@ export class RequestRouter {
         if (resolved.isAsleep) this.#requestWake(host, deployment);
         const left = arrived + this.heldMsMax - performance.now();
         if (left <= 0 || this.isClosing) return resolved.page;
-        await this.#nextChange(Math.min(left, LOOK_MS));
+        await this.#nextChange(Math.min(left, POLL_MS));
         if (call.isGone()) return undefined;
         hasWaited = true;
         continue;
@@ -289,7 +289,7 @@ export class RequestRouter {
 
   #requestWake(host: string, deployment: string): void {
     const now = performance.now();
-    if (now - (this.#requested.get(deployment) ?? -Infinity) < LOOK_MS) return;
+    if (now - (this.#requested.get(deployment) ?? -Infinity) < POLL_MS) return;
     this.#requested.set(deployment, now);
     this.onWanted(host, deployment);
   }

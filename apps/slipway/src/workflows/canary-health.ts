@@ -4,13 +4,13 @@ import { TerminalError } from "@holdfast/sdk";
 
 import type { DbReader } from "../database/database.ts";
 import { findRow, selectDeployment } from "../database/queries.ts";
-import type { InstanceProblem } from "../model/canary.ts";
+import type { Canary, InstanceProblem } from "../model/canary.ts";
 import { errorReason } from "../model/error-reason.ts";
 import { isHealthyStatus } from "../model/healthy-status.ts";
 import type { Instance } from "../model/interfaces/region.ts";
 import { parsePlan, toleratedRegions } from "../model/run-plan.ts";
 import type { Dependencies } from "./dependencies.ts";
-import { waitUntil, runUntilPreempted, type RequestRef } from "./request-precedence.ts";
+import { reportEvent, type RequestRef, runUntilPreempted, waitUntil } from "./request-precedence.ts";
 
 /** How long an instance must run after a crash. An instance in a crash loop can be healthy between its crashes. */
 const STABLE_MS = 10_000;
@@ -151,4 +151,42 @@ function regionProblem(
   return instances.some(isUnstable)
     ? { isFatal: false, reason: `An instance of the canary has recently failed in ${region}.` }
     : undefined;
+}
+
+/**
+ * Returns true if the deployment's last start has failed, or if none of its web instances is healthy and all of them keep
+ * failing. One restart of an instance is not enough.
+ */
+export async function isFailing(
+  { database, regions }: Dependencies,
+  deployment: string | null | undefined,
+): Promise<boolean> {
+  // A failed start leaves no instances behind. The row keeps its failure until a later start succeeds.
+  const failedStart = await database.read
+    .selectFrom("deployment")
+    .select("id")
+    .where("id", "=", deployment ?? "")
+    .where("status", "!=", "ready")
+    .where("failureCode", "is not", null)
+    .executeTakeFirst();
+  if (failedStart !== undefined) return true;
+  const instances = regions
+    .flatMap((region) => region.list())
+    .filter((each) => each.deployment === deployment && each.worker === undefined);
+  return (
+    instances.length > 0 &&
+    instances.every(({ status, trouble }) => status !== "healthy" && trouble !== undefined)
+  );
+}
+
+/** Ends a healthy canary's rollout in its favor if the live version is down. A user's pause takes precedence. */
+export async function promoteIfLiveIsDown(
+  deps: Dependencies,
+  claim: RequestRef,
+  canary: Canary,
+): Promise<boolean> {
+  // A canary cannot be compared with a version that is down, and must not be limited to its share.
+  if (canary.pausedBy !== undefined || !(await isFailing(deps, canary.baseline))) return false;
+  const reason = "The remaining steps were skipped, because the live version is down.";
+  return reportEvent(deps, claim, "promoteCanary", { deployment: claim.request.deployment, reason });
 }

@@ -27,12 +27,11 @@ import type { DeploymentFailure } from "../model/environment-state.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
 import { canCompareCanary } from "../model/request-order.ts";
 import { parsePlan } from "../model/run-plan.ts";
-import { instanceProblem, HEALTH_RECHECK_MS } from "./canary-health.ts";
+import { HEALTH_RECHECK_MS, instanceProblem, isFailing, promoteIfLiveIsDown } from "./canary-health.ts";
 import { trackedStep, type Dependencies } from "./dependencies.ts";
 import { awaitRequests } from "./drain-requests.ts";
 import { failDeployment } from "./fail-deployment.ts";
 import { conflictWarnings } from "./file-handover.ts";
-import { isFailing, promoteIfLiveIsDown } from "./live-health.ts";
 import { keepsFiles } from "./regions.ts";
 import {
   reportEvent,

@@ -44,7 +44,7 @@ export interface DeployResult {
 }
 
 /** The intervals between polls for the upload, in case its completion notification was lost. */
-const UPLOAD_LOOKS = ["30s", "90s", "8m", "20m", "30m"] as const;
+const UPLOAD_WAITS = ["30s", "90s", "8m", "20m", "30m"] as const;
 /**
  * The number of build attempts after an internal Slipway failure. A build that fails because of the application is not
  * retried.
@@ -125,7 +125,7 @@ export function defineDeployment(deps: Dependencies) {
 
 /** Waits up to an hour for the upload, which runs outside this workflow and may already have finished. */
 async function awaitSource(ctx: Ctx, deps: Dependencies, deployment: string): Promise<void> {
-  for (const timeout of UPLOAD_LOOKS) {
+  for (const timeout of UPLOAD_WAITS) {
     const uploaded = await ctx.promise("uploaded").get({ timeout });
     if (uploaded.ok) return ctx.run("source", () => recordSource(deps, deployment, uploaded.value));
     if (uploaded.reason === "rejected") {

@@ -35,7 +35,7 @@ export interface DesiredStateDeps {
   readonly edge: Edge;
   /** The domain that follows the label in the host names of deployments and environments, such as "localhost". */
   readonly baseDomain: string;
-  /** See `Machine.publicDomains`. */
+  /** See `Dependencies.publicDomains`. */
   readonly publicDomains: readonly string[];
   readonly onWarning: (message: string) => void;
 }

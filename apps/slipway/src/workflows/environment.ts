@@ -47,7 +47,7 @@ const DRAIN_BEFORE_STOP = "10s";
 /** How many times a version is restarted if it stops between the status check and the traffic switch. */
 const STARTS_MAX = 3;
 
-const LOOK_AGAIN = "2s";
+const POLL_INTERVAL = "2s";
 
 const CUT_OFF = { code: "engine_killed", message: "The deployment was interrupted while starting." } as const;
 
@@ -111,7 +111,8 @@ export function defineEnvironment(deps: Dependencies) {
       const { deployments, calls } = await ctx.run("end", () => endPreview(deps, ctx.key, actor));
       for (const call of calls) ctx.cancel(call);
       // Wait for the deployment workflows to finish, because a running workflow still writes to its deployment's row.
-      while (await ctx.run("look", () => hasActiveWorkflow(deps, deployments))) await ctx.sleep(LOOK_AGAIN);
+      while (await ctx.run("look", () => hasActiveWorkflow(deps, deployments)))
+        await ctx.sleep(POLL_INTERVAL);
       for (const deployment of deployments)
         await ctx.run(`delete ${deployment}`, () => deleteDeployment(deps, deployment));
       const isGone = await ctx.run("delete rows", () => deletePreview(deps, ctx.key, deployments));

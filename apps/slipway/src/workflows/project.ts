@@ -135,7 +135,6 @@ async function schedule(
       actor,
       reason: reason ?? null,
       createdAt: at,
-      invocationId: null,
     })
     .execute();
   await updateRow(change, "project", projectId, { deletionId: id });

@@ -59,6 +59,7 @@ export async function untilAbandonedStopped(
   if (abandoned !== next) await untilStopped(deps, abandoned);
 }
 
+/** Unlike `mustStopLiveFirst`, ignores running commands. If a command writes files, the switch stops the live version first. */
 export async function keepsFiles(
   regions: readonly Region[],
   live: string,

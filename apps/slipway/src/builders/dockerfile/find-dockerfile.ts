@@ -1,7 +1,7 @@
-import { statSync } from "node:fs";
 import { join } from "node:path";
 
 import { detectionError } from "../../app-files/package-json.ts";
+import { isFile } from "../../app-files/text-files.ts";
 import type { BuildSettings } from "../../model/app-settings.ts";
 
 const NAMES = ["Dockerfile", "Containerfile"];
@@ -14,13 +14,7 @@ const NAMES = ["Dockerfile", "Containerfile"];
  */
 export function findDockerfile(directory: string, { dockerfile }: BuildSettings): string | undefined {
   if (dockerfile === false) return undefined;
-  const isThere = (name: string): boolean => {
-    try {
-      return statSync(join(directory, name)).isFile();
-    } catch {
-      return false;
-    }
-  };
+  const isThere = (name: string): boolean => isFile(join(directory, name));
   if (dockerfile === undefined || isThere(dockerfile)) return dockerfile ?? NAMES.find(isThere);
   throw detectionError(
     `The file "${dockerfile}" does not exist. Check the "dockerfile" setting in slipway.json.`,

@@ -57,11 +57,11 @@ const NAME_CHARACTERS = 16;
 /** The variables in Slipway's environment that the operator can use to configure buildah. */
 const BUILDAH_SETTINGS = /^(BUILDAH_\w+|CONTAINERS_\w+|STORAGE_(DRIVER|OPTS))$/;
 /**
- * `NO_BASE` matches the last line of buildah's output when it cannot pull a base image. `PASSING` matches the pull errors
+ * `NO_BASE` matches the last line of buildah's output when it cannot pull a base image. `TRANSIENT` matches the pull errors
  * that are transient.
  */
 const NO_BASE = /^error:? creating build container: (.*)/i;
-const PASSING =
+const TRANSIENT =
   /connection re(fused|set)|timeout|unexpected EOF|toomanyrequests|status[^:]*:? (429|5\d\d)\b/i;
 
 export interface ImageBuilderOptions {
@@ -351,7 +351,7 @@ function lastOutputLine(error: unknown): string {
 /** Rethrows a build error. Converts it to `RegistryUnavailableError` if a base image's registry was unavailable. */
 function throwWithBase(error: unknown): never {
   const reason = NO_BASE.exec(lastOutputLine(error))?.[1] ?? "";
-  throw PASSING.test(reason)
+  throw TRANSIENT.test(reason)
     ? new RegistryUnavailableError(`Failed to pull a base image: ${reason}.`)
     : error;
 }

@@ -10,7 +10,7 @@ export const READ_ONLY_REASON = "it is read-only";
 export const CONNECTION_LOST = "the connection was lost";
 
 /** Transient errors, by server error number. They resolve without a change to Slipway's settings. */
-const PASSING: readonly (readonly [string, readonly number[]])[] = [
+const TRANSIENT: readonly (readonly [string, readonly number[]])[] = [
   [READ_ONLY_REASON, [1036, 1290, 1792, 1836, 1874]],
   ["its disk is full or failing", [3, 1021, 1026, 1030, 1114, 1598]],
   ["it has too many connections", [1037, 1040, 1041, 1135, 1203, 1226]],
@@ -20,7 +20,7 @@ const PASSING: readonly (readonly [string, readonly number[]])[] = [
   ["its cluster is not accepting writes", [1047, 1180, 3098, 3100, 3101, 2003, 2006, 2013, 9001]],
 ];
 
-const REFUSALS: readonly (readonly [readonly number[], string, string])[] = [
+const REJECTIONS: readonly (readonly [readonly number[], string, string])[] = [
   [
     [1045, 1130, 1698, 1820, 1862, 3118, 4151],
     "The database denied access to this user.",
@@ -58,9 +58,9 @@ export function toDatabaseError(error: unknown): DatabaseError | undefined {
   if (error instanceof DatabaseError) return error;
   const { errno, code, fatal, message } = asRecord(error);
   const has = (numbers: readonly number[]): boolean => numbers.includes(Number(errno));
-  const passing = PASSING.find(([, numbers]) => has(numbers));
+  const passing = TRANSIENT.find(([, numbers]) => has(numbers));
   if (passing !== undefined) return unavailableError(passing[0]);
-  const [, ...rejection] = REFUSALS.find(([numbers]) => has(numbers)) ?? [];
+  const [, ...rejection] = REJECTIONS.find(([numbers]) => has(numbers)) ?? [];
   if (rejection.length > 0) return rejectionError(...(rejection as string[]));
   if (code === "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED")
     return rejectionError(

@@ -3,7 +3,6 @@
  * ordered.
  */
 export interface CertificateState {
-  /** The certificate's issuer. */
   readonly issuer?: string;
   /** The expiry time, in epoch milliseconds. */
   readonly validUntil?: number;

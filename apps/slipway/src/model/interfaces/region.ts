@@ -145,7 +145,6 @@ export interface Instance {
    * it can retry.
    */
   readonly isStalled?: boolean;
-  /** Number of restarts. */
   readonly restarts: number;
   /** The start time of the current process, in epoch milliseconds. */
   readonly startedAt: number | undefined;

@@ -5,6 +5,7 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
+import { isJsonObject } from "../as-record.ts";
 import type { PATCH_KINDS, PatchedContainer, PatchedPod } from "./allowed-fields.ts";
 
 /** The patch file, next to slipway.json. Its documents become the "kubernetes" setting. */
@@ -43,10 +44,6 @@ export interface PatchDocument {
   readonly sharedWith?: readonly string[];
   /** True if the process does not receive Slipway's PORT. Only Slipway sets it. */
   readonly omitsPort?: boolean;
-}
-
-export function isJsonObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Returns the object at `path` in unvalidated input, or an empty object if there is none. */

@@ -1,13 +1,13 @@
 /** Validates the documents of a patch. The validation needs neither the image nor the cluster, so it runs before the build. */
 
+import { isJsonObject } from "../as-record.ts";
 import { closestName } from "../closest-name.ts";
 import { fieldProblems, PATCH_KINDS } from "./allowed-fields.ts";
 import {
   getObject,
   invalidPatch,
-  isJsonObject,
-  objectItems,
   type JsonObject,
+  objectItems,
   type PatchDocument,
 } from "./cluster-patch.ts";
 import { patchReferences } from "./references.ts";

@@ -1,6 +1,7 @@
 /** Finds the namespace objects that a patch refers to. Each needs a grant from the cluster's administrator. */
 
-import { getObject, isJsonObject, objectItems } from "./cluster-patch.ts";
+import { isJsonObject } from "../as-record.ts";
+import { getObject, objectItems } from "./cluster-patch.ts";
 import { mapObjects } from "./translate.ts";
 
 /** Replaces the name of an optional object that does not exist. Slipway never creates an object with this name. */

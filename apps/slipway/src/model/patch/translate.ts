@@ -1,12 +1,12 @@
 /** Translates one Kubernetes object, as kubectl would accept it, into a document of the patch. The input is not validated yet. */
 
+import { isJsonObject } from "../as-record.ts";
 import { FALLBACK_USER_ID } from "../image-user.ts";
 import {
   APP_CONTAINER,
   APP_IMAGE,
   DEFAULT_CONTAINER,
   getObject,
-  isJsonObject,
   type JsonObject,
   objectItems,
   omit,

@@ -16,7 +16,7 @@ import { toByteString, FileSnapshot } from "./snapshot.ts";
 
 /** The replacement character, which appears in a decoded name that is not valid UTF-8. */
 const UNDECODED = "\uFFFD";
-const LOOKS_MAX = 5;
+const ATTEMPTS_MAX = 5;
 
 export interface FileSnapshotRequest {
   readonly dataDirectory: string;
@@ -101,7 +101,7 @@ async function listCreated(version: VersionFolder): Promise<readonly string[]> {
     try {
       return await createdPaths(version);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT" || looks === LOOKS_MAX) throw error;
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT" || looks === ATTEMPTS_MAX) throw error;
     }
   }
 }

@@ -32,7 +32,7 @@ export const ENGINE_BACKUP_FILE = "engine.tar";
  * for the snapshot to finish.
  */
 const YIELDS_MAX = 20;
-const REPOSITORY_TRIES_MAX = 3;
+const GIT_ATTEMPTS_MAX = 3;
 const GIT_LOCKS = /\.lock$|\/gc\.pid$/;
 
 /** The Slipway to back up, either running or stopped. */
@@ -203,7 +203,7 @@ async function snapshotRepository(
   for (let tries = 1; ; tries++) {
     const snapshot = await FileSnapshot.begin(scratch, { leaveOut: (name) => GIT_LOCKS.test(name) });
     // Give up and omit the repository. The only consequence is that the project's next push is larger.
-    if (tries > REPOSITORY_TRIES_MAX) return snapshot;
+    if (tries > GIT_ATTEMPTS_MAX) return snapshot;
     for (const name of ["HEAD", "config", "refs", "packed-refs", "objects"])
       if (existsSync(join(from, name))) await snapshot.add(toByteString(join(from, name)), `${path}/${name}`);
     if (!snapshot.hasMissed) return snapshot;

@@ -18,7 +18,7 @@ import { openReadSnapshot } from "./sqlite-copy.ts";
  * all other backups.
  */
 const READER_MS_MAX = 10 * 60_000;
-const TRIES_MAX = 3;
+const ATTEMPTS_MAX = 3;
 
 export interface BackupStream {
   /** The approximate size of the backup. */
@@ -71,7 +71,7 @@ export class OnlineBackups {
    */
   async #takeSnapshots(signal: AbortSignal): Promise<Backup> {
     const { dataDirectory, database, folders, blobs } = this.#machine;
-    for (let tries = 0; tries < TRIES_MAX; tries++) {
+    for (let tries = 0; tries < ATTEMPTS_MAX; tries++) {
       const backup = await makeBackup({
         dataDirectory,
         blobs,

@@ -1,6 +1,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 
+import { signalProcess } from "../../processes/process-table.ts";
+
 /**
  * A shell script that suspends the processes and resumes them when its standard input closes. This ensures that they resume
  * even if the current process is killed.
@@ -33,11 +35,5 @@ export async function whilePaused<Result>(
  * could not even stop its program.
  */
 export function resumeProcesses(pids: readonly number[]): void {
-  for (const pid of pids) {
-    try {
-      process.kill(pid, "SIGCONT");
-    } catch {
-      // ESRCH: the process has already exited.
-    }
-  }
+  for (const pid of pids) signalProcess(pid, "SIGCONT");
 }

@@ -16,7 +16,7 @@ const JOURNALS = ["-wal", "-journal"];
  * leave the same timestamp.
  */
 const AT_REST_MS = 1_000;
-const TRIES_MAX = 20;
+const ATTEMPTS_MAX = 20;
 const RETRY_MS = 10;
 /** The number of pages copied between abort checks. */
 const STEP_PAGES = 2_048;
@@ -46,7 +46,7 @@ export async function copyDatabase(
   if (await copyIdle(file, copy)) return [""];
   await rm(copy, { force: true });
   const paused = isWal ? [] : pids();
-  for (let tries = 0; tries < TRIES_MAX; tries++) {
+  for (let tries = 0; tries < ATTEMPTS_MAX; tries++) {
     goOn();
     try {
       await whilePaused(paused, () => copyLocked(file.toString(), copy, goOn));

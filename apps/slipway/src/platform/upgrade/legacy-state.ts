@@ -16,7 +16,6 @@ export interface OldDeployment {
   readonly status: "open" | "live" | "failed" | "superseded";
   /** The digest of the source. Set once the deployment had finished. */
   readonly source?: string;
-  /** The reason for the failure. */
   readonly reason?: string;
 }
 

@@ -71,7 +71,6 @@ async function writeProject(change: DbTransaction, parts: UpgradeInput, host: st
       // directory as the origin. A deployment from the other directory is then rejected until the user chooses another name.
       origins: JSON.stringify([latest.directory]),
       createdAt,
-      deletionId: null,
     })
     .execute();
   await change
@@ -84,7 +83,6 @@ async function writeProject(change: DbTransaction, parts: UpgradeInput, host: st
       liveId: live?.deployment ?? null,
       routeVersion: domain.version,
       latestNumber: Math.max(old.counters[app] ?? 0, ...own.map(({ number }) => number)),
-      replacingId: null,
       ...holdColumns(domain, live),
       createdAt,
     })
@@ -139,7 +137,7 @@ function deploymentRow(
   const wasLive = status === "ready" || status === "stopped";
   const replacedAt = domain.history.findLast(({ from }) => from === id)?.at;
   const lastAt = known.steps.at(-1)?.endedAt ?? known.steps.at(-1)?.begunAt ?? createdAt;
-  const isUnderWay = status === "queued" || status === "awaiting_upload";
+  const isInFlight = status === "queued" || status === "awaiting_upload";
   return {
     id,
     environmentId,
@@ -152,19 +150,15 @@ function deploymentRow(
     variables: "",
     failureCode: failureCode(known),
     failureMessage: reason,
-    failureLines: null,
     trigger: "command",
     actor: ACTOR,
-    supersededBy: null,
-    clientKey: null,
     createdAt,
-    endedAt: isUnderWay ? null : lastAt,
+    endedAt: isInFlight ? null : lastAt,
     liveAt: wasLive ? (domain.history.findLast(({ to }) => to === id)?.at ?? lastAt) : null,
     removeAt:
-      status === "ready" || isUnderWay
+      status === "ready" || isInFlight
         ? null
         : Math.max((replacedAt ?? lastAt) + REMOVAL_DELAY_MS, at + OVERDUE_DELAY_MS),
-    invocationId: null,
   };
 }
 

@@ -12,11 +12,11 @@ import { errorReason } from "../../model/error-reason.ts";
 import { DNS_HINT } from "./certificate-state.ts";
 import { OrderError } from "./order-failures.ts";
 
-const ANSWER_BYTES_MAX = 131_072;
+const RESPONSE_BYTES_MAX = 131_072;
 /** The maximum number of attempts per step of an order. */
 const TRIES = 4;
 /** The maximum number of responses per attempt. The library loops forever if an account is returned without its URL. */
-const ANSWERS_MAX = 20;
+const RESPONSES_MAX = 20;
 /**
  * The longest Retry-After delay that a step waits for. If the authority rejects a step and requests a longer delay, the
  * order fails.
@@ -70,7 +70,7 @@ export class AcmeRequests {
         const requests = current.getStore();
         if (requests === undefined) return config;
         const signal = AbortSignal.any([requests.#signal, AbortSignal.timeout(requests.#timeouts.answerMs)]);
-        return Object.assign(config, { signal, maxContentLength: ANSWER_BYTES_MAX });
+        return Object.assign(config, { signal, maxContentLength: RESPONSE_BYTES_MAX });
       });
       response.use(
         (response) => {
@@ -114,7 +114,7 @@ export class AcmeRequests {
   }
 
   #check({ status, headers, data }: AcmeResponse): void {
-    if (++this.#answers > ANSWERS_MAX) throw notAcmeError("too many redirects or retries");
+    if (++this.#answers > RESPONSES_MAX) throw notAcmeError("too many redirects or retries");
     const askedMs = (this.#askedMs = retryAfterMs(headers["retry-after"], headers["date"]));
     const { type, detail } = parseProblem(data);
     // The library retries these requests itself.

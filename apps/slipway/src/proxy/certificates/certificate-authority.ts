@@ -1,4 +1,4 @@
-import { createHash, generateKeyPairSync } from "node:crypto";
+import { generateKeyPairSync, hash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -15,7 +15,7 @@ import { writePrivateFile } from "./certificate-files.ts";
 import { OrderError } from "./order-failures.ts";
 
 const ACCOUNT_FILE = "account.key";
-const PATIENCE: AcmeTimeouts = { answerMs: 30_000, orderMs: 600_000, pauseMs: 1_000 };
+const TIMEOUTS: AcmeTimeouts = { answerMs: 30_000, orderMs: 600_000, pauseMs: 1_000 };
 /** The authorities that are known to sign only public DNS names. */
 const PUBLIC_AUTHORITIES = /(^|\.)(letsencrypt\.org|zerossl\.com|pki\.goog)$/;
 
@@ -54,10 +54,7 @@ export class CertificateAuthority {
     const { server, email, binding } = options;
     this.#options = options;
     this.isPrivate = !PUBLIC_AUTHORITIES.test(new URL(server).hostname);
-    this.account = createHash("sha256")
-      .update(JSON.stringify([server, email, binding]))
-      .digest("hex")
-      .slice(0, 12);
+    this.account = hash("sha256", JSON.stringify([server, email, binding])).slice(0, 12);
   }
 
   /**
@@ -65,7 +62,7 @@ export class CertificateAuthority {
    * `OrderError` if it requests a longer one.
    */
   async order(host: string, signal = new AbortController().signal): Promise<string> {
-    const { patience = PATIENCE, binding } = this.#options;
+    const { patience = TIMEOUTS, binding } = this.#options;
     try {
       return await this.#order(host, new AcmeRequests(patience, signal));
     } catch (error) {

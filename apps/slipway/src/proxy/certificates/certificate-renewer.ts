@@ -18,14 +18,14 @@ import { certificateState, type ServedCertificate } from "./certificate-state.ts
 import { failedOrder, interruptedOrder, OrderError, type OrderFailure } from "./order-failures.ts";
 
 /** The interval between checks of the directories. */
-const LOOK_MS = 10_000;
+const POLL_MS = 10_000;
 /** A certificate is renewed when a third of its lifetime remains, but no more than this long before it expires. */
 const RENEWAL_MS_MAX = 30 * 86_400_000;
 /**
  * The minimum lifetime of an acceptable certificate. A certificate with a shorter lifetime would need to be reordered at
  * every check.
  */
-const LIFE_MS_MIN = 1.5 * LOOK_MS;
+const LIFE_MS_MIN = 1.5 * POLL_MS;
 /** The maximum number of concurrent orders. */
 const ORDERS_MAX = 8;
 const PRIVATE_FOLDER = 0o700;
@@ -90,7 +90,7 @@ export class CertificateRenewer implements Certificates {
     const { signal } = this.#closing;
     while (!signal.aborted) {
       this.#check();
-      await this.#options.clock.sleep(LOOK_MS, signal).catch(() => undefined);
+      await this.#options.clock.sleep(POLL_MS, signal).catch(() => undefined);
     }
   }
 

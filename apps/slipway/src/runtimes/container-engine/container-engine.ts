@@ -100,9 +100,7 @@ export class ContainerEngine {
     await this.call("POST", `${path}/kill`).catch((error: unknown) => {
       if (error instanceof EngineGone) throw error;
     });
-    await this.read("DELETE", `${path}?force=1&v=1`).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    await this.read("DELETE", `${path}?force=1&v=1`).catch(ignoreMissing);
   }
 
   #send(method: string, path: string, options: EngineRequest, fail: (error: Error) => void): ClientRequest {
@@ -142,4 +140,9 @@ function parseErrorMessage(body: string): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+export function ignoreMissing(error: unknown): undefined {
+  if (isNotFound(error)) return undefined;
+  throw error;
 }

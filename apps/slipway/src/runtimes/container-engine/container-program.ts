@@ -8,6 +8,7 @@ import { SIGTERM } from "../../model/stop-signal.ts";
 import { unsavedFilesText } from "../../model/unsaved-files-text.ts";
 import { findOwnedProcesses, killOrphans } from "../../processes/orphans.ts";
 import { toExitStatus, waitAtMost, type ExitStatus } from "../../processes/process-group.ts";
+import { signalProcess } from "../../processes/process-table.ts";
 import { ContainerEngine, EngineGone, EngineRefusal, isNotFound } from "./container-engine.ts";
 import type { ContainerRun } from "./container-run.ts";
 import { stopGracefully } from "./graceful-stop.ts";
@@ -18,7 +19,7 @@ import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
 /** The delay between attempts to reach the engine, in milliseconds. */
 const PAUSE_MS = 500;
 /** How long to wait for an instance's remaining output after it exits, in milliseconds. */
-const LAST_WORDS_MS = 2_000;
+const FINAL_OUTPUT_MS = 2_000;
 /** The default of `ContainerRun.engineWaitMs`. */
 const ENGINE_WAIT_MS = 60_000;
 /**
@@ -105,7 +106,7 @@ export class ContainerProgram {
       await this.#start();
       const end = await this.#untilEnded();
       // A command's output must be delivered in full, even to a slow reader.
-      await (this.#listener.input === undefined ? waitAtMost(LAST_WORDS_MS, this.#reading) : this.#reading);
+      await (this.#listener.input === undefined ? waitAtMost(FINAL_OUTPUT_MS, this.#reading) : this.#reading);
       if (this.#signal === undefined && !this.#isCutOff) await this.#reportUnsavedFiles();
       return end;
     } catch (error) {
@@ -242,13 +243,7 @@ export class ContainerProgram {
       await this.#engine.call("POST", path);
     } catch (error) {
       if (error instanceof EngineRefusal) return; // The container has already exited.
-      for (const pid of this.#processes()) {
-        try {
-          process.kill(pid, signal);
-        } catch {
-          // ESRCH: the process has already exited.
-        }
-      }
+      for (const pid of this.#processes()) signalProcess(pid, signal);
     }
   }
 

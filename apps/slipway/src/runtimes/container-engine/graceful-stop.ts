@@ -10,10 +10,11 @@
  * container.
  */
 
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { findOwnedProcesses } from "../../processes/orphans.ts";
+import { readProcFile, signalProcess } from "../../processes/process-table.ts";
 
 const POLL_MS = 20;
 /** Matches init programs that forward signals to the whole process group. */
@@ -25,7 +26,7 @@ const SIGNALS_GROUP = /^[^\0]*(dumb-init[^\0/]*\0(?!-c\0|--single-child\0)|tini[
  */
 export async function stopGracefully(home: string, signal: number, graceMs: number): Promise<boolean> {
   const init = findOwnedProcesses(home).find(isInit);
-  if (init === undefined || !send(init, "SIGSTOP")) return false;
+  if (init === undefined || !signalProcess(init, "SIGSTOP")) return false;
   try {
     // The kernel lists children in the order in which they were forked or adopted.
     const [main, ...daemons] = childPids(init);
@@ -45,12 +46,12 @@ export async function stopGracefully(home: string, signal: number, graceMs: numb
         const mayHaveSignal = forwarded.has(pid) && forwarded.get(pid) !== activityStamp(pid);
         if (mayHaveSignal && performance.now() < halfTime) continue;
         signalled.add(pid);
-        send(pid, signal);
+        signalProcess(pid, signal);
       }
     }
     return true;
   } finally {
-    send(init, "SIGCONT");
+    signalProcess(init, "SIGCONT");
   }
 }
 
@@ -66,7 +67,7 @@ async function liveChildren(init: number): Promise<number[]> {
 /** Returns the descendants to which an ancestor may forward the signal. */
 function forwardingTargets(pid: number, signal: number, isInGroup = false): readonly number[] {
   const hasHandler = ((BigInt(`0x0${readField(pid, "SigCgt")}`) >> BigInt(signal - 1)) & 1n) === 1n;
-  const signalsGroup = isInGroup || SIGNALS_GROUP.test(read(`/proc/${pid}/cmdline`));
+  const signalsGroup = isInGroup || SIGNALS_GROUP.test(readProcFile(pid, "cmdline"));
   return childPids(pid).flatMap((child) => [
     ...(hasHandler || signalsGroup ? [child] : []),
     ...forwardingTargets(child, signal, signalsGroup),
@@ -104,7 +105,7 @@ function isAlive(pid: number): boolean {
 function childPids(pid: number): readonly number[] {
   try {
     return readdirSync(`/proc/${pid}/task`)
-      .flatMap((thread) => read(`/proc/${pid}/task/${thread}/children`).match(/\d+/g) ?? [])
+      .flatMap((thread) => readProcFile(pid, `task/${thread}/children`).match(/\d+/g) ?? [])
       .map(Number);
   } catch {
     return []; // The process has exited.
@@ -112,21 +113,5 @@ function childPids(pid: number): readonly number[] {
 }
 
 function readField(pid: number, name: string): string {
-  return new RegExp(`^${name}:\\t(.*)$`, "m").exec(read(`/proc/${pid}/status`))?.[1] ?? "";
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return ""; // The process has exited.
-  }
-}
-
-function send(pid: number, signal: number | NodeJS.Signals): boolean {
-  try {
-    return process.kill(pid, signal);
-  } catch {
-    return false; // The process has exited, or belongs to another user.
-  }
+  return new RegExp(`^${name}:\\t(.*)$`, "m").exec(readProcFile(pid, "status"))?.[1] ?? "";
 }

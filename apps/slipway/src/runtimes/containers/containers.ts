@@ -13,7 +13,7 @@ import type { Images } from "../../model/interfaces/images.ts";
 import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
 import { OWNER_VARIABLE } from "../../processes/orphans.ts";
-import { ContainerEngine, EngineGone, isNotFound } from "../container-engine/container-engine.ts";
+import { ContainerEngine, EngineGone, ignoreMissing } from "../container-engine/container-engine.ts";
 import type { ContainerRun } from "../container-engine/container-run.ts";
 import { UNSAVED_LIST_FILE, listUnsavedFiles } from "../container-engine/unsaved-files.ts";
 import { EnvironmentFiles } from "../files/environment-files.ts";
@@ -313,7 +313,7 @@ export class Containers {
     type Network = { readonly IPAM: { readonly Config: readonly Range[] | null } };
     const found = await this.#engine
       .call<Network>("GET", `/networks/${encodeURIComponent(network)}`)
-      .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
+      .catch(ignoreMissing);
     const { Subnet = "", Gateway } = found?.IPAM.Config?.find((range) => range.Subnet?.includes(".")) ?? {};
     // Docker reports no gateway until the daemon's first restart. In that case, the gateway is the first address of the
     // subnet.

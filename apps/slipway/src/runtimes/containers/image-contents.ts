@@ -11,7 +11,11 @@ import { promisify } from "node:util";
 import type { AccountFiles } from "../../model/image-user.ts";
 import { readTarContent, tarEntries } from "../../storage/tar-entries.ts";
 import { tarPadding } from "../../storage/tar-header.ts";
-import { isNotFound, PODMAN_API_PREFIX, type ContainerEngine } from "../container-engine/container-engine.ts";
+import {
+  type ContainerEngine,
+  ignoreMissing,
+  PODMAN_API_PREFIX,
+} from "../container-engine/container-engine.ts";
 import { isRealFolder } from "./volume-layout.ts";
 
 const ACCOUNT_BYTES_MAX = 1024 * 1024;
@@ -156,11 +160,8 @@ export class ImageContents implements AsyncDisposable {
 
   async #archive(method: string, path: string) {
     const id = await (this.#container ??= this.#create());
-    try {
-      return await this.#engine.open(method, `/containers/${id}/archive?path=${encodeURIComponent(path)}`);
-    } catch (error) {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    }
+    return this.#engine
+      .open(method, `/containers/${id}/archive?path=${encodeURIComponent(path)}`)
+      .catch(ignoreMissing);
   }
 }

@@ -6,10 +6,11 @@ import { tryParseJson } from "../../images/manifests.ts";
 import { isLocalRegistry, storedImageName } from "../../model/image-name.ts";
 import type { Images, ImagePull } from "../../model/interfaces/images.ts";
 import {
+  type ContainerEngine,
   EngineRefusal,
+  ignoreMissing,
   isNotFound,
   PODMAN_API_PREFIX,
-  type ContainerEngine,
 } from "../container-engine/container-engine.ts";
 import { readIfExists, replaceFile } from "../files/version-folder.ts";
 
@@ -57,7 +58,7 @@ const PULL_SILENCE_MS = 600_000;
 const REFUSED = /unauthorized|authentication required|denied|invalid username|no basic auth/i;
 const UNKNOWN = /manifest unknown|name unknown|not found|no matching manifest|no image found/i;
 const NO_TLS = /HTTP response to HTTPS client/;
-const NO_ROOM = /no space left on device/;
+const DISK_FULL = /no space left on device/;
 const STATUS_CONFLICT = 409;
 
 /** An image's runtime configuration. */
@@ -180,12 +181,7 @@ export class PulledImages {
   }
 
   async #find(reference: string): Promise<PulledImage | undefined> {
-    try {
-      return await this.#engine.call<PulledImage>("GET", `/images/${reference}/json`);
-    } catch (error) {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    }
+    return this.#engine.call<PulledImage>("GET", `/images/${reference}/json`).catch(ignoreMissing);
   }
 }
 
@@ -208,7 +204,7 @@ function pullFailure(reference: string, message: string): Error {
     .trim();
   const fail = (advice: string, code = "image_pull_failed"): Error =>
     new TerminalError(`${reference} cannot be pulled: ${advice} (${reason}).`, { code, status: 422 });
-  if (NO_ROOM.test(message)) return fail("the container engine's disk is full", "disk_full");
+  if (DISK_FULL.test(message)) return fail("the container engine's disk is full", "disk_full");
   if (NO_TLS.test(message))
     return fail(
       "the registry does not use TLS, so it must be configured as insecure in the container engine",

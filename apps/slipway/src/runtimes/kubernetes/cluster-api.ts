@@ -31,17 +31,9 @@ export class ApiError extends Error {
   readonly retryAfterMs: number | undefined;
 
   constructor(status: number, message: string, retryAfterMs?: number) {
-    super(
-      message
-        .replaceAll(/\s+/g, " ")
-        .slice(0, MESSAGE_LETTERS)
-        .replace(/[. ]+$/, ""),
-    );
+    super(shorten(message, MESSAGE_LETTERS));
     this.status = status;
-    this.details = message
-      .replaceAll(/\s+/g, " ")
-      .slice(0, DETAILS_LETTERS)
-      .replace(/[. ]+$/, "");
+    this.details = shorten(message, DETAILS_LETTERS);
     this.retryAfterMs = retryAfterMs;
   }
 }
@@ -268,4 +260,14 @@ export async function* responseLines(
       buffered.push(chunk.subarray(from));
   }
   if (buffered.length > 0) yield Buffer.concat(buffered);
+}
+
+export function ignoreNotFound(error: unknown): undefined {
+  if (hasStatus(error, 404)) return undefined;
+  throw error;
+}
+
+function shorten(message: string, letters: number): string {
+  const line = message.replaceAll(/\s+/g, " ");
+  return line.slice(0, letters).replace(/[. ]+$/, "");
 }

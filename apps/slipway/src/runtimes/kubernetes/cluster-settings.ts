@@ -3,6 +3,7 @@
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 
+import { isJsonObject } from "../../model/as-record.ts";
 import { closestName } from "../../model/closest-name.ts";
 import type { ResourceRequests } from "../../model/interfaces/region.ts";
 
@@ -40,7 +41,7 @@ const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
  * token.
  */
 export function readClusters(value: unknown, from: string): readonly ClusterSettings[] {
-  if (!isObject(value)) throw new Error(`must be an object keyed by region name, such as ${EXAMPLE}`);
+  if (!isJsonObject(value)) throw new Error(`must be an object keyed by region name, such as ${EXAMPLE}`);
   return Object.entries(value).map(([name, input]) => {
     const fault = (reason: string): Error =>
       new Error(`has an invalid region ${JSON.stringify(name)}: ${reason}`);
@@ -48,7 +49,7 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
       throw fault(
         'the name must consist of lowercase letters, digits and hyphens, such as "eu-1", and cannot be "build"',
       );
-    if (!isObject(input)) throw fault(`the region must be an object, as in ${EXAMPLE}`);
+    if (!isJsonObject(input)) throw fault(`the region must be an object, as in ${EXAMPLE}`);
     const other = Object.keys(input).find((key) => !KEYS.includes(key));
     if (other !== undefined) {
       const known = closestName(other, KEYS) ?? KEYS.join(", ");
@@ -90,13 +91,9 @@ export function clustersText(clusters: readonly ClusterSettings[]): string {
 
 function isRequests(value: unknown): value is ResourceRequests {
   return (
-    isObject(value) &&
+    isJsonObject(value) &&
     Object.entries(value).every(
       ([name, text]) => typeof text === "string" && QUANTITIES.get(name)?.test(text) === true,
     )
   );
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -8,7 +8,7 @@ import { shellQuote } from "@holdfast/ui/text";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import { patchReferences, type ObjectReference } from "../../model/patch/references.ts";
-import { hasStatus } from "./cluster-api.ts";
+import { ignoreNotFound } from "./cluster-api.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 import { getAnnotation, ANNOTATIONS, type ClusterObject } from "./resource-kinds.ts";
 
@@ -55,7 +55,7 @@ export async function checkGrants(
     }
     const object = await namespace.api
       .call<ClusterObject>(namespace.pathOf(kind, name), { ...(signal && { signal }) })
-      .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
+      .catch(ignoreNotFound);
     if (object === undefined && isOptional === true) {
       absent.push({ kind, name });
       continue;

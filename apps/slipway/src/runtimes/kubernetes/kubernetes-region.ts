@@ -54,7 +54,7 @@ import { WaitTimer, commandWaitReason, instancesWaitReason, type WaitReason } fr
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
 
 /** A region's own settings, plus the settings and services that it gets from Slipway. */
-interface RegionSettings extends Omit<ClusterSettings, "name"> {
+export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
   /** See `Site`. */
   readonly identity: string;
   readonly images: Images;
@@ -65,6 +65,8 @@ interface RegionSettings extends Omit<ClusterSettings, "name"> {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly healthTimeoutMs: number;
   readonly onWarning: (message: string) => void;
+  /** The other Kubernetes regions. A worker waits until the previous version's workers have exited in all of them. */
+  readonly peers?: () => readonly KubernetesRegion[];
 }
 
 const ROLLOUT_S = 600;
@@ -78,11 +80,6 @@ const DISPENSABLE_MS = 10_000;
 const LAST_LINES_MS = 5_000;
 /** The maximum number of pods per program that `list` reports before they exist. `minReplicas` itself has no limit. */
 const MISSING_PODS_MAX = 100;
-
-export interface KubernetesRegionOptions extends RegionSettings {
-  /** The other Kubernetes regions. A worker waits until the previous version's workers have exited in all of them. */
-  readonly peers?: () => readonly KubernetesRegion[];
-}
 
 /** A region backed by a cluster namespace. Each program is a Kubernetes Deployment, and each instance is a pod. */
 export class KubernetesRegion implements Region {
@@ -484,13 +481,13 @@ export class KubernetesRegion implements Region {
     if (role === "web" || role === "run" || spec.files === undefined) return false;
     if (this.#namespace.get(role === "worker" ? "Deployment" : "Job", name) !== undefined) return false;
     const going = [spec.deployment, ...(role === "release" ? (this.#desired?.releasing ?? []) : [])];
-    const isInTheWay = (pod: ClusterObject): boolean =>
+    const isBlocking = (pod: ClusterObject): boolean =>
       getLabel(pod, "role") === role &&
       !hasPodEnded(pod) &&
       getAnnotation(pod, "environment") === spec.files &&
       !going.includes(getLabel(pod, "deployment"));
     const peers = role === "worker" ? (this.#options.peers?.() ?? []) : [];
-    return [this, ...peers].some((region) => region.#namespace.all("Pod").some(isInTheWay));
+    return [this, ...peers].some((region) => region.#namespace.all("Pod").some(isBlocking));
   }
 
   #failure(

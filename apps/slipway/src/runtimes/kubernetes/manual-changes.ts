@@ -1,14 +1,9 @@
 /** Describes manual changes to Slipway's objects. The messages name fields but never include their values. */
 
+import { isJsonObject } from "../../model/as-record.ts";
 import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import type { DesiredObject } from "./desired-objects.ts";
-import {
-  getAnnotation,
-  FIELD_MANAGER,
-  isJsonObject,
-  type ClusterObject,
-  type JsonObject,
-} from "./resource-kinds.ts";
+import { type ClusterObject, FIELD_MANAGER, getAnnotation, type JsonObject } from "./resource-kinds.ts";
 
 const FIELDS_SHOWN = 4;
 /** Field managers whose changes are not manual: Slipway and the Kubernetes controllers, including the autoscaler. */

@@ -2,8 +2,9 @@
 
 import { isDeepStrictEqual } from "node:util";
 
+import { isJsonObject } from "../../model/as-record.ts";
 import { getObject } from "../../model/patch/cluster-patch.ts";
-import { isJsonObject, type JsonObject } from "./resource-kinds.ts";
+import type { JsonObject } from "./resource-kinds.ts";
 
 export type PatchMerger = (base: unknown, patch: unknown, field?: string) => unknown;
 

@@ -14,7 +14,7 @@ import {
 import { probePorts } from "../../model/patch/port-candidates.ts";
 import { patchReferences, type ObjectReference } from "../../model/patch/references.ts";
 import type { PatchFindings } from "../../model/patch/translate.ts";
-import { hasStatus } from "./cluster-api.ts";
+import { ignoreNotFound } from "./cluster-api.ts";
 import { appPort } from "./desired-objects.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 
@@ -36,9 +36,7 @@ export async function overrideFindings(
 ): Promise<PatchFindings> {
   const { patch = [] } = web.cluster ?? {};
   const read = ({ kind, name }: ObjectReference): Promise<unknown> =>
-    namespace.api
-      .call(namespace.pathOf(kind, name), { signal })
-      .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
+    namespace.api.call(namespace.pathOf(kind, name), { signal }).catch(ignoreNotFound);
   const [problems, warnings]: [string[], string[]] = [[], []];
   const servers = appContainers(selectPatches(patch, "Deployment", "web"));
   const portless = patch.filter(({ omitsPort }) => omitsPort).map(({ metadata }) => metadata?.name);

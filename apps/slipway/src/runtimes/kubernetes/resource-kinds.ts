@@ -2,11 +2,7 @@
 
 import { APP_CONTAINER, type JsonObject } from "../../model/patch/cluster-patch.ts";
 
-export {
-  APP_CONTAINER as CONTAINER,
-  isJsonObject,
-  type JsonObject,
-} from "../../model/patch/cluster-patch.ts";
+export { APP_CONTAINER as CONTAINER, type JsonObject } from "../../model/patch/cluster-patch.ts";
 
 /** The API version and resource name of each kind, as used in URL paths. Objects are applied in this order. */
 export const RESOURCE_KINDS = {

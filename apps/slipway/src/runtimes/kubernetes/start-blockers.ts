@@ -20,7 +20,7 @@ const PULLING = new Set(["ErrImagePull", "ImagePullBackOff", "InvalidImageName",
 const NEVER_PULLED =
   /not ?found|manifest unknown|no match for platform|HTTP response to HTTPS|couldn't parse image/i;
 const DENIED = /denied|authoriz|no basic auth/i;
-const PASSING = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
+const TRANSIENT = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
 const ON_ITS_WAY = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
 
 /** The reason a program is not running. */
@@ -107,7 +107,7 @@ function pullBlocker(container: string, reason: string, message: string): StartB
   const [isDenied, isMissing, isPassing] = [
     DENIED.test(message),
     NEVER_PULLED.test(message),
-    PASSING.test(message),
+    TRANSIENT.test(message),
   ];
   const isLocal = /"(localhost|127\.[\d.]+|\[::1\])[:/]/.test(message);
   const hint =

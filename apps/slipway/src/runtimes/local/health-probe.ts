@@ -18,7 +18,7 @@ const STATUS_NOT_FOUND = 404;
 const STATUS_UNSUPPORTED_TYPE = 415;
 const STATUS_SERVER_ERROR = 500;
 /** The statuses with which Django, Rails and others reject an unknown host name. */
-const HOST_REFUSALS = [400, 403, 421];
+const HOST_REJECTIONS = [400, 403, 421];
 /** The statuses with which a gRPC-only server responds to a GET. They do not indicate its health. */
 const GRPC_ONLY_STATUSES = [405, STATUS_UNSUPPORTED_TYPE];
 /** A server that listens on "localhost" may have bound either address. */
@@ -72,7 +72,7 @@ export async function probeHealth(
     if (typeof status === "number") {
       result = {
         kind: "unhealthy",
-        reason: `its health check${path === undefined ? "" : ` ${path}`} returned ${status}${HOST_REFUSALS.includes(status) ? `. If the application validates host names, it must allow ${hostHeader}` : ""}`,
+        reason: `its health check${path === undefined ? "" : ` ${path}`} returned ${status}${HOST_REJECTIONS.includes(status) ? `. If the application validates host names, it must allow ${hostHeader}` : ""}`,
       };
     } else if (status !== "ECONNREFUSED" && host === hosts[0]) {
       result = {

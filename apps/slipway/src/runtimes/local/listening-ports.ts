@@ -1,8 +1,9 @@
 /** Finds the TCP ports that a program listens on. Finds none on Windows, or in a container on macOS. */
 
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 
 import { findOwnedProcesses } from "../../processes/orphans.ts";
+import { listPids, processGroup, readProcFile } from "../../processes/process-table.ts";
 import { portsWithLsof } from "../../processes/process-tools.ts";
 
 const LISTENING = "0A";
@@ -12,7 +13,7 @@ const HEX = 16;
 export async function portsOfGroup(leader: number): Promise<readonly number[]> {
   if (process.platform === "darwin") return portsWithLsof(leader);
   if (process.platform !== "linux") return [];
-  return listeningPorts(listProcesses(leader));
+  return listeningPorts(listPids().filter((pid) => processGroup(pid) === leader));
 }
 
 /** Returns the ports that an instance's container listens on, as seen from inside the container. */
@@ -28,23 +29,14 @@ function isInContainer(pid: string): boolean {
 
 function listeningPorts(pids: readonly string[]): readonly number[] {
   const sockets = new Set(pids.flatMap(listSockets));
-  const network = `/proc/${pids[0] ?? "self"}/net`;
-  const ports = [`${network}/tcp`, `${network}/tcp6`].flatMap((table) =>
-    readLines(table)
+  const ports = ["net/tcp", "net/tcp6"].flatMap((table) =>
+    readProcFile(pids[0] ?? "self", table)
+      .split("\n")
       .map((line) => line.trim().split(/\s+/))
       .filter((fields) => fields[3] === LISTENING && sockets.has(`socket:[${fields[9]}]`))
       .map((fields) => Number.parseInt(fields[1]?.split(":")[1] ?? "", HEX)),
   );
   return [...new Set(ports)].toSorted((one, other) => one - other);
-}
-
-function listProcesses(leader: number): readonly string[] {
-  return readdirSync("/proc").filter((pid) => {
-    if (!/^\d+$/.test(pid)) return false;
-    // The format is "PID (NAME) STATE PARENT GROUP …", where the name may contain any character.
-    const [stat = ""] = readLines(`/proc/${pid}/stat`);
-    return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2] === String(leader);
-  });
 }
 
 function listSockets(pid: string): readonly string[] {
@@ -60,13 +52,5 @@ function readLink(path: string): string {
     return readlinkSync(path);
   } catch {
     return ""; // The file was closed in the meantime.
-  }
-}
-
-function readLines(path: string): readonly string[] {
-  try {
-    return readFileSync(path, "latin1").split("\n");
-  } catch {
-    return []; // The process has exited, or IPv6 is disabled.
   }
 }

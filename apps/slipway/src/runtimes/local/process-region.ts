@@ -313,11 +313,11 @@ export class ProcessRegion implements Region {
     // Wait until every region has applied the same desired state, so that `departures` also includes the programs that are
     // stopping in other regions.
     await folders.whenSorted;
-    const isInTheWay = (each: ProgramRef): boolean =>
+    const isBlocking = (each: ProgramRef): boolean =>
       each.deployment === deployment
         ? each.name === name
         : files !== undefined && folders.filesOf(each.deployment) === files;
-    await Promise.allSettled(departures.of(isInTheWay));
+    await Promise.allSettled(departures.of(isBlocking));
   }
 
   /** Stops the obsolete programs that the previous Slipway process left running. Called with the first desired state. */

@@ -85,9 +85,9 @@ export async function enterFolder(
   const own = { ...variables, REGION: region, DEPLOYMENT: deployment };
   if (spec.image !== undefined) {
     const graceMs = spec.graceMs ?? options.graceMs;
-    const wish = { ...program, spec, home, data, graceMs, variables: { PYTHONUNBUFFERED: "1", ...own } };
+    const request = { ...program, spec, home, data, graceMs, variables: { PYTHONUNBUFFERED: "1", ...own } };
     const { run, port } = await requireEngine(options).define({
-      ...wish,
+      ...request,
       engineWaitMs: options.healthTimeoutMs,
       withoutBackup: (move) => folders.whileInPlace(spec.files ?? deployment, move),
     });

@@ -18,8 +18,8 @@ export class StoppingPrograms {
     end.catch(() => undefined); // Callers that await it receive the error.
   }
 
-  /** Returns the exit promises of the programs that match `isMeant`. */
-  of(isMeant: (departure: ProgramRef) => boolean): readonly Promise<void>[] {
-    return [...this.#ends].filter(([, departure]) => isMeant(departure)).map(([end]) => end);
+  /** Returns the exit promises of the programs that match `matches`. */
+  of(matches: (departure: ProgramRef) => boolean): readonly Promise<void>[] {
+    return [...this.#ends].filter(([, departure]) => matches(departure)).map(([end]) => end);
   }
 }

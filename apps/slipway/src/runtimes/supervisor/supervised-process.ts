@@ -50,7 +50,7 @@ export class SupervisedProcess {
   /** Resolves when the program has started, or when it is certain that it never will. */
   readonly #started: Promise<void>;
   #running: (SupervisorReport & { readonly kind: "running" }) | undefined = undefined;
-  #hasLetGo = false;
+  #isDetached = false;
 
   private constructor(folder: string, holder: Socket, onIdle: (supervised: SupervisedProcess) => void) {
     this.#holder = holder;
@@ -70,7 +70,8 @@ export class SupervisedProcess {
       });
       holder.once("close", () => {
         // If the program has already exited, the directory may now belong to its successor.
-        if (!hasExited) resolve(this.#hasLetGo ? undefined : (readExit(folder) ?? this.#killOrphan(folder)));
+        if (!hasExited)
+          resolve(this.#isDetached ? undefined : (readExit(folder) ?? this.#killOrphan(folder)));
         begin();
       });
     });
@@ -154,7 +155,7 @@ export class SupervisedProcess {
 
   /** Detaches from the program, leaving it for the next process to take over. */
   detach(): void {
-    this.#hasLetGo = true;
+    this.#isDetached = true;
     this.#holder.destroy();
   }
 

@@ -30,7 +30,7 @@ import type {
 export const SUPERVISOR_PATH = import.meta.filename;
 
 /** How long connected Slipway processes have to read the last message, in milliseconds. */
-const FAREWELL_MS = 5_000;
+const EXIT_DELAY_MS = 5_000;
 /** The delay before a restart, in milliseconds. It doubles after each run that is shorter than the maximum delay. */
 const BACKOFF_MS = 200;
 const BACKOFF_MS_MAX = 10_000;
@@ -98,7 +98,6 @@ async function supervise(run: ProgramRun): Promise<void> {
   shutDown();
 }
 
-/** Runs the program once. */
 async function runOnce(run: ProgramRun, revivals: UnattendedRestarts | undefined): Promise<ProgramExit> {
   const { note, exitFile } = run;
   const log = new RotatingLog(run.log);
@@ -140,5 +139,5 @@ function broadcast(message: SupervisorReport): void {
 
 function shutDown(): void {
   lifeline?.close();
-  setTimeout(() => process.exit(), FAREWELL_MS).unref();
+  setTimeout(() => process.exit(), EXIT_DELAY_MS).unref();
 }

@@ -1,5 +1,5 @@
 import { errorReason } from "../../../model/error-reason.ts";
-import { hasStatus } from "../cluster-api.ts";
+import { ignoreNotFound } from "../cluster-api.ts";
 import type { Informer } from "../informer.ts";
 import type { NamespaceCache } from "../namespace-cache.ts";
 import { FIELD_MANAGER, getLabel, LABELS, type ClusterObject } from "../resource-kinds.ts";
@@ -89,9 +89,7 @@ export class RoutesPublisher {
     const namespace = this.#namespace;
     const name = this.#name;
     const path = namespace.pathOf("ConfigMap", name);
-    const existing = await namespace.api
-      .call<ClusterObject>(path)
-      .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
+    const existing = await namespace.api.call<ClusterObject>(path).catch(ignoreNotFound);
     this.#confirmed = undefined;
     if (existing !== undefined && getLabel(existing, "owner") !== this.#owner)
       throw new Error(
