@@ -108,5 +108,6 @@ export type Behavior = keyof typeof BEHAVIORS;
 
 /** Old records are applied by the rules of their edition, because later records in their log depend on the old result. */
 export function hasBehavior({ edition = 1 }: { readonly edition?: number }, name: Behavior): boolean {
-  return edition >= BEHAVIORS[name];
+  // The first comparison keeps the lookup by name off the hot path.
+  return edition === STATE_MACHINE_EDITION || edition >= BEHAVIORS[name];
 }
