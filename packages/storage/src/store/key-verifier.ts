@@ -10,10 +10,11 @@ import type { StoreTable } from "./checkpoint-store.ts";
 import { readBlob } from "./invocation-rows.ts";
 import { rowChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
-import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { readStoredKey } from "./stored-key.ts";
 
 type KeyedTable = Exclude<StoreTable, "journal">;
 type Row = Readonly<Record<string, unknown>>;
+type Queries = Readonly<Record<"before" | "from" | "after", StatementSync>>;
 /** Two adjacent keys. An undefined key is the start or the end of the table. */
 type Gap = { readonly low: string | undefined; readonly high: string | undefined };
 
@@ -25,6 +26,7 @@ const SLICE_MS = 1;
 export class KeyVerifier {
   readonly #statement: (sql: string) => StatementSync;
   readonly #path: string;
+  readonly #queries: Partial<Record<KeyedTable, Queries>> = {};
   readonly #gaps = new Map<KeyedTable, readonly Gap[]>();
 
   constructor(statement: (sql: string) => StatementSync, path: string) {
@@ -37,8 +39,8 @@ export class KeyVerifier {
     const gaps = this.#gaps.get(table) ?? [];
     for (const { low, high } of gaps)
       if ((low === undefined || low < key) && (high === undefined || key < high)) return;
-    const [low, high] = (["<", ">="] as const).map((operator) => {
-      const row = this.#statement(selectFrom(table, operator)).get(key);
+    const [low, high] = (["before", "from"] as const).map((side) => {
+      const row = this.#queriesOf(table)[side].get(key);
       return row && this.#verifiedKey(table, row);
     });
     this.#gaps.set(table, [{ low, high }, ...gaps.slice(0, GAPS_MAX - 1)]);
@@ -54,13 +56,21 @@ export class KeyVerifier {
     this.verifyGap(table, `${after}\0`);
     const keys: string[] = [];
     const deadline = performance.now() + SLICE_MS;
-    for (const row of this.#statement(selectFrom(table, ">")).iterate(after))
+    for (const row of this.#queriesOf(table).after.iterate(after))
       if (keys.push(this.#verifiedKey(table, row)) >= limit || performance.now() >= deadline) break;
     return keys;
   }
 
+  #queriesOf(table: KeyedTable): Queries {
+    return (this.#queries[table] ??= {
+      before: this.#statement(selectFrom(table, "<")),
+      from: this.#statement(selectFrom(table, ">=")),
+      after: this.#statement(selectFrom(table, ">")),
+    });
+  }
+
   #verifiedKey(table: KeyedTable, row: Row): string {
-    const key = readStoredKey(row);
+    const key = typeof row["key_bytes"] === "string" ? row["key_bytes"] : readStoredKey(row);
     if (table === "invocations") {
       if (row["is_intact"] === 1) return key;
       throw storeCorruptError(this.#path, { table, key }, "it does not match its index entry");
@@ -76,6 +86,8 @@ function selectFrom(table: KeyedTable, operator: "<" | ">" | ">="): string {
     table === "invocations"
       ? ["id", "id IS (SELECT id FROM main.invocations WHERE number = entry.number) AS is_intact"]
       : ["key", "value, checksum"];
-  return `SELECT ${selectKeySql(column)}, ${evidence} FROM main.${table} AS entry
+  // Allocating a buffer costs more than the rest of the check, so only keys with a NUL character are read as bytes.
+  const bytes = `CAST(${column} AS BLOB)`;
+  return `SELECT iif(instr(${bytes}, x'00'), ${bytes}, ${column}) AS key_bytes, ${evidence} FROM main.${table} AS entry
     WHERE ${column} ${operator} ? ORDER BY ${column} ${operator === "<" ? "DESC" : "ASC"}`;
 }

@@ -15,10 +15,10 @@ export type FilteredTable = Extract<StoreTable, "invocations" | "objects">;
 
 export const FILTERED_TABLES: readonly FilteredTable[] = ["invocations", "objects"];
 
-/** The number of keys per slice. Reading a slice takes about a millisecond. */
+/** The maximum number of keys per slice. `readKeys` also limits its time. */
 const SLICE_KEYS = 1_000;
 /**
- * The pause between slices, in milliseconds. With a million keys, the filter is complete in about a minute, without
+ * The pause between slices, in milliseconds. With a million keys, the filter is complete in a few minutes at most, without
  * noticeably delaying callers.
  */
 const PAUSE_MS = 10;
