@@ -5,7 +5,7 @@ export type CancelEventOrigin = readonly [partition: number, sequence: number];
 
 /**
  * A vector clock of the `cancelOn` events that are known to have been sent, even if they have not arrived. The coordinator's
- * entry is a position. Any other partition's entry is the sequence of an `CancelEventOrigin`.
+ * entry is a position. Any other partition's entry is the sequence of a `CancelEventOrigin`.
  */
 export type CancelClock = Readonly<Record<number, number>>;
 

@@ -191,10 +191,6 @@ export type ActionRecord = ActionRecords[keyof ActionRecords];
 
 export const ACTION_KINDS = Object.keys(ACTION_RECORDS) as ReadonlyArray<ActionRecord["kind"]>;
 
-export function isActionRecord(body: RecordBody): body is ActionRecord {
-  return Object.hasOwn(ACTION_RECORDS, body.kind);
-}
-
 /** Returns the fields of an action record, in storage order. */
 export function actionRecordFields(
   record: ActionRecord,

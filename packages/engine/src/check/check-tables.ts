@@ -4,7 +4,7 @@
  * corrupt files.
  */
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
-import { isDeliveryTask } from "../rules/core/deferred-tasks.ts";
+import { pendingDeliveries } from "../rules/core/deferred-tasks.ts";
 import { isSliceTimer } from "../rules/core/work-budget.ts";
 import { isInBacklog } from "../rules/dispatch/backlog.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
@@ -107,9 +107,7 @@ export function checkTables(tables: Tables): TableReport {
     report(id, backlog.add(row));
     report(id, checkEnding(tables, row));
     if (!isInBacklog(row)) report(id, checkProgress(tables, row));
-    const settled = new Set(
-      tables.tasks.of(id).flatMap(({ task }) => (isDeliveryTask(task) ? [task.number] : [])),
-    );
+    const settled = pendingDeliveries(tables.tasks, id);
     for (const [completionId, operation] of row.open)
       if (!settled.has(completionId)) report(id, checkOperation(tables, row, operation));
   }

@@ -19,7 +19,7 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 const REFERENCED_BYTES_MIN = 32 * 1024;
 /** Size of the blocks for `takeShared`, and the largest result that is placed in one. */
 const BLOCK_BYTES = 64 * 1024;
-const PIECE_BYTES_MAX = BLOCK_BYTES / 8;
+const SHARED_BYTES_MAX = BLOCK_BYTES / 8;
 /**
  * Longer strings go through `TextDecoder`, because a string built by concatenation takes 32 bytes per character.
  */
@@ -155,6 +155,10 @@ export class BinaryWriter {
     else this.bytes(scratch.subarray(0, utf8Encoder.encodeInto(value, scratch).written));
   }
 
+  json(value: unknown): void {
+    this.string(JSON.stringify(value));
+  }
+
   optionalString(value: string | undefined): void {
     this.bool(value !== undefined);
     if (value !== undefined) this.string(value);
@@ -191,7 +195,7 @@ export class BinaryWriter {
    */
   takeShared(): Uint8Array {
     const length = this.#length;
-    if (length > PIECE_BYTES_MAX) return this.take();
+    if (length > SHARED_BYTES_MAX) return this.take();
     if (this.#blockUsed + length > this.#block.length) {
       this.#block = new Uint8Array(BLOCK_BYTES);
       this.#blockUsed = 0;

@@ -13,15 +13,7 @@ import type {
 } from "../event-rows.ts";
 import type { EmitEventRecord } from "../log-record.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
-import { readArray, rowCodec, type RowCodec } from "./row-version.ts";
-
-export function jsonCodec<Row>(what: string): RowCodec<Row> {
-  return rowCodec(
-    what,
-    (writer, row) => writer.string(JSON.stringify(row)),
-    (reader) => reader.json() as Row,
-  );
-}
+import { jsonCodec, readArray, rowCodec, type RowCodec } from "./row-version.ts";
 
 /** Precedes the status of an event without an origin. Real origins are numbered from 1. */
 const NO_ORIGIN = [0, 0] as const;
@@ -32,7 +24,7 @@ export const EVENT_CODEC: RowCodec<RetainedEventRow> = rowCodec<RetainedEventRow
     writeEvent(writer, { position, id, value });
     const hasStatus = Object.keys(status).length > 0;
     for (const part of origin ?? (hasStatus ? NO_ORIGIN : [])) writer.uint(part);
-    if (hasStatus) writer.string(JSON.stringify(status));
+    if (hasStatus) writer.json(status);
   },
   (reader) => {
     const row = readEvent(reader);
@@ -49,7 +41,7 @@ export const PENDING_EVENT_CODEC: RowCodec<PendingEventRow> = rowCodec(
   "A pending event",
   (writer, row) => {
     writeNamedEvent(writer, row);
-    writer.string(JSON.stringify(row.starts));
+    writer.json(row.starts);
   },
   (reader) => ({ ...readNamedEvent(reader), starts: reader.json() as SubscriberStart[] }),
 );
@@ -57,7 +49,7 @@ export const PENDING_EVENT_CODEC: RowCodec<PendingEventRow> = rowCodec(
 export const BATCH_CODEC: RowCodec<EventBatchRow> = rowCodec(
   "A batch",
   (writer, { events, ...rest }) => {
-    writer.string(JSON.stringify(rest));
+    writer.json(rest);
     writer.uint(events.length);
     for (const event of events) writeNamedEvent(writer, event);
   },
@@ -73,7 +65,7 @@ export function writeEmitEvent(writer: BinaryWriter, { event, recipients }: Emit
   writer.optionalString(event.scope);
   writer.optionalString(event.id);
   writer.bytes(event.value);
-  writer.string(JSON.stringify(recipients));
+  writer.json(recipients);
 }
 
 export function readEmitEvent(reader: BinaryReader): EmitEventRecord {

@@ -27,7 +27,7 @@ import { INVOCATION_EVENTS_MAX } from "../settings.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { joinParts, toByteParts, partsLength, type ByteParts } from "./byte-parts.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkRowVersion } from "./row-version.ts";
+import { checkRowVersion, readArray } from "./row-version.ts";
 import {
   readFlowControl,
   readSource,
@@ -198,8 +198,8 @@ function writeAfterOperations(row: Invocation): void {
   writeFlowControl(writer, row.target);
   writer.bool(row.hasSlot);
   if (version >= 5) writeBreaks(row.breaks);
-  if (version >= 6) writer.string(JSON.stringify(row.inherited ?? null));
-  if (version >= 7) writer.string(JSON.stringify(row.extras));
+  if (version >= 6) writer.json(row.inherited ?? null);
+  if (version >= 7) writer.json(row.extras);
 }
 
 /** Writes each timestamp as a delta from the previous one, which takes two or three bytes. */
@@ -216,7 +216,7 @@ function writeBreaks(breaks: Invocation["breaks"]): void {
 
 function readBreaks(reader: BinaryReader): IdlePeriod[] {
   let last = 0;
-  return readList(reader, (r) => {
+  return readArray(reader, (r) => {
     const why = readEnum(r, BREAK_KINDS);
     const from = last + r.uint();
     const length = r.uint();
@@ -271,17 +271,7 @@ function writeNumbers(numbers: readonly number[]): void {
 }
 
 function readNumbers(reader: BinaryReader): number[] {
-  const count = reader.uint();
-  const numbers: number[] = [];
-  for (let i = 0; i < count; i++) numbers.push(reader.uint());
-  return numbers;
-}
-
-function readList<T>(reader: BinaryReader, readOne: (reader: BinaryReader) => T): T[] {
-  const count = reader.uint();
-  const list: T[] = [];
-  for (let i = 0; i < count; i++) list.push(readOne(reader));
-  return list;
+  return readArray(reader, (r) => r.uint());
 }
 
 export function decodeInvocation(value: Uint8Array): Invocation {
@@ -312,11 +302,11 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     inboxSeq: reader.uint(),
     awaiting: readAwaiting(reader),
     lastFailure: reader.bool() ? readEvent(reader) : undefined,
-    events: readList(reader, readEvent).slice(-INVOCATION_EVENTS_MAX),
-    open: new Map(readList(reader, readOpen)),
-    waiters: readList(reader, readWaiter),
+    events: readArray(reader, readEvent).slice(-INVOCATION_EVENTS_MAX),
+    open: new Map(readArray(reader, readOpen)),
+    waiters: readArray(reader, readWaiter),
     settledSignals: new Set(readNumbers(reader)),
-    namedSignals: new Map(readList(reader, (r) => [r.string(), r.uint()] as const)),
+    namedSignals: new Map(readArray(reader, (r) => [r.string(), r.uint()] as const)),
     cancelledInAttempt: reader.uint(),
     output: readOptionalResult(reader),
     result: readOptionalResult(reader),
@@ -349,7 +339,7 @@ function readAwaiting(reader: BinaryReader): Invocation["awaiting"] {
   return {
     completions: readNumbers(reader),
     signals: readNumbers(reader),
-    namedSignals: readList(reader, (r) => [r.string(), r.uint()] as const),
+    namedSignals: readArray(reader, (r) => [r.string(), r.uint()] as const),
   };
 }
 

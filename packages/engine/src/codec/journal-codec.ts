@@ -53,13 +53,13 @@ export function encodeJournalChunk(entries: readonly JournalEntry[], result?: Re
 
 /** Like `encodeJournalChunk`, but does not copy large bodies. */
 export function encodeChunkParts(entries: readonly JournalEntry[], result?: Result): ByteParts {
-  const place = locateResult(entries, result);
+  const location = locateResult(entries, result);
   // Discard any partial output of a failed write.
   writer.clear();
-  writer.byte(place === undefined ? WHOLE_CHUNK_VERSION : CHUNK_FORMAT_VERSION);
-  if (place !== undefined) {
-    writer.uint(place.index);
-    writer.uint(place.offset);
+  writer.byte(location === undefined ? WHOLE_CHUNK_VERSION : CHUNK_FORMAT_VERSION);
+  if (location !== undefined) {
+    writer.uint(location.index);
+    writer.uint(location.offset);
   }
   writer.uint(entries.length);
   let lastAt = 0;
@@ -73,10 +73,10 @@ export function encodeChunkParts(entries: readonly JournalEntry[], result?: Resu
     writer.byte(where | (code << DEPLOYMENT_BITS));
     if (where === NEW_DEPLOYMENT) writer.string((named = deployment));
     if (code === CAUSE_FOLLOWS) writer.string(cause);
-    if (body === place?.body) {
-      writer.uint(body.length - place.length);
-      writer.raw(body.subarray(0, place.offset));
-      writer.raw(body.subarray(place.offset + place.length));
+    if (body === location?.body) {
+      writer.uint(body.length - location.length);
+      writer.raw(body.subarray(0, location.offset));
+      writer.raw(body.subarray(location.offset + location.length));
     } else writer.bytes(body);
     lastAt = at;
   }
@@ -104,7 +104,7 @@ function locateResult(
 export function decodeJournalChunk(value: Uint8Array, result?: Result): JournalEntry[] {
   const reader = new BinaryReader(value);
   const version = checkRowVersion(reader, CHUNK_FORMAT_VERSION, "A journal chunk");
-  const place = version < 3 ? undefined : { index: reader.uint(), offset: reader.uint() };
+  const location = version < 3 ? undefined : { index: reader.uint(), offset: reader.uint() };
   const readOrigin = version === 1 ? originReader1(reader) : originReader(reader);
   const count = reader.uint();
   const entries: JournalEntry[] = [];
@@ -115,7 +115,7 @@ export function decodeJournalChunk(value: Uint8Array, result?: Result): JournalE
     const attempt = reader.uint();
     const { deployment, cause } = readOrigin();
     const stored = reader.bytes();
-    const body = i === place?.index ? withResult(stored, place.offset, result) : stored;
+    const body = i === location?.index ? withResult(stored, location.offset, result) : stored;
     entries.push({ type, at, attempt, deployment, cause, body });
   }
   return entries;
@@ -142,11 +142,7 @@ export function* entriesFromEnd(
 function withResult(stored: Uint8Array, offset: number, result: Result | undefined): Uint8Array {
   if (result?.kind !== "value" || offset > stored.length)
     throw new DecodeError("A journal chunk refers to a result that its invocation does not have");
-  const body = new Uint8Array(stored.length + result.value.length);
-  body.set(stored.subarray(0, offset));
-  body.set(result.value, offset);
-  body.set(stored.subarray(offset), offset + result.value.length);
-  return body;
+  return joinParts([stored.subarray(0, offset), result.value, stored.subarray(offset)]);
 }
 
 type Origin = Pick<JournalEntry, "deployment" | "cause">;
@@ -155,13 +151,13 @@ function originReader(reader: BinaryReader): () => Origin {
   let named = "";
   return () => {
     const origin = reader.byte();
-    const place = origin & ((1 << DEPLOYMENT_BITS) - 1);
+    const location = origin & ((1 << DEPLOYMENT_BITS) - 1);
     const code = origin >> DEPLOYMENT_BITS;
-    if (place > NEW_DEPLOYMENT || code > CAUSES.length)
+    if (location > NEW_DEPLOYMENT || code > CAUSES.length)
       throw new DecodeError(`Invalid journal entry origin: ${origin}`);
-    if (place === NEW_DEPLOYMENT) named = reader.string();
+    if (location === NEW_DEPLOYMENT) named = reader.string();
     const cause = code === CAUSE_FOLLOWS ? reader.string() : (CAUSES[code - 1] ?? "");
-    return { deployment: place === NO_DEPLOYMENT ? "" : named, cause };
+    return { deployment: location === NO_DEPLOYMENT ? "" : named, cause };
   };
 }
 

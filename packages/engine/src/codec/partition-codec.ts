@@ -18,7 +18,7 @@ export function encodePartitionMessage(message: PartitionMessage, sentAt: number
   messageWriter.truncate(0);
   messageWriter.byte(VERSION);
   messageWriter.uint(sentAt);
-  messageWriter.string(JSON.stringify(fields));
+  messageWriter.json(fields);
   writeOptionalResult(messageWriter, result);
   if (bytes !== undefined) messageWriter.bytes(bytes);
   return messageWriter.takeShared();

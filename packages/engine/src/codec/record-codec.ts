@@ -47,7 +47,8 @@ import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";
 import { readReceiveRecord, writeReceiveRecord } from "./partition-codec.ts";
 import { readRestartSlice, writeRestartSlice } from "./restart-slice-codec.ts";
-import { readResult, writeResult } from "./result-codec.ts";
+import { readResult, writeOptionalResult, writeResult } from "./result-codec.ts";
+import { readArray } from "./row-version.ts";
 import {
   readFlowControl,
   readSource,
@@ -151,8 +152,8 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
     writer.uint(record.at);
     encodeBody(writer, body);
     if (flow !== undefined || extras !== undefined) writeFlowControl(writer, flow ?? {});
-    if (extras !== undefined) writer.string(JSON.stringify(extras));
-    if (release !== undefined) writer.string(JSON.stringify(release));
+    if (extras !== undefined) writer.json(extras);
+    if (release !== undefined) writer.json(release);
     if (body.kind === "restart") writeRestartExtras(writer, body);
   } catch (error) {
     writer.truncate(start);
@@ -183,10 +184,9 @@ function writeRestartExtras(writer: BinaryWriter, body: RestartRecord): void {
     writer.byte(restartExtrasFormat(body));
   }
   if (carryOver !== undefined) {
-    writer.string(JSON.stringify(carryOver));
-    writer.bool(result !== undefined);
-  }
-  if (result !== undefined) writeResult(writer, result);
+    writer.json(carryOver);
+    writeOptionalResult(writer, result);
+  } else if (result !== undefined) writeResult(writer, result);
 }
 
 function withRestartExtras(reader: BinaryReader, body: RestartRecord, version: number): RestartRecord {
@@ -219,7 +219,7 @@ function encodeBody(writer: BinaryWriter, body: RecordBody): void {
   switch (body.kind) {
     case "engine-started":
       writer.uint(body.epoch);
-      writer.string(JSON.stringify({ ...body.settings, running: body.running }));
+      writer.json({ ...body.settings, running: body.running });
       return;
     case "invoke":
       writer.string(body.id);
@@ -246,8 +246,7 @@ function encodeBody(writer: BinaryWriter, body: RecordBody): void {
       writer.uint(body.retryDelayMs + 1);
       return;
     case "timers-fired":
-      writeStrings(writer, body.keys);
-      return;
+      return writeStrings(writer, body.keys);
     case "signal":
       writer.string(body.id);
       writer.uint(body.index ?? 0);
@@ -285,9 +284,9 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "register-deployment":
       writer.string(body.id);
       writer.string(body.url);
-      writer.string(JSON.stringify(body.manifest));
-      writer.string(JSON.stringify(body.metadata));
-      writer.string(JSON.stringify(body.headers));
+      writer.json(body.manifest);
+      writer.json(body.metadata);
+      writer.json(body.headers);
       writer.bool(body.force);
       writer.bool(body.breaking);
       writer.bool(body.dryRun);
@@ -297,34 +296,29 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       writer.bool(body.force);
       return;
     case "patch-state":
-      writePatchState(writer, body);
-      return;
+      return writePatchState(writer, body);
     case "change-limit-rules":
-      writer.string(JSON.stringify(body.changes));
-      return;
+      return writer.json(body.changes);
     case "set-tag-paths":
-      writer.string(JSON.stringify([body.service, body.handler ?? null, body.paths]));
-      return;
+      return writer.json([body.service, body.handler ?? null, body.paths]);
     case "configure-service":
       writer.string(body.service);
-      writer.string(JSON.stringify(body.options));
+      writer.json(body.options);
       return;
     case "update-deployment":
       writer.string(body.id);
       writer.string(body.url);
-      writer.string(JSON.stringify(body.headers));
-      writer.string(JSON.stringify(body.manifest));
+      writer.json(body.headers);
+      writer.json(body.manifest);
       return;
     case "move":
-      writeMoveRecord(writer, body);
-      return;
+      return writeMoveRecord(writer, body);
     case "change-schedule":
       writer.string(body.name);
-      writer.string(JSON.stringify(body.change));
+      writer.json(body.change);
       return;
     case "schedules-due":
-      writer.string(JSON.stringify(body.ticks));
-      return;
+      return writer.json(body.ticks);
     case "emit-event":
       return writeEmitEvent(writer, body);
     case "receive":
@@ -335,9 +329,9 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "break-deadlock":
     case "trim-streams":
     case "count-running":
-      return writer.string(JSON.stringify(body));
+      return writer.json(body);
     case "set-placement":
-      return writer.string(JSON.stringify(body.placement));
+      return writer.json(body.placement);
     case "restart-slice":
       return writeRestartSlice(writer, body);
     case "keep-documents":
@@ -353,13 +347,6 @@ function writeDocuments(writer: BinaryWriter, documents: readonly DocumentChange
     writer.string(key);
     writer.optionalString(text);
   }
-}
-
-function readDocuments(reader: BinaryReader): DocumentChange[] {
-  const documents: DocumentChange[] = [];
-  for (let left = reader.uint(); left > 0; left--)
-    documents.push({ key: reader.string(), text: reader.optionalString() });
-  return documents;
 }
 
 function writePatchState(writer: BinaryWriter, body: PatchStateRecord): void {
@@ -387,21 +374,13 @@ function writeStrings(writer: BinaryWriter, strings: readonly string[]): void {
 }
 
 function readStrings(reader: BinaryReader): string[] {
-  const count = reader.uint();
-  const strings: string[] = [];
-  for (let i = 0; i < count; i++) strings.push(reader.string());
-  return strings;
+  return readArray(reader, (r) => r.string());
 }
 
-function readMessages(reader: BinaryReader): SessionMessage[] {
-  const count = reader.uint();
-  const messages: SessionMessage[] = [];
-  for (let i = 0; i < count; i++) {
-    const type = reader.uint();
-    if (type > 0xffff) throw new DecodeError(`Invalid message type: ${type}`);
-    messages.push({ type, body: reader.bytes(), message: undefined });
-  }
-  return messages;
+function readMessage(reader: BinaryReader): SessionMessage {
+  const type = reader.uint();
+  if (type > 0xffff) throw new DecodeError(`Invalid message type: ${type}`);
+  return { type, body: reader.bytes(), message: undefined };
 }
 
 /** Decodes the records of one batch, in order. Byte fields are views into `payload`. */
@@ -415,7 +394,7 @@ export function decodeRecords(payload: Uint8Array): LogRecord[] {
 function decodeRecord(reader: BinaryReader): LogRecord {
   const version = reader.byte();
   if (version !== WITH_DOCUMENTS) return decodePlain(reader, version);
-  const documents = readDocuments(reader);
+  const documents = readArray(reader, (r) => ({ key: r.string(), text: r.optionalString() }));
   return { ...decodePlain(reader, reader.byte()), documents };
 }
 
@@ -474,7 +453,7 @@ function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody 
         kind,
         id: reader.string(),
         attempt: reader.uint(),
-        messages: readMessages(reader),
+        messages: readArray(reader, readMessage),
         childIds: readStrings(reader),
       };
     case "attempt-lost":
@@ -491,7 +470,14 @@ function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody 
     case "timers-fired":
       return { kind, keys: readStrings(reader) };
     case "signal":
-      return readSignal(reader);
+      return {
+        kind,
+        id: reader.string(),
+        index: reader.uint() || undefined,
+        name: reader.optionalString(),
+        result: readResult(reader),
+        cause: reader.string(),
+      };
     case "complete-promise":
       return {
         kind,
@@ -503,19 +489,6 @@ function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody 
     default:
       return decodeOperatorBody(reader, kind);
   }
-}
-
-function readSignal(reader: BinaryReader): RecordBody {
-  const id = reader.string();
-  const index = reader.uint();
-  return {
-    kind: "signal",
-    id,
-    index: index === 0 ? undefined : index,
-    name: reader.optionalString(),
-    result: readResult(reader),
-    cause: reader.string(),
-  };
 }
 
 function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): RecordBody {
@@ -570,12 +543,11 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "redeliver-event":
     case "forget-events":
     case "break-deadlock":
-      return reader.json() as RecordBody;
-    case "receive":
-      return readReceiveRecord(reader);
     case "trim-streams":
     case "count-running":
       return reader.json() as RecordBody;
+    case "receive":
+      return readReceiveRecord(reader);
     case "set-placement":
       return { kind, placement: reader.json() as Placement };
     case "restart-slice":
@@ -600,9 +572,7 @@ function readPatchState(reader: BinaryReader): RecordBody {
   const service = reader.string();
   const key = reader.string();
   const expectedVersion = reader.uint() - 1;
-  const count = reader.uint();
-  const entries: Array<readonly [string, Uint8Array]> = [];
-  for (let i = 0; i < count; i++) entries.push([reader.string(), reader.bytes()]);
+  const entries = readArray(reader, (r) => [r.string(), r.bytes()] as const);
   return { kind: "patch-state", service, key, expectedVersion, entries };
 }
 

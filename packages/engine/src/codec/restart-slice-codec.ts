@@ -2,7 +2,8 @@
 import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../log-record.ts";
 import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
 import { decodeJournalChunk, encodeJournalChunk } from "./journal-codec.ts";
-import { readResult, writeResult } from "./result-codec.ts";
+import { readResult, writeOptionalResult } from "./result-codec.ts";
+import { readArray } from "./row-version.ts";
 
 export function writeRestartSlice(writer: BinaryWriter, { restarts, part }: RestartSliceRecord): void {
   writer.uint(restarts.length);
@@ -10,13 +11,12 @@ export function writeRestartSlice(writer: BinaryWriter, { restarts, part }: Rest
   writer.bool(part !== undefined);
   if (part === undefined) return;
   const { entries, ...fields } = part;
-  writer.string(JSON.stringify(fields));
+  writer.json(fields);
   writer.bytes(encodeJournalChunk(entries));
 }
 
 export function readRestartSlice(reader: BinaryReader): RestartSliceRecord {
-  const restarts: PlannedRestart[] = [];
-  for (let left = reader.uint(); left > 0; left--) restarts.push(readPlannedRestart(reader));
+  const restarts = readArray(reader, readPlannedRestart);
   if (!reader.bool()) return { kind: "restart-slice", restarts };
   const part = { ...(reader.json() as RestartPart), entries: decodeJournalChunk(reader.bytes()) };
   return { kind: "restart-slice", restarts, part };
@@ -24,12 +24,11 @@ export function readRestartSlice(reader: BinaryReader): RestartSliceRecord {
 
 export function writePlannedRestart(writer: BinaryWriter, restart: PlannedRestart): void {
   const { deployment, input, result, ...record } = restart.record;
-  writer.string(JSON.stringify({ ...restart, record }));
+  writer.json({ ...restart, record });
   writer.optionalString(deployment);
   writer.bool(input !== undefined);
   if (input !== undefined) writer.bytes(input);
-  writer.bool(result !== undefined);
-  if (result !== undefined) writeResult(writer, result);
+  writeOptionalResult(writer, result);
 }
 
 export function readPlannedRestart(reader: BinaryReader): PlannedRestart {

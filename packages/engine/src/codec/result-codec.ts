@@ -2,6 +2,7 @@
 import type { Failure, Result } from "@holdfast/protocol";
 
 import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
+import { readArray } from "./row-version.ts";
 
 export function writeFailure(writer: BinaryWriter, failure: Failure): void {
   writer.uint(failure.code);
@@ -17,11 +18,8 @@ export function writeFailure(writer: BinaryWriter, failure: Failure): void {
 export function readFailure(reader: BinaryReader): Failure {
   const code = reader.uint();
   const message = reader.string();
-  const count = reader.uint();
-  if (count === 0) return { code, message };
-  const metadata: Array<readonly [string, string]> = [];
-  for (let i = 0; i < count; i++) metadata.push([reader.string(), reader.string()]);
-  return { code, message, metadata };
+  const metadata = readArray(reader, (r) => [r.string(), r.string()] as const);
+  return metadata.length === 0 ? { code, message } : { code, message, metadata };
 }
 
 export function writeResult(writer: BinaryWriter, result: Result): void {

@@ -2,10 +2,8 @@
  * Encodes the smaller rows. Format 1 is the original format of each row. Format 2 is used for a deployment with option
  * overrides, and for buckets and rules that have more than a concurrency limit. It appends the extra fields as JSON.
  */
-import { parseExactJson, type EndpointManifest } from "@holdfast/protocol";
+import type { EndpointManifest } from "@holdfast/protocol";
 
-import type { BacklogRow } from "../backlog-rows.ts";
-import type { ReleaseHistoryRow } from "../release-rows.ts";
 import {
   SLICE_KINDS,
   type DeploymentRow,
@@ -25,7 +23,7 @@ import {
 } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkRowVersion } from "./row-version.ts";
+import { checkRowVersion, readArray } from "./row-version.ts";
 import { readEnum, writeEnum } from "./target-codec.ts";
 
 const VERSION = 1;
@@ -86,7 +84,7 @@ export function encodeObject(row: ObjectRow): Uint8Array {
       writer.uint(waiter.completionId);
     }
   }
-  if (row.lists !== undefined) writer.string(JSON.stringify([...row.lists]));
+  if (row.lists !== undefined) writer.json([...row.lists]);
   return writer.takeShared();
 }
 
@@ -118,8 +116,7 @@ export function decodeObject(value: Uint8Array): ObjectRow {
 function readPromise(reader: BinaryReader): PromiseRow {
   const result = readOptionalResult(reader);
   const settledAt = reader.uint();
-  const waiters: Array<{ id: string; completionId: number }> = [];
-  for (let i = reader.uint(); i > 0; i--) waiters.push({ id: reader.string(), completionId: reader.uint() });
+  const waiters = readArray(reader, (r) => ({ id: r.string(), completionId: r.uint() }));
   return { result, settledAt, waiters };
 }
 
@@ -152,13 +149,13 @@ export function encodeDeployment(row: DeploymentRow): Uint8Array {
   begin(hasOverrides ? DEPLOYMENT_VERSION : VERSION);
   writer.string(row.id);
   writer.string(row.url);
-  writer.string(JSON.stringify(row.manifest));
+  writer.json(row.manifest);
   writer.uint(row.createdAt);
-  writer.string(JSON.stringify(row.metadata));
-  writer.string(JSON.stringify(row.headers));
-  writer.string(JSON.stringify(row.revisions));
+  writer.json(row.metadata);
+  writer.json(row.headers);
+  writer.json(row.revisions);
   writer.uint(row.live);
-  if (hasOverrides) writer.string(JSON.stringify(row.overrides));
+  if (hasOverrides) writer.json(row.overrides);
   return writer.takeShared();
 }
 
@@ -193,7 +190,7 @@ type BucketExtras = Pick<
   readonly lines: ReadonlyArray<readonly [string, QueueRange]>;
 };
 
-const NO_REST: BucketExtras = {
+const NO_EXTRAS: BucketExtras = {
   lines: [],
   startsInTurn: 0,
   resumeStreak: 0,
@@ -207,36 +204,15 @@ const NO_REST: BucketExtras = {
  * Serializes a bucket's extra fields. A `resumeStreak` of 0 is omitted, so that the row's bytes match those written by
  * versions that predate the field.
  */
-function restText({
-  lines,
-  startsInTurn,
-  resumeStreak,
-  isParked,
-  promised,
-  debt,
-  timer,
-  isDraining,
-  sweep,
-  uncounted,
-}: BucketExtras): string {
-  const streak = resumeStreak === 0 ? {} : { resumeStreak };
-  return JSON.stringify({
-    lines,
-    startsInTurn,
-    isParked,
-    promised,
-    debt,
-    timer,
-    ...streak,
-    isDraining,
-    sweep,
-    uncounted,
-  });
+function encodeBucketExtras(extras: BucketExtras): string {
+  const { lines, startsInTurn, isParked, promised, debt, timer, isDraining, sweep, uncounted } = extras;
+  const optional = { resumeStreak: extras.resumeStreak || undefined, isDraining, sweep, uncounted };
+  return JSON.stringify({ lines, startsInTurn, isParked, promised, debt, timer, ...optional });
 }
 
 export function encodeBucket(row: BucketRow): Uint8Array {
-  const rest = restText({ ...row, lines: [...row.lines] });
-  const hasRest = rest !== restText(NO_REST);
+  const rest = encodeBucketExtras({ ...row, lines: [...row.lines] });
+  const hasRest = rest !== encodeBucketExtras(NO_EXTRAS);
   begin(hasRest ? LIMITS_VERSION : VERSION);
   writer.uint(row.running);
   writer.uint(row.waiting);
@@ -254,14 +230,13 @@ export function encodeBucket(row: BucketRow): Uint8Array {
 export function decodeBucket(value: Uint8Array): BucketRow {
   const reader = new BinaryReader(value);
   const version = checkRowVersion(reader, LIMITS_VERSION, "A bucket");
-  const places = (): QueueRange => ({ head: reader.uint(), tail: reader.uint(), length: reader.uint() });
+  const readRange = (): QueueRange => ({ head: reader.uint(), tail: reader.uint(), length: reader.uint() });
   const running = reader.uint();
   const waiting = reader.uint();
-  const begun = places();
-  const fresh = places();
-  const turns = new Set<string>();
-  for (let i = reader.uint(); i > 0; i--) turns.add(reader.string());
-  const rest = version === VERSION ? NO_REST : { ...NO_REST, ...(reader.json() as BucketExtras) };
+  const begun = readRange();
+  const fresh = readRange();
+  const turns = new Set(readArray(reader, (r) => r.string()));
+  const rest = version === VERSION ? NO_EXTRAS : { ...NO_EXTRAS, ...(reader.json() as BucketExtras) };
   if (!Array.isArray(rest.lines) || rest.lines.some((line) => !Array.isArray(line)))
     throw new DecodeError("A bucket has invalid queue data");
   return { ...rest, running, waiting, begun, fresh, turns, lines: new Map(rest.lines) };
@@ -287,7 +262,7 @@ export function decodeGroup(value: Uint8Array): CallGroupRow {
 }
 
 /** Returns the fields that format 1 cannot store, as JSON. */
-function bucketExtrasJson(rule: LimitRule): string {
+function encodeRuleExtras(rule: LimitRule): string {
   const {
     pattern: _p,
     concurrency: _c,
@@ -301,7 +276,7 @@ function bucketExtrasJson(rule: LimitRule): string {
 }
 
 export function encodeLimitRules(row: LimitRulesRow): Uint8Array {
-  const hasRest = [...row.rules.values()].some((rule) => bucketExtrasJson(rule) !== "{}");
+  const hasRest = [...row.rules.values()].some((rule) => encodeRuleExtras(rule) !== "{}");
   begin(hasRest ? LIMITS_VERSION : VERSION);
   writer.uint(row.version);
   writer.uint(row.rules.size);
@@ -313,7 +288,7 @@ export function encodeLimitRules(row: LimitRulesRow): Uint8Array {
     writer.bool(rule.disabled);
     writer.uint(rule.version);
     writer.uint(rule.modifiedAt);
-    if (hasRest) writer.string(bucketExtrasJson(rule));
+    if (hasRest) writer.string(encodeRuleExtras(rule));
   }
   return writer.takeShared();
 }
@@ -353,31 +328,12 @@ export function decodeDocument(value: Uint8Array): DocumentRow {
 
 export function encodeTagPaths(row: TagPathsRow): Uint8Array {
   begin();
-  writer.string(JSON.stringify(row.paths));
+  writer.json(row.paths);
   return writer.takeShared();
 }
 
 export function decodeTagPaths(value: Uint8Array): TagPathsRow {
   return { paths: open(value, "The tag paths row").json() as TagPathsRow["paths"] };
-}
-
-/** Encodes a schedule or release history row. */
-export function encodeJsonRow(row: object): Uint8Array {
-  begin();
-  writer.string(JSON.stringify(row));
-  return writer.takeShared();
-}
-
-export function decodeJsonRow(value: Uint8Array): unknown {
-  return open(value, "A schedule").json(parseExactJson);
-}
-
-export function decodeReleaseHistory(value: Uint8Array): ReleaseHistoryRow {
-  return open(value, "A release history").json() as ReleaseHistoryRow;
-}
-
-export function decodeBacklog(value: Uint8Array): BacklogRow {
-  return open(value, "The backlog").json() as BacklogRow;
 }
 
 export function encodeMeta(row: MetaRow): Uint8Array {

@@ -39,8 +39,16 @@ export function rowCodec<Row>(
 }
 
 /** Reads a count, and then that many elements. */
-export function readArray<Element>(reader: BinaryReader, read: () => Element): Element[] {
+export function readArray<Element>(reader: BinaryReader, read: (reader: BinaryReader) => Element): Element[] {
   const elements: Element[] = [];
-  for (let left = reader.uint(); left > 0; left--) elements.push(read());
+  for (let left = reader.uint(); left > 0; left--) elements.push(read(reader));
   return elements;
+}
+
+export function jsonCodec<Row>(what: string, parse?: (text: string) => unknown): RowCodec<Row> {
+  return rowCodec(
+    what,
+    (writer, row) => writer.json(row),
+    (reader) => reader.json(parse) as Row,
+  );
 }

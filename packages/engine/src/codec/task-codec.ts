@@ -1,17 +1,13 @@
 /** Encodes pages of tasks. There is one format. */
 import { TASK_KINDS, type Task, type TaskPage } from "../task-rows.ts";
-import { BinaryReader, BinaryWriter } from "./binary.ts";
+import type { BinaryReader, BinaryWriter } from "./binary.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkRowVersion } from "./row-version.ts";
+import { rowCodec, type RowCodec } from "./row-version.ts";
 import { readEnum, writeEnum } from "./target-codec.ts";
 
-const VERSION = 1;
+export const TASK_PAGE_CODEC: RowCodec<TaskPage> = rowCodec("A page of tasks", writePage, readPage);
 
-const writer = new BinaryWriter();
-
-export function encodeTaskPage(page: TaskPage): Uint8Array {
-  writer.truncate(0);
-  writer.byte(VERSION);
+function writePage(writer: BinaryWriter, page: TaskPage): void {
   writer.string(page.below);
   writer.optionalString(page.stopped);
   writer.optionalString(page.by);
@@ -27,12 +23,9 @@ export function encodeTaskPage(page: TaskPage): Uint8Array {
     writer.uint(task.number);
     source = task.source;
   }
-  return writer.takeShared();
 }
 
-export function decodeTaskPage(value: Uint8Array): TaskPage {
-  const reader = new BinaryReader(value);
-  checkRowVersion(reader, VERSION, "A page of tasks");
+function readPage(reader: BinaryReader): TaskPage {
   const page: TaskPage = {
     below: reader.string(),
     stopped: reader.optionalString(),

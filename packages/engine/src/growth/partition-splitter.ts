@@ -1,18 +1,17 @@
 /** Assigns each row of one old partition to new partitions. A row of an unknown kind is rejected, so none is lost. */
 import { must } from "../assert.ts";
 import { scanPrefix } from "../check/scan-prefix.ts";
-import { BATCH_CODEC, CANCEL_LINK_CODEC, jsonCodec } from "../codec/event-codec.ts";
+import { BATCH_CODEC, CANCEL_LINK_CODEC } from "../codec/event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
 import { journalChunkKey } from "../codec/journal-codec.ts";
 import {
   decodeBucket,
   decodeDeployment,
   decodeObject,
-  decodeReleaseHistory,
   decodeTimer,
   encodeDeployment,
-  encodeJsonRow,
 } from "../codec/row-codec.ts";
+import { jsonCodec } from "../codec/row-version.ts";
 import { STREAM_CODEC } from "../codec/sequence-codec.ts";
 import type { EventBatchRow, EventWaiterRow, TopicRow } from "../event-rows.ts";
 import {
@@ -22,7 +21,7 @@ import {
   callRoutingKey,
   type PartitionLayout,
 } from "../partition-placement.ts";
-import type { HandlerOutcomes } from "../release-rows.ts";
+import type { HandlerOutcomes, ReleaseHistoryRow } from "../release-rows.ts";
 import type { RateDebt, Invocation, TimerRow } from "../rows.ts";
 import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
 import { setExtras } from "../rules/core/apply-context.ts";
@@ -51,6 +50,7 @@ const SHARED_DOCUMENTS: ReadonlySet<string> = new Set(
 const INCIDENTS = documentKey("incidents/");
 const MERGED_INCIDENTS = documentKey("merged-incidents/");
 const TOPIC = jsonCodec<TopicRow>("A topic");
+const RELEASES = jsonCodec<ReleaseHistoryRow>("A release history");
 const WAITER = jsonCodec<EventWaiterRow>("An event waiter");
 const NO_OUTCOMES = { succeeded: 0, failed: 0, stalled: 0 };
 
@@ -144,7 +144,7 @@ export class PartitionSplitter {
 
   *#invocation(row: Invocation): Generator<Write, void, void> {
     const { id, target } = row;
-    const to = this.#routingKey(row);
+    const to = this.#assignPartition(row);
     this.#withdraw(row, to);
     if (row.source.kind === "invocation") this.#recordCaller(row);
     if (row.status !== "completed" && row.deployment !== undefined) this.#count(to, row.deployment);
@@ -184,7 +184,7 @@ export class PartitionSplitter {
   }
 
   /** Returns the new partition of an invocation, and adds an exception if its ID would select another one. */
-  #routingKey(row: Readonly<Invocation>): number {
+  #assignPartition(row: Readonly<Invocation>): number {
     const { layout, partition } = this.#old;
     const requested = this.#homePartition(row);
     // An earlier exception can keep an invocation in a partition that does not have its slot.
@@ -335,7 +335,7 @@ export class PartitionSplitter {
 
   /** The outcomes stay in the old partition's number, except for the stalled invocations, which count where they run. */
   #releasesIn(to: number, key: string, value: Uint8Array): Uint8Array {
-    const history = decodeReleaseHistory(value);
+    const history = RELEASES.decode(value);
     for (const { number, handlers } of history.releases)
       for (const [index, outcomes] of handlers.entries()) {
         const { handler } = outcomes;
@@ -358,7 +358,7 @@ export class PartitionSplitter {
             ? { ...outcomes, stalled: outcomes.stalled - moved }
             : { ...none, stalled: stalledIn(to) };
       }
-    return encodeJsonRow(history);
+    return RELEASES.encode(history);
   }
 
   #idOwner(id: string): number {

@@ -33,7 +33,7 @@ export const RUN_SERVER_HINT = "Start the server, let it run for a minute, stop 
 /** Changes the tables like a record, but without one. Returns the effects. */
 export function changeTables(tables: Tables, run: (context: ApplyContext) => void): Effect[] {
   const budget = recordBudget(tables.settings);
-  const fold: ApplyContext = {
+  const context: ApplyContext = {
     tables,
     watcher: undefined,
     at: tables.meta.now,
@@ -43,9 +43,9 @@ export function changeTables(tables: Tables, run: (context: ApplyContext) => voi
     dequeued: "",
   };
   tables.begin();
-  run(fold);
+  run(context);
   tables.end();
-  return fold.effects;
+  return context.effects;
 }
 
 export function quiescePartitions(all: readonly Tables[], layout: PartitionLayout): void {

@@ -3,7 +3,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../log-record.ts";
 import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectCompleted, rejectNotFound } from "../rules/core/rejections.ts";
+import { rejectCompleted, rejectNotFound, UNCHANGED } from "../rules/core/rejections.ts";
 import { endCalleeWait } from "../rules/journal/journal.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -18,5 +18,5 @@ export function previewAbandonCalls(tables: Tables, { id }: ActionRecords["aband
   const known = tables.invocations.get(id);
   if (known === undefined) return rejectNotFound(id);
   if (known.status === "completed") return rejectCompleted(id);
-  return isWaitingForCallees(known) ? { ok: true } : { ok: true, detail: { unchanged: true } };
+  return isWaitingForCallees(known) ? { ok: true } : UNCHANGED;
 }

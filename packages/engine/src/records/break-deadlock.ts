@@ -4,6 +4,7 @@ import type { BreakDeadlockRecord } from "../log-record.ts";
 import { waitTargets } from "../rules/calls/wait-chain-search.ts";
 import { hasWaiter } from "../rules/calls/waiters.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { UNCHANGED } from "../rules/core/rejections.ts";
 import { failWait } from "../rules/lifecycle/deferred-deadlock-search.ts";
 import { releaseCancelledCall } from "../rules/lifecycle/release-cancelled-call.ts";
 
@@ -15,7 +16,7 @@ export function breakDeadlock(
   const { tables } = context;
   const target = tables.invocations.get(wait.target);
   if (target === undefined || !hasWaiter(tables, wait) || !waitTargets(tables, target).includes(next))
-    return { ok: true, detail: { unchanged: true } };
+    return UNCHANGED;
   if (failure === undefined)
     releaseCancelledCall(context, { subject: target.id, source: wait.caller, number: wait.completionId });
   else failWait(context, wait, failure);

@@ -12,6 +12,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ChangeLimitRulesRecord, LimitRuleChange } from "../log-record.ts";
 import type { Invocation, LimitRule, LimitRulesRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { reassignSlot } from "../rules/dispatch/bucket-sweeps.ts";
 import { dropClaim, startWaiting } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
@@ -39,7 +40,8 @@ export function changeLimitRules(context: ApplyContext, { changes }: ChangeLimit
     if (change.expectedVersion >= 0 && change.expectedVersion !== version)
       return rejectVersion(change, version);
   }
-  if (countWith(tables.limitRules, changes) > LIMIT_RULES_MAX) return rejectNumber();
+  if (countWith(tables.limitRules, changes) > LIMIT_RULES_MAX)
+    return rejectRecord("limit-rule-invalid", `The number of rules cannot exceed ${LIMIT_RULES_MAX}`);
   const isSmall = countAffected(tables, changes) <= context.budget;
   if (isSmall) dropClaims(context);
   const moved = new Set(changes.filter((change) => movesCalls(tables, change)).map(({ pattern }) => pattern));
@@ -201,20 +203,11 @@ function limitsText(rule: RuleLimits & Pick<LimitRule, "afterPause">): string {
   return JSON.stringify([toRuleOptions(rule), rule.afterPause]);
 }
 
-function rejectNumber(): ApplyOutcome {
-  return {
-    ok: false,
-    code: "limit-rule-invalid",
-    message: `The number of rules cannot exceed ${LIMIT_RULES_MAX}`,
-  };
-}
-
 function rejectVersion({ pattern, expectedVersion }: LimitRuleChange, version: number): ApplyOutcome {
   const found = version === 0 ? "the rule does not exist" : `the current version is ${version}`;
   const expected = expectedVersion === 0 ? "no existing rule" : `version ${expectedVersion}`;
-  return {
-    ok: false,
-    code: "limit-rule-conflict",
-    message: `Cannot change the rule "${pattern}": expected ${expected}, but ${found}`,
-  };
+  return rejectRecord(
+    "limit-rule-conflict",
+    `Cannot change the rule "${pattern}": expected ${expected}, but ${found}`,
+  );
 }

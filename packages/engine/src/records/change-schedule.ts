@@ -4,6 +4,7 @@ import type { ScheduleSettings } from "@holdfast/protocol";
 import type { ApplyOutcome } from "../effect.ts";
 import type { ChangeScheduleRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
 import { isOccurrenceCovered, unstartedRuns } from "../rules/schedules/schedule-coverage.ts";
 import { deleteSchedule } from "../rules/schedules/schedule-profile.ts";
 import {
@@ -20,14 +21,12 @@ import { compareCodeUnits } from "../tables/key-order.ts";
 import { admitManualRun } from "./schedules-due.ts";
 
 const OK: ApplyOutcome = { ok: true };
-const UNCHANGED: ApplyOutcome = { ok: true, detail: { unchanged: true } };
 
 export function changeSchedule(context: ApplyContext, { name, change }: ChangeScheduleRecord): ApplyOutcome {
   const { schedules } = context.tables;
   const known = schedules.get(name);
   if (change.op === "create") return create(context, name, change);
-  if (known === undefined)
-    return { ok: false, code: "schedule-not-found", message: `Schedule "${name}" does not exist` };
+  if (known === undefined) return rejectRecord("schedule-not-found", `Schedule "${name}" does not exist`);
   const row = schedules.edit(name);
   switch (change.op) {
     case "update":
@@ -67,11 +66,7 @@ function create(
     return OK;
   }
   if (!replace && !isSame(known.set, settings))
-    return {
-      ok: false,
-      code: "schedule-exists",
-      message: `Schedule "${name}" already exists with different settings`,
-    };
+    return rejectRecord("schedule-exists", `Schedule "${name}" already exists with different settings`);
   const row = schedules.edit(name);
   if (replace) delete row.formerZone;
   const outcome = replaceSet(context, row, settings);
@@ -148,5 +143,5 @@ function isSame(one: object, other: object): boolean {
 }
 
 function rejectDeclared(name: string): ApplyOutcome {
-  return { ok: false, code: "schedule-declared", message: `The schedule "${name}" is declared in code` };
+  return rejectRecord("schedule-declared", `The schedule "${name}" is declared in code`);
 }

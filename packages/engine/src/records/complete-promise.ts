@@ -7,6 +7,7 @@ import type { ServerSchema } from "@holdfast/protocol";
 import type { ApplyOutcome } from "../effect.ts";
 import type { CompletePromiseRecord } from "../log-record.ts";
 import type { ApplyContext, Rejection } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { latestWorkflowRun, settlePromise, type PromiseName } from "../rules/journal/durable-promises.ts";
 import { removeReleasedRun } from "../rules/lifecycle/submit.ts";
 import { NEXT_RUN_PROMISE } from "../rules/lifecycle/workflow-run-reservation.ts";
@@ -29,11 +30,7 @@ export function completePromiseFromOutside(
     case "already":
       return { ok: true, detail: { existed: true, unchanged: true, result: settled.result } };
     case "closed":
-      return {
-        ok: false,
-        code: "workflow-completed",
-        message: `The workflow ${service}/${key} has completed`,
-      };
+      return rejectRecord("workflow-completed", `The workflow ${service}/${key} has completed`);
   }
 }
 

@@ -4,7 +4,7 @@ import { MessageType } from "@holdfast/protocol";
 import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectCompleted, rejectNotFound } from "../rules/core/rejections.ts";
+import { rejectCompleted, rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
 import { appendNotification } from "../rules/journal/journal.ts";
 import { recordProgress } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -36,15 +36,10 @@ export function previewCompleteStep(
   if (known === undefined) return rejectNotFound(id);
   if (known.status === "completed") return rejectCompleted(id);
   if (known.status !== "paused")
-    return {
-      ok: false,
-      code: "invocation-not-paused",
-      message: `The invocation ${id} is ${known.status}, not paused`,
-    };
+    return rejectRecord("invocation-not-paused", `The invocation ${id} is ${known.status}, not paused`);
   if (known.open.get(completionId)?.kind === "run") return { ok: true };
-  return {
-    ok: false,
-    code: "step-not-open",
-    message: `The invocation ${id} has no open step with completion ID ${completionId}`,
-  };
+  return rejectRecord(
+    "step-not-open",
+    `The invocation ${id} has no open step with completion ID ${completionId}`,
+  );
 }

@@ -9,6 +9,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ConfigurationRecord } from "../log-record.ts";
 import type { ConfigureMessage } from "../partition-rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { changeLimitRules } from "./change-limit-rules.ts";
 import { configureService } from "./configure-service.ts";
@@ -20,7 +21,7 @@ import { updateDeployment } from "./update-deployment.ts";
 export function changeConfiguration(context: ApplyContext, record: ConfigurationRecord): ApplyOutcome {
   const { partitions } = context.tables;
   if (!partitions.isCoordinator)
-    return { ok: false, code: "request-invalid", message: "Only partition 0 accepts configuration changes" };
+    return rejectRecord("request-invalid", "Only partition 0 accepts configuration changes");
   const outcome = applyChange(context, record);
   const isDryRun = record.kind === "register-deployment" && record.dryRun;
   if (partitions.placement === undefined || !outcome.ok || isDryRun) return outcome;

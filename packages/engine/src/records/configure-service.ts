@@ -2,6 +2,7 @@
 import type { ApplyOutcome } from "../effect.ts";
 import type { ConfigureServiceRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 
 /**
  * Sets the overrides on the service's newest revision. They are not carried over to a newer revision, and they are dropped
@@ -11,14 +12,9 @@ export function configureService(context: ApplyContext, record: ConfigureService
   const { tables } = context;
   const { service: name, options } = record;
   const service = tables.service(name);
-  if (service === undefined)
-    return { ok: false, code: "service-not-found", message: `Service "${name}" is not registered` };
+  if (service === undefined) return rejectRecord("service-not-found", `Service "${name}" is not registered`);
   if (options.workflowRetentionMs !== undefined && service.manifest.kind !== "workflow") {
-    return {
-      ok: false,
-      code: "request-invalid",
-      message: `"${name}" is not a workflow, so it has no workflowRetention`,
-    };
+    return rejectRecord("request-invalid", `"${name}" is not a workflow, so it has no workflowRetention`);
   }
   const row = tables.deployments.edit(service.deployment);
   const before = Object.hasOwn(row.overrides, name) ? row.overrides[name] : {};

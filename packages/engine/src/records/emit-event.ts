@@ -9,6 +9,7 @@ import type { EventStatus, NewEvent, EventRecipient, SubscriberStart } from "../
 import type { EmitEventRecord } from "../log-record.ts";
 import { COORDINATOR } from "../partition-placement.ts";
 import type { ApplyContext, Rejection } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { broadcastEvent, rejectBusyPartitions } from "../rules/events/event-broadcast.ts";
 import { storeEvent } from "../rules/events/event-topics.ts";
 import { countMissedEvent, recipientName } from "../rules/events/lost-subscriptions.ts";
@@ -25,7 +26,7 @@ type Plan = { readonly isDuplicate: boolean; readonly starts: readonly Subscribe
 export function emitEvent(context: ApplyContext, { event, recipients }: EmitEventRecord): ApplyOutcome {
   // The server forwards such requests, so this is a safeguard.
   if (!context.tables.partitions.isCoordinator)
-    return { ok: false, code: "internal-error", message: `Only partition ${COORDINATOR} accepts events` };
+    return rejectRecord("internal-error", `Only partition ${COORDINATOR} accepts events`);
   const plan = planEvent(context, event, recipients);
   if ("code" in plan) return { ok: false, ...plan };
   if (plan.isDuplicate) return { ok: true, detail: { id: event.id ?? "", existed: true } };

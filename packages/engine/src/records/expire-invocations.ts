@@ -4,6 +4,7 @@ import type { ExpireRecord } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
 import { removeJournal } from "../rules/calls/restate-kill.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { timeAfter } from "../rules/core/timers.ts";
 import { removeCompleted } from "../rules/lifecycle/completion.ts";
 import { inFlightSuccessor } from "../rules/restarts/restart-identity.ts";
@@ -12,11 +13,7 @@ import { SUCCESSOR_RETENTION_MS } from "../settings.ts";
 export function expireInvocations(context: ApplyContext, record: ExpireRecord): ApplyOutcome {
   // Finding out whether a restart still needs an invocation would require a search of its call tree.
   if (context.tables.restarts.ids.length > 0)
-    return {
-      ok: false,
-      code: "overloaded",
-      message: "Retention is postponed while a restart is in progress",
-    };
+    return rejectRecord("overloaded", "Retention is postponed while a restart is in progress");
   let removed = 0;
   for (const id of record.ids) {
     const row = context.tables.invocations.get(id);
@@ -33,17 +30,17 @@ export function expireInvocations(context: ApplyContext, record: ExpireRecord): 
  */
 function expire(context: ApplyContext, known: Readonly<Invocation>, budget: boolean): boolean {
   if (!budget && known.nextRemovalAt > context.at) return false;
-  const hasHeir = inFlightSuccessor(context.tables, known) !== undefined;
-  const row = hasHeir && known.keptUntil <= context.at ? extendRetention(context, known.id) : known;
+  const hasSuccessor = inFlightSuccessor(context.tables, known) !== undefined;
+  const row = hasSuccessor && known.keptUntil <= context.at ? extendRetention(context, known.id) : known;
   const { restartableUntil = 0 } = row.extras ?? {};
   if (!budget && restartableUntil > context.at) {
     const failure = context.tables.invocations.edit(row.id);
-    if (!hasHeir) setExtras(failure, { isKeyReleased: true });
-    failure.nextRemovalAt = hasHeir ? Math.min(row.keptUntil, restartableUntil) : restartableUntil;
+    if (!hasSuccessor) setExtras(failure, { isKeyReleased: true });
+    failure.nextRemovalAt = hasSuccessor ? Math.min(row.keptUntil, restartableUntil) : restartableUntil;
     return false;
   }
   const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";
-  const isNeeded = (isNamed || hasHeir) && row.keptUntil > context.at;
+  const isNeeded = (isNamed || hasSuccessor) && row.keptUntil > context.at;
   if (!isNeeded && (budget || row.keptUntil <= context.at)) {
     removeCompleted(context, row);
     return true;

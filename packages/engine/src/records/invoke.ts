@@ -7,6 +7,7 @@ import type { InvokeRecord } from "../log-record.ts";
 import type { HandlerTarget } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { cachedDigest } from "../rules/core/input-digest.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { hasStrictIdempotency } from "../rules/deployments/restate-compatibility.ts";
 import { rejectWrongPartition, rejectSplitGroup } from "../rules/dispatch/call-placement.ts";
 import { forwardSubmission } from "../rules/lifecycle/forward-submission.ts";
@@ -27,7 +28,7 @@ export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyO
   if (misplaced !== undefined) return { ok: false, ...misplaced };
   if (replyTo !== undefined) return forward(context, call, replyTo);
   const submitted = submitInvocation(context, call);
-  if (submitted.kind === "refused") return { ok: false, ...submitted.refusal };
+  if (submitted.kind === "refused") return { ok: false, ...submitted.rejection };
   const { row } = submitted;
   if (submitted.kind === "created") return { ok: true, detail: { id: row.id, existed: false } };
   const isOther =
@@ -40,11 +41,10 @@ export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyO
       cachedDigest(record.input)?.acceptedHashes,
     );
   if (isOther) {
-    return {
-      ok: false,
-      code: "idempotency-conflict",
-      message: `The idempotency key was used for ${row.id} with a different body`,
-    };
+    return rejectRecord(
+      "idempotency-conflict",
+      `The idempotency key was used for ${row.id} with a different body`,
+    );
   }
   const detail = { id: row.id, existed: true };
   return { ok: true, detail: row.result === undefined ? detail : { ...detail, result: row.result } };
@@ -53,7 +53,7 @@ export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyO
 /** Sends the call to its partition. The record's documents are therefore stored exactly if the message is sent. */
 function forward(context: ApplyContext, record: InvokeRecord, replyTo: string): ApplyOutcome {
   const to = context.tables.partitions.remoteOwnerOf(record.id);
-  if (to === undefined) return { ok: false, code: "internal-error", message: `${record.id} is a local ID` };
+  if (to === undefined) return rejectRecord("internal-error", `${record.id} is a local ID`);
   const rejection = rejectFullOutbox(context.tables, to);
   if (rejection !== undefined) return { ok: false, ...rejection };
   const { queueing, replyIf } = record.extras ?? {};
@@ -66,9 +66,8 @@ function forward(context: ApplyContext, record: InvokeRecord, replyTo: string): 
  * workflow runs do not derive their ids from an idempotency key.
  */
 function rejectChangedKind({ service, handler, kind }: HandlerTarget): ApplyOutcome {
-  return {
-    ok: false,
-    code: "handler-not-found",
-    message: `The kind of handler "${service}/${handler}" changed to ${kind} while the call was being accepted`,
-  };
+  return rejectRecord(
+    "handler-not-found",
+    `The kind of handler "${service}/${handler}" changed to ${kind} while the call was being accepted`,
+  );
 }

@@ -7,7 +7,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { MoveRecord } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectCompleted, rejectNotFound } from "../rules/core/rejections.ts";
+import { rejectCompleted, rejectNotFound, UNCHANGED } from "../rules/core/rejections.ts";
 import { checkDeployment } from "../rules/deployments/deployments.ts";
 import { pinToDeployment } from "../rules/dispatch/attempt-start.ts";
 import { isInBacklog } from "../rules/dispatch/backlog.ts";
@@ -40,15 +40,15 @@ export function previewMove(tables: Tables, record: MoveRecord): ApplyOutcome {
   const rejection = checkDeployment(tables, deployment, known);
   if (rejection !== undefined) return rejection;
   // While a restart is copying the journal, the verdict covers only a part of it.
-  const isAsJudged =
+  const isAsChecked =
     known.extras?.partial === undefined &&
     known.journalLength === record.journalLength &&
     tables.deployments.get(deployment)?.revisions[known.target.service] === record.revision;
   const changes =
-    isAsJudged &&
+    isAsChecked &&
     known.status !== "running" &&
     (startsAttempt(known, record) || known.deployment !== deployment);
-  return changes ? { ok: true } : { ok: true, detail: { unchanged: true } };
+  return changes ? { ok: true } : UNCHANGED;
 }
 
 /**

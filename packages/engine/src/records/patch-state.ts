@@ -3,6 +3,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { PatchStateRecord } from "../log-record.ts";
 import type { ObjectRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { editObject } from "../rules/dispatch/object-locks.ts";
 import { clearLists } from "../rules/streams/state-lists.ts";
 import { toObjectKey } from "../tables/tables.ts";
@@ -19,29 +20,23 @@ export function patchState(context: ApplyContext, record: PatchStateRecord): App
   const hasState =
     context.tables.hasBehavior("patchStateOfRemovedService") && (object?.stateVersion ?? 0) > 0;
   if (kind === undefined && !hasState)
-    return { ok: false, code: "service-not-found", message: `Service "${service}" is not registered` };
+    return rejectRecord("service-not-found", `Service "${service}" is not registered`);
   if (kind === "service" && !hasState) {
-    return {
-      ok: false,
-      code: "state-not-allowed",
-      message: `"${service}" is a plain service and has no state`,
-    };
+    return rejectRecord("state-not-allowed", `"${service}" is a plain service and has no state`);
   }
   const writer = runningWriter(context, object);
   if (writer !== undefined) {
-    return {
-      ok: false,
-      code: "state-in-use",
-      message: `State of ${service}/${key} is in use by ${writer}, which is running`,
-    };
+    return rejectRecord(
+      "state-in-use",
+      `State of ${service}/${key} is in use by ${writer}, which is running`,
+    );
   }
   const version = object?.stateVersion ?? 0;
   if (record.expectedVersion >= 0 && record.expectedVersion !== version) {
-    return {
-      ok: false,
-      code: "state-version-conflict",
-      message: `State of ${service}/${key} has version ${version}, not ${record.expectedVersion}`,
-    };
+    return rejectRecord(
+      "state-version-conflict",
+      `State of ${service}/${key} has version ${version}, not ${record.expectedVersion}`,
+    );
   }
   const { stateValueBytesMax, stateBytesMax } = context.tables.settings;
   // If a name occurs twice, the last value wins.
@@ -49,20 +44,18 @@ export function patchState(context: ApplyContext, record: PatchStateRecord): App
   let total = 0;
   for (const [name, value] of state) {
     if (value.length > stateValueBytesMax) {
-      return {
-        ok: false,
-        code: "limit-exceeded",
-        message: `State "${name}" has ${value.length} bytes; the limit stateValueBytesMax is ${stateValueBytesMax}`,
-      };
+      return rejectRecord(
+        "limit-exceeded",
+        `State "${name}" has ${value.length} bytes; the limit stateValueBytesMax is ${stateValueBytesMax}`,
+      );
     }
     total += name.length + value.length;
   }
   if (total > stateBytesMax) {
-    return {
-      ok: false,
-      code: "limit-exceeded",
-      message: `The state has ${total} bytes; the limit stateBytesMax is ${stateBytesMax}`,
-    };
+    return rejectRecord(
+      "limit-exceeded",
+      `The state has ${total} bytes; the limit stateBytesMax is ${stateBytesMax}`,
+    );
   }
   const changed = editObject(context.tables, record);
   if (record.clearsLists === true) clearLists(context, changed);

@@ -1,7 +1,7 @@
 /** Pauses an invocation until an operator resumes it. */
 import type { ApplyOutcome } from "../effect.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectNotFound, rejectCompleted, rejectNotStarted } from "../rules/core/rejections.ts";
+import { rejectCompleted, rejectNotFound, rejectNotStarted, UNCHANGED } from "../rules/core/rejections.ts";
 import { isInBacklog } from "../rules/dispatch/backlog.ts";
 import { pauseInvocation } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -23,7 +23,7 @@ export function pauseRunning(context: ApplyContext, id: string): ApplyOutcome {
 export function previewPause(tables: Tables, id: string): ApplyOutcome {
   const known = tables.invocations.get(id);
   if (known === undefined) return rejectNotFound(id);
-  if (known.status === "paused") return { ok: true, detail: { unchanged: true } };
+  if (known.status === "paused") return UNCHANGED;
   if (known.status === "completed") return rejectCompleted(id);
   return known.attempt === 0 && !isInBacklog(known)
     ? rejectNotStarted(known, "there is nothing to pause yet")

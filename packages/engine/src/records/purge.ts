@@ -3,7 +3,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../log-record.ts";
 import { removeJournal } from "../rules/calls/restate-kill.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectNotFound } from "../rules/core/rejections.ts";
+import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
 import { removeCompleted } from "../rules/lifecycle/completion.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -20,18 +20,13 @@ export function previewPurge(tables: Tables, { id }: ActionRecords["purge"]): Ap
   const known = tables.invocations.get(id);
   if (known === undefined) return rejectNotFound(id);
   if (known.status !== "completed") {
-    return {
-      ok: false,
-      code: "invocation-not-completed",
-      message: `The invocation ${id} is ${known.status}`,
-    };
+    return rejectRecord("invocation-not-completed", `The invocation ${id} is ${known.status}`);
   }
   if (tables.restarts.isCopying(id)) {
-    return {
-      ok: false,
-      code: "invocation-not-completed",
-      message: `The invocation ${id} is being restarted: retry when its journal has been copied`,
-    };
+    return rejectRecord(
+      "invocation-not-completed",
+      `The invocation ${id} is being restarted: retry when its journal has been copied`,
+    );
   }
   return { ok: true };
 }

@@ -2,24 +2,31 @@
 import { unreachable } from "../assert.ts";
 import { decodePartitionMessage, readSentTime } from "../codec/partition-codec.ts";
 import type { ApplyOutcome } from "../effect.ts";
+import type { EmitMessage, EventMessage } from "../event-rows.ts";
 import type { PartitionMessage, ReceiveRecord, TaskMessage } from "../partition-rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { TaskStack } from "../rules/core/deferred-tasks.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { spendBudget } from "../rules/core/work-budget.ts";
 import { applyPermitGrant, applyPermitReport } from "../rules/dispatch/permit-reports.ts";
 import { reportEventPressure } from "../rules/events/event-broadcast.ts";
+import { deleteEvent, storeEvent } from "../rules/events/event-topics.ts";
+import { wakeEventWaiters } from "../rules/journal/event-waits.ts";
+import { startCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
 import { continueWaitProbe } from "../rules/lifecycle/deadlock-probe.ts";
 import { runTask, runTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
+import { advanceCancelClock } from "../rules/partitions/cancel-clock.ts";
 import { removeAcknowledged, sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { toLocalTask } from "../rules/partitions/remote-tasks.ts";
 import { confirmStreamWriter } from "../rules/streams/remote-streams.ts";
 import { appendStreamItems, closeLocalStepOutput, endLocalStream } from "../rules/streams/streams.ts";
 import type { StreamMessage } from "../sequence-rows.ts";
 import { REPLY_BYTES_MAX } from "../settings.ts";
+import { eventIdKey, topicKey } from "../tables/event-tables.ts";
 import { applyRemoteReply } from "./attempt-messages/remote-call.ts";
 import { applySignalMessage } from "./attempt-messages/signal.ts";
 import { applyConfigureMessage } from "./configuration.ts";
-import { applyEventMessage } from "./event-messages.ts";
+import { acceptEvent } from "./emit-event.ts";
 import { serveRemoteInvoke, serveRemoteLookup } from "./remote-requests.ts";
 import { applyStartMessage, serveRemoteStart } from "./remote-starts.ts";
 
@@ -34,11 +41,7 @@ export function receiveMessages(
   const { partitions } = context.tables;
   const { received, tail } = partitions.link(from);
   if ((messages.length > 0 && first > received + 1) || acknowledged >= tail)
-    return {
-      ok: false,
-      code: "request-invalid",
-      message: `The messages of partition ${from} have a gap`,
-    };
+    return rejectRecord("request-invalid", `The messages of partition ${from} have a gap`);
   removeAcknowledged(context.tables, from, acknowledged);
   if (context.tables.events.log.isBusy === true) reportEventPressure(context);
   const bytesMax = partitions.link(from).bytes + REPLY_BYTES_MAX;
@@ -123,4 +126,37 @@ function applyStreamMessage(context: ApplyContext, from: number, message: Stream
   const written = appendStreamItems(context, key, writer, { ...message, items }, step);
   if (written !== undefined && request !== undefined)
     sendToPartition(context, from, { kind: "stream-joined", writer, request, written });
+}
+
+// Applies the messages that carry events between partitions. See `events/event-broadcast.ts`.
+
+/** `reservedIds` is a JSON array with the ID that replaces that of each start, or null. */
+function applyEventMessage(context: ApplyContext, message: EventMessage, reservedIds?: string): void {
+  const { events } = context.tables;
+  if (message.kind === "event-pressure") events.editLog().isBusy = message.isBusy;
+  else if (message.kind === "cancel-clock") advanceCancelClock(context.tables, message.clock);
+  else if (message.kind === "emit") acceptRemote(context, message, reservedIds);
+  else if (message.kind === "delete-events")
+    for (const event of message.events) deleteEvent(context.tables, event);
+  else {
+    const { event, bytes: value, position } = message;
+    // The retention of an earlier event with this ID can end later here than in the coordinator.
+    if (event.id !== undefined) events.ids.delete(eventIdKey(event, event.id));
+    storeEvent(context, { ...event, value }, position);
+    startCancelSweep(context, event);
+    wakeEventWaiters(context, topicKey(event));
+  }
+}
+
+function acceptRemote(
+  context: ApplyContext,
+  { event, bytes: value, starts }: EmitMessage,
+  reservedIds = "[]",
+): void {
+  if (event.id !== undefined && context.tables.events.ids.get(eventIdKey(event, event.id)) !== undefined)
+    return;
+  const ids = JSON.parse(reservedIds) as ReadonlyArray<string | null>;
+  const resolved = starts.map((start, index) => ({ ...start, id: ids[index] ?? start.id }));
+  acceptEvent(context, { ...event, value }, resolved);
+  reportEventPressure(context);
 }

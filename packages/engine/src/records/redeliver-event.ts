@@ -3,14 +3,13 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { RetainedEventRow } from "../event-rows.ts";
 import type { RedeliverEventRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
 import { editEvent } from "../rules/events/event-topics.ts";
 import { recipientName, uncountMissedEvent } from "../rules/events/lost-subscriptions.ts";
 import { queueSubscriberStarts } from "../rules/lifecycle/start-subscribers.ts";
 import { splitTopicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 import { planEvent } from "./emit-event.ts";
-
-const UNCHANGED: ApplyOutcome = { ok: true, detail: { unchanged: true } };
 
 export function redeliverEvent(
   context: ApplyContext,
@@ -25,11 +24,7 @@ export function redeliverEvent(
   const plan = planEvent(context, { ...topic, value }, [recipient]);
   if ("code" in plan) return { ok: false, ...plan };
   if (plan.starts.length === 0)
-    return {
-      ok: false,
-      code: "request-invalid",
-      message: `${subscriber} does not subscribe to ${topic.name}`,
-    };
+    return rejectRecord("request-invalid", `${subscriber} does not subscribe to ${topic.name}`);
   if (hasReceivedEvent(tables, row, subscriber) !== true)
     row.recipients = [...(row.recipients ?? [UNKNOWN]), subscriber];
   const isComplete = (tables.subscribers.get(topic.name) ?? [])

@@ -5,6 +5,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { RegisterDeploymentRecord } from "../log-record.ts";
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments/deployments.ts";
 import { recordReleases, withoutSinceNames } from "../rules/deployments/releases.ts";
 import { invalidFailureHandler } from "../rules/lifecycle/failure-handlers.ts";
@@ -37,11 +38,10 @@ export function registerDeployment(context: ApplyContext, record: RegisterDeploy
     }
   }
   if (known !== undefined && !record.force) {
-    return {
-      ok: false,
-      code: "deployment-changed",
-      message: `${record.url} is registered as ${known.id} and its services or headers have changed`,
-    };
+    return rejectRecord(
+      "deployment-changed",
+      `${record.url} is registered as ${known.id} and its services or headers have changed`,
+    );
   }
   const only = record.release?.services;
   const taken = manifest.services.filter(({ name }) => only?.includes(name) ?? true);
@@ -50,10 +50,9 @@ export function registerDeployment(context: ApplyContext, record: RegisterDeploy
     record.release?.intent === undefined
       ? invalidFailureHandler(tables, manifest.services, known?.id)
       : undefined;
-  if (invalid !== undefined) return { ok: false, code: "failure-handler-invalid", message: invalid };
+  if (invalid !== undefined) return rejectRecord("failure-handler-invalid", invalid);
   const breaks = findBreakingChanges(tables, record);
-  if (breaks.length > 0 && !record.breaking)
-    return { ok: false, code: "breaking-change", message: breaks.join("; ") };
+  if (breaks.length > 0 && !record.breaking) return rejectRecord("breaking-change", breaks.join("; "));
   const id = known?.id ?? record.id;
   const detail = { id, existed: known !== undefined, notes: breaks };
   if (record.dryRun) return { ok: true, detail };

@@ -3,6 +3,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { RemoveDeploymentRecord } from "../log-record.ts";
 import type { DeploymentRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { resetBreaker } from "../rules/deployments/circuit-breaker.ts";
 import { recordReleases } from "../rules/deployments/releases.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -10,10 +11,9 @@ import type { Tables } from "../tables/tables.ts";
 export function removeDeployment(context: ApplyContext, record: RemoveDeploymentRecord): ApplyOutcome {
   const { tables } = context;
   const row = tables.deployments.get(record.id);
-  if (row === undefined)
-    return { ok: false, code: "deployment-not-found", message: `There is no deployment ${record.id}` };
+  if (row === undefined) return rejectRecord("deployment-not-found", `There is no deployment ${record.id}`);
   const message = record.force ? undefined : describeUse(tables, row);
-  if (message !== undefined) return { ok: false, code: "deployment-in-use", message };
+  if (message !== undefined) return rejectRecord("deployment-in-use", message);
   tables.deployments.delete(record.id);
   resetBreaker(context, record.id);
   tables.refreshServices();
@@ -29,7 +29,7 @@ const NAMES_MAX = 5;
 function describeUse(tables: Tables, { id, live }: Readonly<DeploymentRow>): string | undefined {
   const uses: string[] = [];
   const losses: string[] = [];
-  const waysOut: string[] = [];
+  const remedies: string[] = [];
   const served = tables.hasBehavior("protectCurrentDeployment")
     ? [...tables.services].filter(([, { deployment }]) => deployment === id).map(([name]) => name)
     : [];
@@ -47,15 +47,15 @@ function describeUse(tables: Tables, { id, live }: Readonly<DeploymentRow>): str
       );
     if (older.length > 0)
       losses.push(`calls to ${formatNames(older)} would be routed to an older deployment`);
-    waysOut.push("register another deployment for these services");
+    remedies.push("register another deployment for these services");
   }
   if (live > 0) {
     uses.push(`${live} in-flight ${live === 1 ? "invocation is" : "invocations are"} pinned to it`);
     losses.push(live === 1 ? "that invocation would be paused" : "those invocations would be paused");
-    waysOut.push("wait for it to drain or resume its invocations on another deployment");
+    remedies.push("wait for it to drain or resume its invocations on another deployment");
   }
   if (uses.length === 0) return undefined;
-  return `${id} is in use: ${uses.join(", and ")}. If it were removed, ${losses.join(", and ")}. First ${waysOut.join(", then ")}. To remove it anyway, use force`;
+  return `${id} is in use: ${uses.join(", and ")}. If it were removed, ${losses.join(", and ")}. First ${remedies.join(", then ")}. To remove it anyway, use force`;
 }
 
 function isServedByAnother(tables: Tables, id: string, service: string): boolean {

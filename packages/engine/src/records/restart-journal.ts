@@ -27,6 +27,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { RestartRecord } from "../log-record.ts";
 import type { JournalEntry } from "../rows.ts";
 import type { PausableWork } from "../rules/core/pausable-work.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import type { PendingCommand } from "./restart-waits.ts";
 
 type ResultCommand = RunCommand | CallCommand | GetPromiseCommand | AttachInvocationCommand;
@@ -107,11 +108,7 @@ function* copyPrefix(
       commandIndex += 1;
       if (commandIndex > lastCommand) continue;
       if (entry.type === MessageType.Output) {
-        return {
-          ok: false,
-          code: "restart-point-invalid",
-          message: `Command ${commandIndex} is the invocation's output`,
-        };
+        return rejectRecord("restart-point-invalid", `Command ${commandIndex} is the invocation's output`);
       }
       const command = decodeMessage(entry.type, entry.body) as Command;
       for (const completionId of getCompletionIds(command))
@@ -154,11 +151,10 @@ function withResult(
   const entry = must(commands[fromCommand], "last command");
   const command = decodeMessage(entry.type, entry.body) as Command;
   if (result === undefined || !hasFreeResult(command)) {
-    return {
-      ok: false,
-      code: "restart-point-invalid",
-      message: `Command ${fromCommand} is ${messageTypeName(command.type)}: only the result of a step, a call, an attach or a promise can be edited`,
-    };
+    return rejectRecord(
+      "restart-point-invalid",
+      `Command ${fromCommand} is ${messageTypeName(command.type)}: only the result of a step, a call, an attach or a promise can be edited`,
+    );
   }
   const { completionId } = command;
   const type = must(getCompletionType(command.type), "completion type");

@@ -15,8 +15,8 @@ import { decodeMessage, MessageType, type Command, type Failure } from "@holdfas
 import { assert, must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
 import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../log-record.ts";
-import type { Invocation } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { recordBudget } from "../rules/core/work-budget.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { completeCommand, appendEntry, extendJournal } from "../rules/journal/journal.ts";
@@ -38,11 +38,10 @@ import {
 const DRAINED_PER_UNIT = 5;
 const DRAINED_BYTES = 4 * 1024 * 1024;
 
-const STALE: ApplyOutcome = {
-  ok: false,
-  code: "state-version-conflict",
-  message: "An invocation or its state has changed since the restart was planned",
-};
+const STALE: ApplyOutcome = rejectRecord(
+  "state-version-conflict",
+  "An invocation or its state has changed since the restart was planned",
+);
 
 const CALLEE_REMOVED: Failure = {
   code: 404,
@@ -67,15 +66,10 @@ export function applyRestartSlice(
   return { ok: true };
 }
 
-function inFlight(tables: Tables, id: string): Readonly<Invocation> | undefined {
-  const row = tables.invocations.get(id);
-  return row?.status === "completed" ? undefined : row;
-}
-
 /** Returns false for a duplicate, and for entries that were proposed before the invocation was stopped. */
 function isNext(tables: Tables, { id, position, entries }: RestartPart): boolean {
   if (!tables.restarts.ids.includes(id)) return false;
-  const row = inFlight(tables, id);
+  const row = tables.inFlight(id);
   return row === undefined ? entries.length === 0 : row.journalLength === position;
 }
 

@@ -53,12 +53,11 @@ export function reopenWait(
   row: Invocation,
   { command, callee }: Pick<PendingCommand, "command" | "callee">,
 ): void {
-  const attempt = { context, row, ids: [], nextId: 0 };
-  const record = (): void => {};
-  if (command.type === MessageType.Run) applyRun(attempt, command, record);
-  else if (command.type === MessageType.Sleep) applySleep(attempt, command, record);
+  const attempt = { context, row, ids: [], nextId: 0, entry: undefined };
+  if (command.type === MessageType.Run) applyRun(attempt, command);
+  else if (command.type === MessageType.Sleep) applySleep(attempt, command);
   else if (command.type === MessageType.GetPromise) waitForPromise(attempt, command);
-  else if (command.type === MessageType.RequestEvent) requestEventCommand(attempt, command, record);
+  else if (command.type === MessageType.RequestEvent) requestEventCommand(attempt, command);
   else if (
     command.type === MessageType.Call &&
     !joinRemoteCallee(context, row, command.completionId, callee ?? "")

@@ -12,9 +12,9 @@ import type { RestartRecord } from "../log-record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { isDetached } from "../rules/calls/call-ownership.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
-import { addInvocationEvent, newInvocationEvent } from "../rules/core/invocation-events.ts";
+import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
 import { runToCompletion, ROW_READ_COST, type PausableWork } from "../rules/core/pausable-work.ts";
-import { rejectNotFound } from "../rules/core/rejections.ts";
+import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
 import { extractTags } from "../rules/core/tags.ts";
 import { checkDeployment } from "../rules/deployments/deployments.ts";
 import { rejectUnseeded, checkRestateVersion } from "../rules/deployments/restate-compatibility.ts";
@@ -110,10 +110,7 @@ export function createRestart(
   inheritSignals(context, known, row);
   if (context.tables.hasBehavior("restartEvent")) {
     const old = context.tables.invocations.edit(known.id);
-    addInvocationEvent(
-      old,
-      newInvocationEvent(context, old, "restarted", record.newId, `Restarted as ${record.newId}`),
-    );
+    recordInvocationEvent(context, old, "restarted", record.newId, `Restarted as ${record.newId}`);
   }
   return row;
 }
@@ -163,11 +160,10 @@ export function* checkedRestartJournal(
   for (const command of kept.unanswered.values()) {
     yield ROW_READ_COST;
     if (tables.hasBehavior("restartKeepsPendingCommands") && canReopenWait(tables, command)) continue;
-    return {
-      ok: false,
-      code: "restart-point-invalid",
-      message: `Command ${command.index} has no result in the journal: restart from an earlier command`,
-    };
+    return rejectRecord(
+      "restart-point-invalid",
+      `Command ${command.index} has no result in the journal: restart from an earlier command`,
+    );
   }
   return kept;
 }
@@ -190,42 +186,31 @@ export function checkRestart(
   }
   // The restart would adopt callees that are about to be stopped.
   if (isBeingStopped(tables, known)) {
-    return {
-      ok: false,
-      code: "invocation-not-completed",
-      message: `The callees of ${known.id} are still being cancelled or killed: retry in a few seconds`,
-    };
+    return rejectRecord(
+      "invocation-not-completed",
+      `The callees of ${known.id} are still being cancelled or killed: retry in a few seconds`,
+    );
   }
   const misplaced = rejectUnconfirmed(known) ?? rejectWrongPartition(tables, record.newId);
   if (misplaced !== undefined) return { ok: false, ...misplaced };
   if (known.extras?.partial !== undefined) {
-    return {
-      ok: false,
-      code: "restart-unsupported",
-      message: abortedMessage(tables, known),
-    };
+    return rejectRecord("restart-unsupported", abortedMessage(tables, known));
   }
   const replaced = known.target.kind === "run" ? rejectReplacedRun(tables, known) : undefined;
   if (replaced !== undefined) return replaced;
   if (known.journalLength === 0) {
-    return {
-      ok: false,
-      code: "journal-gone",
-      message: `The journal of ${known.id} has been removed, so its input is no longer available`,
-    };
+    return rejectRecord(
+      "journal-gone",
+      `The journal of ${known.id} has been removed, so its input is no longer available`,
+    );
   }
   if (record.result !== undefined && record.fromCommand === 0)
-    return {
-      ok: false,
-      code: "restart-point-invalid",
-      message: "Command 0 is the input, which has no result",
-    };
+    return rejectRecord("restart-point-invalid", "Command 0 is the input, which has no result");
   if (record.fromCommand >= known.commandCount) {
-    return {
-      ok: false,
-      code: "restart-point-invalid",
-      message: `Command ${record.fromCommand} does not exist: the journal of ${known.id} has commands 0 to ${known.commandCount - 1}`,
-    };
+    return rejectRecord(
+      "restart-point-invalid",
+      `Command ${record.fromCommand} does not exist: the journal of ${known.id} has commands 0 to ${known.commandCount - 1}`,
+    );
   }
   return rejectCode(tables, known, record);
 }
@@ -267,15 +252,14 @@ export function isBeingStopped({ tasks }: Tables, known: Readonly<Invocation>): 
 function rejectReplacedRun(tables: Tables, known: Readonly<Invocation>): ApplyOutcome | undefined {
   const { service, key } = known.target;
   if (!tables.hasBehavior("workflowRestart"))
-    return { ok: false, code: "restart-unsupported", message: "A workflow runs once per key" };
+    return rejectRecord("restart-unsupported", "A workflow runs once per key");
   const newest = latestWorkflowRun(tables, known.target);
   if (newest === undefined || newest.id === known.id) return undefined;
   if (isAbortedRestart(newest) && newest.source.id === known.id) return undefined;
-  return {
-    ok: false,
-    code: "restart-unsupported",
-    message: `${known.id} was already restarted: the current run of ${service}/${key} is ${newest.id}`,
-  };
+  return rejectRecord(
+    "restart-unsupported",
+    `${known.id} was already restarted: the current run of ${service}/${key} is ${newest.id}`,
+  );
 }
 
 function withInput(

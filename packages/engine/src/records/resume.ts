@@ -3,8 +3,14 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { addInvocationEvent, newInvocationEvent } from "../rules/core/invocation-events.ts";
-import { rejectNotFound, rejectCompleted, rejectNotStarted } from "../rules/core/rejections.ts";
+import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
+import {
+  rejectCompleted,
+  rejectNotFound,
+  rejectNotStarted,
+  rejectRecord,
+  UNCHANGED,
+} from "../rules/core/rejections.ts";
 import { allowAttempt } from "../rules/deployments/circuit-breaker.ts";
 import { checkDeployment } from "../rules/deployments/deployments.ts";
 import { pinToDeployment } from "../rules/dispatch/attempt-start.ts";
@@ -30,7 +36,7 @@ export function resumeInvocation(context: ApplyContext, record: ActionRecords["r
   }
   if (deployment !== undefined) keepRequestedDeployment(context, row);
   const message = deployment === undefined ? "Resumed" : `Resumed on ${deployment}`;
-  addInvocationEvent(row, newInvocationEvent(context, row, "resumed", "resumed", message));
+  recordInvocationEvent(context, row, "resumed", "resumed", message);
   if (isInBacklog(row)) {
     allowAttempt(context.tables, row.deployment ?? "");
     startFromBacklog(context, row, deployment);
@@ -54,10 +60,9 @@ function keepDeployment(
   { id, deployment: current }: Readonly<Invocation>,
   requested: string | undefined,
 ): ApplyOutcome {
-  if (requested === undefined || requested === current) return { ok: true, detail: { unchanged: true } };
-  return {
-    ok: false,
-    code: "invocation-runs-elsewhere",
-    message: `The invocation ${id} is currently running on ${current}: pause it first, then resume it on ${requested}`,
-  };
+  if (requested === undefined || requested === current) return UNCHANGED;
+  return rejectRecord(
+    "invocation-runs-elsewhere",
+    `The invocation ${id} is currently running on ${current}: pause it first, then resume it on ${requested}`,
+  );
 }

@@ -258,7 +258,7 @@ function start(context: ApplyContext, row: ScheduleRow, due: ScheduleRun): void 
   if (submitted.kind !== "created") {
     row.running = row.running.filter((each) => each !== run);
     if (submitted.kind === "refused")
-      return markEntryNotRun(context, row, run.entry, "refused", submitted.refusal.message);
+      return markEntryNotRun(context, row, run.entry, "refused", submitted.rejection.message);
     return markEntryNotRun(context, row, run.entry, "exists", submitted.row.id);
   }
   recordRunStart(context, row, run);

@@ -7,6 +7,7 @@ import { TAGS_MAX, type TagPath } from "@holdfast/protocol";
 import type { ApplyOutcome } from "../effect.ts";
 import type { SetTagPathsRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
 
 export function setTagPaths(
   { tables }: ApplyContext,
@@ -19,12 +20,12 @@ export function setTagPaths(
   );
   const before = tables.tagPaths.filter(isChanged);
   if (before.length === added.length && before.every(({ name, path }) => paths[name] === path))
-    return { ok: true, detail: { unchanged: true } };
+    return UNCHANGED;
   const all = [...tables.tagPaths.filter((each) => !isChanged(each)), ...added];
   const names = new Set(all.filter((each) => each.service === service).map(({ name }) => name));
   if (names.size > TAGS_MAX) {
     const message = `"${service}" would have ${names.size} operator-defined tags, but the limit is ${TAGS_MAX}: delete one first`;
-    return { ok: false, code: "request-invalid", message };
+    return rejectRecord("request-invalid", message);
   }
   tables.setTagPaths(all);
   return { ok: true };

@@ -4,7 +4,7 @@ import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from
 import type { ApplyOutcome } from "../effect.ts";
 import type { Invocation } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectNotFound, rejectCompleted } from "../rules/core/rejections.ts";
+import { rejectCompleted, rejectNotFound, rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
 import { journalLimits, mayJournalBeFull } from "../rules/journal/journal-limits.ts";
 import { appendNotification, recordSignal } from "../rules/journal/journal.ts";
 import { inFlightSuccessor } from "../rules/restarts/restart-identity.ts";
@@ -25,11 +25,7 @@ export function sendSignal(
 ): ApplyOutcome {
   // Records cannot represent index 0, so it is always rejected.
   if (to.index === 0 || (to.index === undefined && to.name === undefined))
-    return {
-      ok: false,
-      code: "awakeable-id-invalid",
-      message: "A signal requires a name or an index of at least 1",
-    };
+    return rejectRecord("awakeable-id-invalid", "A signal requires a name or an index of at least 1");
   const known = context.tables.invocations.get(to.id);
   if (known === undefined) return rejectNotFound(to.id);
   if (to.index === CANCEL_SIGNAL) return cancelInvocation(context, to.id, cause);
@@ -41,8 +37,7 @@ export function sendSignal(
   }
   // Check for a duplicate before checking the journal limit, so that a retried request succeeds even if the journal is now
   // full.
-  if (to.index !== undefined && known.settledSignals.has(to.index))
-    return { ok: true, detail: { unchanged: true } };
+  if (to.index !== undefined && known.settledSignals.has(to.index)) return UNCHANGED;
   const full = rejectFullJournal(context, known);
   if (full !== undefined) return full;
   const row = context.tables.invocations.edit(to.id);
@@ -68,11 +63,10 @@ function rejectFullJournal(context: ApplyContext, row: Readonly<Invocation>): Ap
   const { journalEntriesMax, journalBytesMax } = context.tables.settings;
   const { entries, bytes } = journalLimits(context.tables.settings, row);
   if (row.journalLength < entries && row.journalBytes < bytes) return undefined;
-  return {
-    ok: false,
-    code: "limit-exceeded",
-    message: `The journal of ${row.id} is full (${row.journalLength} entries, ${row.journalBytes} bytes); the limit journalEntriesMax is ${journalEntriesMax}, journalBytesMax is ${journalBytesMax}`,
-  };
+  return rejectRecord(
+    "limit-exceeded",
+    `The journal of ${row.id} is full (${row.journalLength} entries, ${row.journalBytes} bytes); the limit journalEntriesMax is ${journalEntriesMax}, journalBytesMax is ${journalBytesMax}`,
+  );
 }
 
 function deliver(context: ApplyContext, row: Invocation, signal: SignalNotification, cause: string): void {

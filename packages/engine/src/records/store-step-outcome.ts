@@ -8,7 +8,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../log-record.ts";
 import type { Invocation, RecordedOutcome } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectNotFound } from "../rules/core/rejections.ts";
+import { rejectNotFound, rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
 import { isAbortedRestart, findSuccessorId } from "../rules/restarts/restart-identity.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -35,7 +35,7 @@ export function previewStepOutcome(tables: Tables, record: OutcomeRecord): Apply
     return notRecordable(`Command ${record.command} of ${known.id} is not a step`);
   const earlier = known.extras?.outcomes?.find(({ command }) => command === record.command);
   const isSame = earlier?.outcome === record.outcome && earlier.value === storedForm(record).value;
-  return isSame ? { ok: true, detail: { unchanged: true } } : { ok: true };
+  return isSame ? UNCHANGED : { ok: true };
 }
 
 /** Returns the rejection if the invocation accepts no outcome for any command. */
@@ -46,7 +46,7 @@ export function checkAcceptsOutcomes(
   const { id, status, source } = known;
   if (status !== "completed") {
     const message = `The invocation ${id} is ${status}: outcomes can be recorded only after it has completed`;
-    return { ok: false, code: "invocation-not-completed", message };
+    return rejectRecord("invocation-not-completed", message);
   }
   if (isAbortedRestart(known))
     return notRecordable(`The restart ${id} did not run: record the outcome on ${source.id} instead`);
@@ -54,7 +54,7 @@ export function checkAcceptsOutcomes(
   if (successor !== undefined)
     return notRecordable(`${id} was already restarted: record the outcome on ${successor} instead`);
   if (known.journalLength > 0) return undefined;
-  return { ok: false, code: "journal-gone", message: `The journal of ${id} has been removed` };
+  return rejectRecord("journal-gone", `The journal of ${id} has been removed`);
 }
 
 function storedForm({ command, outcome, result }: OutcomeRecord): RecordedOutcome {
@@ -64,5 +64,5 @@ function storedForm({ command, outcome, result }: OutcomeRecord): RecordedOutcom
 }
 
 function notRecordable(message: string): ApplyOutcome & { readonly ok: false } {
-  return { ok: false, code: "outcome-not-recordable", message };
+  return rejectRecord("outcome-not-recordable", message);
 }

@@ -2,6 +2,7 @@
 import type { ApplyOutcome } from "../effect.ts";
 import type { UpdateDeploymentRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectRecord } from "../rules/core/rejections.ts";
 import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments/deployments.ts";
 import { recordReleases } from "../rules/deployments/releases.ts";
 
@@ -13,15 +14,13 @@ export function updateDeployment(context: ApplyContext, record: UpdateDeployment
   const { tables } = context;
   const { id, url, headers } = record;
   const row = tables.deployments.get(id);
-  if (row === undefined)
-    return { ok: false, code: "deployment-not-found", message: `There is no deployment ${id}` };
+  if (row === undefined) return rejectRecord("deployment-not-found", `There is no deployment ${id}`);
   const other = findDeploymentByUrl(tables, url);
   if (other !== undefined && other.id !== id) {
-    return {
-      ok: false,
-      code: "deployment-changed",
-      message: `${url} is already registered as ${other.id}, and two deployments cannot share an address`,
-    };
+    return rejectRecord(
+      "deployment-changed",
+      `${url} is already registered as ${other.id}, and two deployments cannot share an address`,
+    );
   }
   const manifest = toStoredManifest(record.manifest);
   const servesTheSame = JSON.stringify(manifest.services) === JSON.stringify(row.manifest.services);

@@ -1,7 +1,7 @@
 /** The rows of deadlock detection: the queue of unfinished searches, and the number of awaited delayed calls of each object. */
-import { decodeJsonRow, encodeJsonRow } from "../codec/row-codec.ts";
+import { jsonCodec } from "../codec/row-version.ts";
 import type { CounterRow, DeadlockSearchRow } from "../task-rows.ts";
-import { simpleTable, type RowSource, type Table } from "./table.ts";
+import { metaTable, type RowSource, type Table } from "./table.ts";
 
 export const DEADLOCK_SEARCH_PREFIX = "deadlock/searches/";
 export const DEADLOCK_COUNTER_PREFIX = "deadlock/counters/";
@@ -15,18 +15,8 @@ export class DeadlockTables {
   readonly counters: Table<CounterRow>;
 
   constructor(source: RowSource) {
-    this.searches = simpleTable<DeadlockSearchRow>(
-      source,
-      "meta",
-      encodeJsonRow,
-      (value) => decodeJsonRow(value) as DeadlockSearchRow,
-    );
-    this.counters = simpleTable<CounterRow>(
-      source,
-      "meta",
-      encodeJsonRow,
-      (value) => decodeJsonRow(value) as CounterRow,
-    );
+    this.searches = metaTable(source, jsonCodec("A deadlock search"));
+    this.counters = metaTable(source, jsonCodec("A deadlock counter"));
   }
 
   get hasSearches(): boolean {

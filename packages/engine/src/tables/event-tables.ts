@@ -1,11 +1,6 @@
 /** Stores events, their waiters and their pending starts in the `meta` table. */
-import {
-  BATCH_CODEC,
-  CANCEL_LINK_CODEC,
-  EVENT_CODEC,
-  jsonCodec,
-  PENDING_EVENT_CODEC,
-} from "../codec/event-codec.ts";
+import { BATCH_CODEC, CANCEL_LINK_CODEC, EVENT_CODEC, PENDING_EVENT_CODEC } from "../codec/event-codec.ts";
+import { jsonCodec } from "../codec/row-version.ts";
 import type {
   EventBatchRow,
   CancelLinkRow,
@@ -18,7 +13,7 @@ import type {
   TopicRow,
 } from "../event-rows.ts";
 import type { HandlerTarget } from "../rows.ts";
-import { metaTable, type RowSource, type Table } from "./table.ts";
+import { type CheckpointedTable, metaTable, type RowSource, type Table } from "./table.ts";
 
 const LOG_KEY = "event-log";
 const TOPICS = "topics/";
@@ -86,19 +81,9 @@ export class EventTables {
     this.log = this.#logs.get(LOG_KEY) ?? { position: 0, head: 0, tail: 0, isStarting: false, delivering: 0 };
   }
 
-  get tables(): ReadonlyArray<Table<never>> {
+  get tables(): readonly CheckpointedTable[] {
     const { topics, events, ids, expired, waiters, pending, batches, cancelLinks } = this;
-    return [
-      topics,
-      events,
-      ids,
-      expired,
-      waiters,
-      pending,
-      batches,
-      cancelLinks,
-      this.#logs,
-    ] as unknown as Array<Table<never>>;
+    return [topics, events, ids, expired, waiters, pending, batches, cancelLinks, this.#logs];
   }
 
   /** True while a `cancelOn` event has not reached all of its invocations. */

@@ -27,7 +27,7 @@ export type InvocationColumns = {
   readonly deployment: string;
   /** "success" or "failure" once it has completed, otherwise "". */
   readonly result: string;
-  /** What the invocation is waiting for (see `reasonOf`), or "" once it has completed. */
+  /** What the invocation is waiting for (see `deriveWaitReason`), or "" once it has completed. */
   readonly reason: string;
   readonly createdAt: number;
   readonly modifiedAt: number;

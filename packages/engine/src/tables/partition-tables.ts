@@ -1,10 +1,10 @@
 /** Stores a partition's placement and its outboxes in the `meta` table. An engine with one partition has none of these rows. */
 import { must } from "../assert.ts";
-import { jsonCodec } from "../codec/event-codec.ts";
+import { jsonCodec } from "../codec/row-version.ts";
 import { COORDINATOR, partitionOfId, routeToPartition, type Placement } from "../partition-placement.ts";
 import type { PartitionLinkRow, PlacementRow } from "../partition-rows.ts";
 import type { PermitLedgerRow, PermitsRow } from "../permit-rows.ts";
-import { metaTable, type RowSource, type Table } from "./table.ts";
+import { type CheckpointedTable, metaTable, type RowSource, type Table } from "./table.ts";
 
 const PLACEMENT_KEY = "partitions/placement";
 const NEW_LINK: Readonly<PartitionLinkRow> = { head: 1, tail: 1, bytes: 0, received: 0, receivedSentAt: 0 };
@@ -53,15 +53,8 @@ export class PartitionTables {
     this.#row = this.#placements.get(PLACEMENT_KEY);
   }
 
-  get tables(): ReadonlyArray<Table<never>> {
-    return [
-      this.messages,
-      this.aliases,
-      this.#permits,
-      this.#ledgers,
-      this.#links,
-      this.#placements,
-    ] as unknown as Array<Table<never>>;
+  get tables(): readonly CheckpointedTable[] {
+    return [this.messages, this.aliases, this.#permits, this.#ledgers, this.#links, this.#placements];
   }
 
   /** Undefined if the engine is the only partition. */
@@ -108,7 +101,7 @@ export class PartitionTables {
     return owner === placement?.partition ? undefined : owner;
   }
 
-  /** Like `remoteOwnerOf`, for a result of `placeOf`. */
+  /** Like `remoteOwnerOf`, for a result of `callRoutingKey`. */
   remoteOwnerAt(routingKey: string | undefined): number | undefined {
     const { placement } = this;
     if (placement === undefined || routingKey === undefined) return undefined;

@@ -8,7 +8,7 @@ import { decodeJournalChunk, encodeJournalChunk } from "../codec/journal-codec.t
 import { readPlannedRestart, writePlannedRestart } from "../codec/restart-slice-codec.ts";
 import type { PlannedRestart } from "../log-record.ts";
 import type { JournalEntry } from "../rows.ts";
-import { Table, type RowSource } from "./table.ts";
+import { metaTable, type RowSource, type Table } from "./table.ts";
 
 /** The key of the list, and the prefix of all other keys. */
 const RESTARTS = "restarts/";
@@ -22,12 +22,7 @@ export class RestartTables {
   readonly table: Table<Uint8Array>;
 
   constructor(source: RowSource) {
-    this.table = new Table<Uint8Array>(source, {
-      name: "meta",
-      decode: (value) => value,
-      encode: (key, value, writes) => writes.push({ table: "meta", key, value }),
-      encodeDelete: (key, writes) => writes.push({ table: "meta", key, value: undefined }),
-    });
+    this.table = metaTable(source, { encode: (bytes) => bytes, decode: (bytes) => bytes });
   }
 
   /** The IDs of the new invocations, oldest first. */
@@ -84,7 +79,7 @@ export class RestartTables {
   #setList(list: readonly Progress[]): void {
     if (this.table.get(RESTARTS) !== undefined) this.table.delete(RESTARTS);
     if (list.length === 0) return;
-    writer.string(JSON.stringify(list));
+    writer.json(list);
     this.table.insert(RESTARTS, writer.takeShared());
   }
 }

@@ -1,5 +1,7 @@
 /** The tables of schedules and their keys. They are stored in the table `meta`. */
-import { decodeJsonRow, encodeJsonRow } from "../codec/row-codec.ts";
+import { parseExactJson } from "@holdfast/protocol";
+
+import { jsonCodec } from "../codec/row-version.ts";
 import { hashText } from "../hash.ts";
 import type {
   CoveredPeriod,
@@ -9,7 +11,7 @@ import type {
   ScheduleTotalsRow,
 } from "../schedule-rows.ts";
 import { SCHEDULE_ENTRIES_MAX } from "../settings.ts";
-import { Table, type RowSource } from "./table.ts";
+import { type CheckpointedTable, metaTable, type RowSource, scanInPages, type Table } from "./table.ts";
 
 /** Declared schedules have their own key prefix, so that a deploy does not have to read the others. */
 const DECLARED = "schedules/code/";
@@ -49,7 +51,7 @@ export class ScheduleTables {
   }
 
   /** All underlying tables, so that checkpoints can include them. */
-  get tables(): readonly unknown[] {
+  get tables(): readonly CheckpointedTable[] {
     return [this.#rows, this.#entries, this.#totals, this.#deleted, this.#profiles];
   }
 
@@ -102,11 +104,11 @@ export class ScheduleTables {
   /** The profiles of all deleted declared schedules, and of the deleted run-time schedules with these arguments. */
   *deletedProfiles(argumentsHash: number): Iterable<ScheduleProfile> {
     for (const from of [DECLARED_PROFILES, `${CREATED_PROFILES}${argumentsHash}/`])
-      yield* rowsBetween(this.#profiles, from, from + AFTER_NAMES);
+      for (const [, row] of scanInPages(this.#profiles, from, from + AFTER_NAMES, PAGE_ROWS)) yield row;
   }
 
-  declared(): Iterable<Readonly<ScheduleRow>> {
-    return rowsBetween(this.#rows, DECLARED, DECLARED + AFTER_NAMES);
+  *declared(): Iterable<Readonly<ScheduleRow>> {
+    for (const [, row] of scanInPages(this.#rows, DECLARED, DECLARED + AFTER_NAMES, PAGE_ROWS)) yield row;
   }
 
   /**
@@ -116,7 +118,13 @@ export class ScheduleTables {
   *all(prefix = "", after?: string): Iterable<Readonly<ScheduleRow>> {
     const behind = after === undefined ? "" : `${rowKey(after)}\u0000`;
     for (const from of [DECLARED + prefix, CREATED + prefix])
-      yield* rowsBetween(this.#rows, behind > from ? behind : from, from + AFTER_NAMES);
+      for (const [, row] of scanInPages(
+        this.#rows,
+        behind > from ? behind : from,
+        from + AFTER_NAMES,
+        PAGE_ROWS,
+      ))
+        yield row;
   }
 
   /** Returns history entry `n`, or undefined if it has been evicted. */
@@ -156,18 +164,6 @@ export class ScheduleTables {
   }
 }
 
-function* rowsBetween<Row extends object>(
-  table: Table<Row>,
-  first: string,
-  to: string,
-): Iterable<Readonly<Row>> {
-  for (let from = first; from < to;) {
-    const page = table.scan(from, to, PAGE_ROWS);
-    for (const [, row] of page) yield row;
-    from = page.length < PAGE_ROWS ? to : `${page.at(-1)?.[0]}\u0000`;
-  }
-}
-
 function rowKey(name: string): string {
   return (name.includes("/") ? DECLARED : CREATED) + name;
 }
@@ -181,10 +177,5 @@ function isKept({ entries }: Readonly<ScheduleRow>, n: number): boolean {
 }
 
 function jsonTable<Row extends object>(source: RowSource): Table<Row> {
-  return new Table<Row>(source, {
-    name: "meta",
-    decode: (value) => decodeJsonRow(value) as Row,
-    encode: (key, row, writes) => writes.push({ table: "meta", key, value: encodeJsonRow(row) }),
-    encodeDelete: (key, writes) => writes.push({ table: "meta", key, value: undefined }),
-  });
+  return metaTable(source, jsonCodec<Row>("A schedule", parseExactJson));
 }

@@ -5,7 +5,7 @@ import { must } from "../assert.ts";
 import { LIST_CODEC, PAGE_CODEC, STREAM_CODEC } from "../codec/sequence-codec.ts";
 import { addPageEntry, pageEntries, createPage, type SequencePage } from "../sequence-page.ts";
 import type { ListRow, PageSummary, Sequence, SequenceEntry, StreamRow } from "../sequence-rows.ts";
-import { metaTable, type RowSource, type Table } from "./table.ts";
+import { type CheckpointedTable, metaTable, type RowSource, type Table } from "./table.ts";
 
 /** A page is closed when it reaches either limit. Stored logs depend on these values. */
 const PAGE_ENTRIES = 256;
@@ -72,7 +72,7 @@ export class SequenceTables {
     this.pages = metaTable(source, PAGE_CODEC);
   }
 
-  get tables(): ReadonlyArray<Table<StreamRow> | Table<ListRow> | Table<SequencePage>> {
+  get tables(): readonly CheckpointedTable[] {
     return [this.streams, this.lists, this.pages];
   }
 

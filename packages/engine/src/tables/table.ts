@@ -112,6 +112,12 @@ type Slot<Row> = {
   brokenIn: number;
 };
 
+/** The members that do not depend on the type of the rows. */
+export type CheckpointedTable = Pick<
+  Table<never>,
+  "accesses" | "freeze" | "encodeFrozen" | "frozenWrites" | "thaw"
+>;
+
 export class Table<Row> {
   /** The number of times that a row was read or written. */
   accesses = 0;
@@ -157,10 +163,10 @@ export class Table<Row> {
   }
 
   /**
-   * Returns the slot for a key, loading the row if necessary. `isLook` means that the caller only reads the row, so it need
+   * Returns the slot for a key, loading the row if necessary. `isReadOnly` means that the caller only reads the row, so it need
    * not stay in memory.
    */
-  #slot(key: string, isLook = false): Slot<Row> | undefined {
+  #slot(key: string, isReadOnly = false): Slot<Row> | undefined {
     const slot = this.#slots.get(key);
     if (slot !== undefined) return slot;
     const value = this.#source.get(this.#options.name, key);
@@ -169,7 +175,7 @@ export class Table<Row> {
     const row = this.#options.decode(value, key);
     const loaded = newSlot<Row>(row, 0, true);
     // The cache is full and nothing could be evicted.
-    if (isLook && this.#hasReadEnough()) return loaded;
+    if (isReadOnly && this.#hasReadEnough()) return loaded;
     this.#readRows += 1;
     this.#readBytes += value.length;
     this.#slots.set(key, loaded);
@@ -577,4 +583,18 @@ export function metaTable<Row>(
   isPinned?: (row: Row) => boolean,
 ): Table<Row> {
   return simpleTable(source, "meta", encode, decode, isPinned);
+}
+
+/** Yields the rows with `first <= key < to` in key order, and holds only one page in memory. */
+export function* scanInPages<Row>(
+  table: Table<Row>,
+  first: string,
+  to: string,
+  pageRows: number,
+): Generator<readonly [string, Readonly<Row>]> {
+  for (let from = first; from < to;) {
+    const page = table.scan(from, to, pageRows);
+    yield* page;
+    from = page.length < pageRows ? to : `${page.at(-1)?.[0]}\u0000`;
+  }
 }

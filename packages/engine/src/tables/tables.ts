@@ -12,30 +12,28 @@ import type { BacklogRow } from "../backlog-rows.ts";
 import { journalChunkKey, decodeJournalChunk, entriesFromEnd } from "../codec/journal-codec.ts";
 import { knownSettings } from "../codec/record-codec.ts";
 import {
-  decodeBacklog,
+  decodeBucket,
   decodeDeployment,
   decodeDocument,
   decodeGroup,
   decodeInbox,
-  decodeBucket,
   decodeLimitRules,
   decodeMeta,
   decodeObject,
-  decodeReleaseHistory,
   decodeTagPaths,
   decodeTimer,
+  encodeBucket,
   encodeDeployment,
   encodeDocument,
   encodeGroup,
   encodeInbox,
-  encodeBucket,
-  encodeJsonRow,
   encodeLimitRules,
   encodeMeta,
   encodeObject,
   encodeTagPaths,
   encodeTimer,
 } from "../codec/row-codec.ts";
+import { jsonCodec } from "../codec/row-version.ts";
 import type { ReleaseHistoryRow } from "../release-rows.ts";
 import type {
   DeploymentRow,
@@ -67,7 +65,7 @@ import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
 import { SequenceTables } from "./sequence-tables.ts";
 import { indexSubscribers, type Subscriber } from "./subscribers.ts";
-import { simpleTable, Table, type RowSource } from "./table.ts";
+import { type CheckpointedTable, metaTable, type RowSource, simpleTable, Table } from "./table.ts";
 import { indexTagSources, type TagSources } from "./tag-sources.ts";
 import { TaskTable } from "./task-table.ts";
 
@@ -225,13 +223,7 @@ export class Tables {
     this.buckets = simpleTable(source, "meta", encodeBucket, decodeBucket);
     this.groups = simpleTable(source, "meta", encodeGroup, decodeGroup);
     this.documents = simpleTable(source, "meta", encodeDocument, decodeDocument);
-    this.releases = simpleTable<ReleaseHistoryRow>(
-      source,
-      "meta",
-      encodeJsonRow,
-      decodeReleaseHistory,
-      () => true,
-    );
+    this.releases = metaTable(source, jsonCodec("A release history"), () => true);
     this.restarts = new RestartTables(source);
     this.sequences = new SequenceTables(source);
     this.events = new EventTables(source);
@@ -241,7 +233,7 @@ export class Tables {
     this.deadlocks = new DeadlockTables(source);
     this.#limitRules = simpleTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
     this.#tagPaths = simpleTable(source, "meta", encodeTagPaths, decodeTagPaths, () => true);
-    this.#backlogs = simpleTable<BacklogRow>(source, "meta", encodeJsonRow, decodeBacklog, () => true);
+    this.#backlogs = metaTable(source, jsonCodec("The backlog"), () => true);
     this.backlog = this.#backlogs.get(BACKLOG_KEY) ?? { running: 0, timer: "", queues: [], breakers: [] };
     this.#meta = simpleTable(source, "meta", encodeMeta, decodeMeta, () => true);
     this.#journal = journalTable(source);
@@ -404,17 +396,19 @@ export class Tables {
     return resolveSettings(handler, service, this.#settings);
   }
 
+  /** Returns the invocation unless it has completed. */
+  inFlight(id: string): Readonly<Invocation> | undefined {
+    const row = this.invocations.get(id);
+    return row?.status === "completed" ? undefined : row;
+  }
+
   /** Returns the whole journal, or its first `limit` entries. Entries that are not in memory are read from the store. */
   journal(row: Readonly<Invocation>, limit: number = row.journalLength): JournalEntry[] {
     const stored = row.journalLength - row.tail.length;
     const entries: JournalEntry[] = [];
     for (const first of row.chunks) {
       if (first >= stored || entries.length >= limit) break;
-      const value = must(
-        this.#source.get("journal", journalChunkKey(row.id, first)),
-        `journal chunk ${row.id}/${first}`,
-      );
-      for (const entry of decodeJournalChunk(value, row.result)) entries.push(entry);
+      for (const entry of this.#storedChunk(row, first)) entries.push(entry);
     }
     for (const entry of row.tail) entries.push(entry);
     return entries.length > limit ? entries.slice(0, limit) : entries;
@@ -431,11 +425,12 @@ export class Tables {
       return { first: stored + from, entries: row.tail.slice(from, from + CHUNK_ENTRIES_MAX) };
     }
     const first = row.chunks.findLast((each) => each <= index) ?? 0;
-    const value = must(
-      this.#source.get("journal", journalChunkKey(row.id, first)),
-      `journal chunk ${row.id}/${first}`,
-    );
-    return { first, entries: decodeJournalChunk(value, row.result) };
+    return { first, entries: this.#storedChunk(row, first) };
+  }
+
+  #storedChunk({ id, result }: Readonly<Invocation>, first: number): JournalEntry[] {
+    const value = this.#source.get("journal", journalChunkKey(id, first));
+    return decodeJournalChunk(must(value, `journal chunk ${id}/${first}`), result);
   }
 
   journalFromEnd(row: Readonly<Invocation>): Iterable<JournalEntry> {
@@ -495,8 +490,8 @@ export class Tables {
     );
   }
 
-  #all(): Array<Table<never>> {
-    const tables = [
+  #all(): readonly CheckpointedTable[] {
+    return [
       this.#journal,
       this.invocations,
       this.objects,
@@ -520,7 +515,6 @@ export class Tables {
       this.#backlogs,
       this.#meta,
     ];
-    return tables as unknown as Array<Table<never>>;
   }
 
   freeze(): void {

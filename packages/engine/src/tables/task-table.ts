@@ -3,9 +3,9 @@
  * an index by subject that is rebuilt at startup.
  */
 import { must } from "../assert.ts";
-import { decodeTaskPage, encodeTaskPage } from "../codec/task-codec.ts";
+import { TASK_PAGE_CODEC } from "../codec/task-codec.ts";
 import type { Task, TaskPage } from "../task-rows.ts";
-import { simpleTable, type RowSource, type Table } from "./table.ts";
+import { metaTable, type RowSource, type Table } from "./table.ts";
 import { TaskIndex, type PendingTask } from "./task-index.ts";
 
 const PREFIX = "tasks/";
@@ -21,7 +21,7 @@ export class TaskTable {
   readonly #stopped = new Map<string, number>();
 
   constructor(source: RowSource) {
-    this.pages = simpleTable(source, "meta", encodeTaskPage, decodeTaskPage, () => true);
+    this.pages = metaTable(source, TASK_PAGE_CODEC, () => true);
     for (let from = PREFIX, isFull = true; isFull;) {
       const rows = source.scan("meta", from, `${PREFIX}\uffff`, SCAN_ROWS);
       for (const [key] of rows) this.#index(key, this.page(key));

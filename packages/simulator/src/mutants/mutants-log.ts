@@ -161,7 +161,7 @@ export const logMutants: readonly Mutant[] = [
     name: "result-left-out-of-the-journal",
     breaks: "A journal that shares its result with the invocation's row is read back without it.",
     file: "packages/engine/src/codec/journal-codec.ts",
-    find: "body.set(result.value, offset);",
-    replace: "",
+    find: "offset), result.value,",
+    replace: "offset), new Uint8Array(result.value.length),",
   },
 ];

@@ -14,8 +14,9 @@ const all: readonly Mutant[] = [
     name: "schedule-fires-twice-after-crash",
     breaks: "A checkpoint omits a schedule's next occurrence, so occurrences are repeated after a crash.",
     file: "packages/engine/src/tables/schedule-tables.ts",
-    find: "value: encodeJsonRow(row)",
-    replace: "value: encodeJsonRow({ ...row, next: undefined })",
+    find: 'jsonCodec<Row>("A schedule", parseExactJson)',
+    replace:
+      '{ ...jsonCodec<Row>("A schedule", parseExactJson), encode: (row) => jsonCodec("").encode({ ...row, next: undefined }) }',
   },
   {
     name: "schedule-repeats-time",

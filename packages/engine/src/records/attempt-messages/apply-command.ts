@@ -4,7 +4,7 @@ import { isInheritedEffect, MessageType, type Message } from "@holdfast/protocol
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { attachInvocation, getInvocationOutput } from "./attach.ts";
 import { callHandler, sendToHandler, takeProposedId } from "./call.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, recordCommand } from "./command-context.ts";
 import { emitEventCommand, requestEventCommand } from "./event.ts";
 import { appendList, readList } from "./list.ts";
 import { completePromise, getPromise, peekPromiseCommand } from "./promise.ts";
@@ -23,68 +23,64 @@ import { stopCalls } from "./stop-calls.ts";
 import { writeStream } from "./stream.ts";
 
 /**
- * Applies a command. Each command's function calls `record` after validating the command and before appending any other
+ * Applies a command. Each command's function calls `recordCommand` after validating the command and before appending any other
  * entry. A command's entry therefore always precedes its completion, and a rejected command adds nothing to the journal.
  */
-export function applyCommand(
-  attempt: CommandContext,
-  message: Message,
-  record: () => void,
-): Rejection | undefined {
-  if (isInheritedEffect(message)) return recordKept(attempt, message, record);
+export function applyCommand(attempt: CommandContext, message: Message): Rejection | undefined {
+  if (isInheritedEffect(message)) return recordKept(attempt, message);
   switch (message.type) {
     case MessageType.Output:
-      return applyOutput(attempt, message, record);
+      return applyOutput(attempt, message);
     case MessageType.Run:
-      return applyRun(attempt, message, record);
+      return applyRun(attempt, message);
     case MessageType.Sleep:
-      return applySleep(attempt, message, record);
+      return applySleep(attempt, message);
     case MessageType.SetState:
-      return setState(attempt, message, record);
+      return setState(attempt, message);
     case MessageType.ClearState:
-      return clearState(attempt, message, record);
+      return clearState(attempt, message);
     case MessageType.ClearAllState:
-      return clearAllState(attempt, message, record);
+      return clearAllState(attempt);
     case MessageType.GetLazyState:
-      return getLazyState(attempt, message, record);
+      return getLazyState(attempt, message);
     case MessageType.GetLazyStateKeys:
-      return getLazyStateKeys(attempt, message, record);
+      return getLazyStateKeys(attempt, message);
     case MessageType.GetEagerState:
     case MessageType.GetEagerStateKeys:
-      return readEagerState(attempt, record);
+      return readEagerState(attempt);
     case MessageType.Call:
-      return callHandler(attempt, message, record);
+      return callHandler(attempt, message);
     case MessageType.OneWayCall:
-      return sendToHandler(attempt, message, record);
+      return sendToHandler(attempt, message);
     case MessageType.GetPromise:
-      return getPromise(attempt, message, record);
+      return getPromise(attempt, message);
     case MessageType.PeekPromise:
-      return peekPromiseCommand(attempt, message, record);
+      return peekPromiseCommand(attempt, message);
     case MessageType.CompletePromise:
-      return completePromise(attempt, message, record);
+      return completePromise(attempt, message);
     case MessageType.SendSignal:
-      return sendSignalCommand(attempt, message, record);
+      return sendSignalCommand(attempt, message);
     case MessageType.CompleteAwakeable:
-      return completeAwakeable(attempt, message, record);
+      return completeAwakeable(attempt, message);
     case MessageType.AttachInvocation:
-      return attachInvocation(attempt, message, record);
+      return attachInvocation(attempt, message);
     case MessageType.GetInvocationOutput:
-      return getInvocationOutput(attempt, message, record);
+      return getInvocationOutput(attempt, message);
     case MessageType.Reschedule:
-      return rescheduleCommand(attempt, message, record);
+      return rescheduleCommand(attempt, message);
     case MessageType.WriteStream:
-      return writeStream(attempt, message, record);
+      return writeStream(attempt, message);
     case MessageType.AppendList:
-      return appendList(attempt, message, record);
+      return appendList(attempt, message);
     case MessageType.ReadList:
-      return readList(attempt, message, record);
+      return readList(attempt, message);
     case MessageType.EmitEvent:
-      return emitEventCommand(attempt, message, record);
+      return emitEventCommand(attempt, message);
     case MessageType.RequestEvent:
-      return requestEventCommand(attempt, message, record);
+      return requestEventCommand(attempt, message);
     case MessageType.CancelCalls:
     case MessageType.EndCalls:
-      return stopCalls(attempt, message, record);
+      return stopCalls(attempt, message);
     default:
       return {
         code: "protocol-violation",
@@ -93,8 +89,8 @@ export function applyCommand(
   }
 }
 
-function recordKept(attempt: CommandContext, { type }: Message, record: () => void): undefined {
+function recordKept(attempt: CommandContext, { type }: Message): undefined {
   // The proposer has provided an entry for every event.
   if (type === MessageType.EmitEvent) takeProposedId(attempt);
-  record();
+  recordCommand(attempt);
 }

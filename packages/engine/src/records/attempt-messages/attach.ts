@@ -1,30 +1,25 @@
 /** The commands that wait for another invocation's outcome, or read it without waiting. */
-import {
-  MessageType,
-  type AttachInvocationCommand,
-  type Failure,
-  type GetInvocationOutputCommand,
-  type InvocationTarget,
-  type Result,
+import type {
+  AttachInvocationCommand,
+  Failure,
+  GetInvocationOutputCommand,
+  InvocationTarget,
+  Result,
 } from "@holdfast/protocol";
 
 import { callRoutingKey } from "../../partition-placement.ts";
 import type { Invocation } from "../../rows.ts";
 import { addWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
+import { codedFailure } from "../../rules/core/rejections.ts";
 import { latestWorkflowRun } from "../../rules/journal/durable-promises.ts";
-import { completeCommand } from "../../rules/journal/journal.ts";
 import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
 import { takeProposedId } from "./call.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
 import { sendRemoteRequest } from "./remote-call.ts";
 import { openOperation, rejectReusedId } from "./steps.ts";
 
-const NOT_FOUND: Failure = {
-  code: 404,
-  message: "not found",
-  metadata: [["holdfast.code", "invocation-not-found"]],
-};
+const NOT_FOUND: Failure = codedFailure(404, "invocation-not-found", "not found");
 
 /**
  * Resolves the target's id. Workflow runs are looked up here, because the proposer cannot know about a run that an earlier
@@ -64,32 +59,22 @@ export function invocationOutput(row: Readonly<Invocation> | undefined): Result 
 export function attachInvocation(
   attempt: CommandContext,
   command: AttachInvocationCommand,
-  record: () => void,
 ): Rejection | undefined {
   const { context, row } = attempt;
   const { completionId } = command;
   const rejection = rejectReusedId(row, completionId);
   if (rejection !== undefined) return rejection;
   const id = resolveTargetId(attempt, command.target);
-  record();
+  recordCommand(attempt);
   if (forward(attempt, "attach", command, id)) return undefined;
   const target = context.tables.invocations.get(id);
   if (target === undefined || target.result !== undefined) {
-    completeCommand(
-      context,
-      row,
-      MessageType.AttachInvocationCompletion,
-      completionId,
-      invocationOutput(target),
-    );
+    completeNow(attempt, command, invocationOutput(target));
     return undefined;
   }
   const failure = findDeadlock(context, row, target, { kind: "attach", completionId, isCreated: false });
   if (failure !== undefined) {
-    completeCommand(context, row, MessageType.AttachInvocationCompletion, completionId, {
-      kind: "failure",
-      failure,
-    });
+    completeNow(attempt, command, { kind: "failure", failure });
   } else {
     openOperation(row, completionId, { kind: "attach", detail: id, since: context.at, timer: "" });
     addWaiter(context.tables, id, { id: row.id, completionId, kind: "attach" });
@@ -100,15 +85,14 @@ export function attachInvocation(
 export function getInvocationOutput(
   attempt: CommandContext,
   command: GetInvocationOutputCommand,
-  record: () => void,
 ): Rejection | undefined {
   const { context, row } = attempt;
   const rejection = rejectReusedId(row, command.completionId);
   if (rejection !== undefined) return rejection;
   const id = resolveTargetId(attempt, command.target);
-  record();
+  recordCommand(attempt);
   if (forward(attempt, "output", command, id)) return undefined;
   const result = invocationOutput(context.tables.invocations.get(id));
-  completeCommand(context, row, MessageType.GetInvocationOutputCompletion, command.completionId, result);
+  completeNow(attempt, command, result);
   return undefined;
 }

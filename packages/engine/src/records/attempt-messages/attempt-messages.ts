@@ -42,12 +42,7 @@ import {
   openSteps,
   withLimitMargin,
 } from "../../rules/journal/journal-limits.ts";
-import {
-  appendEntry,
-  hasAwaitedNotification,
-  hasNewEntries,
-  recordRunResult,
-} from "../../rules/journal/journal.ts";
+import { hasAwaitedNotification, hasNewEntries, recordRunResult } from "../../rules/journal/journal.ts";
 import { recordSchemaNote } from "../../rules/journal/schema-notes.ts";
 import { failAttempt, recordProgress, suspendInvocation } from "../../rules/lifecycle/attempt-end.ts";
 import { completeInvocation } from "../../rules/lifecycle/completion.ts";
@@ -90,7 +85,15 @@ export function applyAttemptMessages(context: ApplyContext, record: AttemptMessa
 
 function applyMessages(context: ApplyContext, row: Invocation, record: AttemptMessagesRecord): void {
   const { messages, childIds: ids } = record;
-  const attempt: RecordContext = { context, row, ids, nextId: 0, messages, hasOverfilled: false };
+  const attempt: RecordContext = {
+    context,
+    row,
+    ids,
+    nextId: 0,
+    entry: undefined,
+    messages,
+    hasOverfilled: false,
+  };
   for (const sent of messages) {
     const rejection = applyMessage(attempt, sent);
     if (rejection !== undefined) {
@@ -162,7 +165,7 @@ function applyMessage(attempt: RecordContext, sent: SessionMessage): Rejection |
       completeInvocation(context, row, row.output ?? { kind: "void" });
       return undefined;
     default:
-      return recordCommand(attempt, sent, message);
+      return applyCommandMessage(attempt, sent, message);
   }
 }
 
@@ -227,7 +230,7 @@ function suspendOn(
   return undefined;
 }
 
-function recordCommand(
+function applyCommandMessage(
   attempt: RecordContext,
   sent: SessionMessage,
   message: Message,
@@ -235,7 +238,7 @@ function recordCommand(
   const { context, row } = attempt;
   const tooLong = rejectLongJournal(attempt, sent.body, message);
   if (tooLong !== undefined) return tooLong;
-  const entry = {
+  attempt.entry = {
     type: sent.type,
     body: sent.body,
     at: context.at,
@@ -243,16 +246,7 @@ function recordCommand(
     deployment: row.deployment ?? "",
     cause: "",
   };
-  const rejection = applyCommand(attempt, message, () => {
-    appendEntry(row, entry);
-    row.commandCount += 1;
-    recordProgress(row);
-    row.failuresSinceCommand = 0;
-    countRecovery(context, row);
-    // Empty if the handler is no longer served by any deployment.
-    if (entry.deployment !== "") row.recordedOn = entry.deployment;
-  });
-  return rejection;
+  return applyCommand(attempt, message);
 }
 
 /**
@@ -319,7 +313,7 @@ function rejectLongJournal(
 }
 
 /** Rejections that a retry cannot resolve, because the same code would be rejected again. */
-const PERMANENT_REFUSALS = new Set([
+const PERMANENT_REJECTIONS = new Set([
   "event-invalid",
   "journal-too-long",
   "message-too-large",
@@ -343,7 +337,7 @@ function rejectMessage(context: ApplyContext, row: Invocation, rejection: Reject
     relatedCommandIndex: row.commandCount,
     relatedCommandName: "",
     behavior:
-      PERMANENT_REFUSALS.has(rejection.code) || isInvalidKey(context, rejection)
+      PERMANENT_REJECTIONS.has(rejection.code) || isInvalidKey(context, rejection)
         ? ErrorBehavior.Pause
         : ErrorBehavior.Retry,
     retryDelayMs: -1,

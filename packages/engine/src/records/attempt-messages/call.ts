@@ -22,6 +22,7 @@ import { calleeQueueing, setCallDeadline } from "../../rules/calls/deadlines.ts"
 import { addWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { cachedDigest, cacheDigest } from "../../rules/core/input-digest.ts";
+import { codedFailure } from "../../rules/core/rejections.ts";
 import { keyTooLongMessage } from "../../rules/core/versioned-messages.ts";
 import { rejectSplitGroup } from "../../rules/dispatch/call-placement.ts";
 import { withCancelKey } from "../../rules/events/cancel-keys.ts";
@@ -41,29 +42,26 @@ import {
 import { rejectFullOutbox } from "../../rules/partitions/partition-outbox.ts";
 import { findInheritedCall } from "../../rules/restarts/restart-identity.ts";
 import { KEY_LENGTH_MAX } from "../../settings.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
 import { joinRemoteCallee, sendRemoteRequest } from "./remote-call.ts";
 import { openOperation, rejectReusedId, rejectReusedIds } from "./steps.ts";
 import { rejectDuringCalleeWait } from "./stop-calls.ts";
 
-// Answers a call or send that a restart keeps. It never starts a callee, so its handler need not exist anymore.
+const CALLEE_REMOVED: Failure = codedFailure(
+  404,
+  "invocation-not-found",
+  "The restart kept this call, but its callee is no longer retained",
+);
 
-const CALLEE_REMOVED: Failure = {
-  code: 404,
-  message: "The restart kept this call, but its callee is no longer retained",
-  metadata: [["holdfast.code", "invocation-not-found"]],
-};
-
+/** Completes a call or send that a restart keeps. It starts no callee, so the handler need not exist anymore. */
 function completeInheritedCall(
-  { context, row }: CommandContext,
+  attempt: CommandContext,
   command: CallCommand | OneWayCallCommand,
   id: string,
   stored: InheritedCall["result"],
 ): void {
-  completeCommand(context, row, MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
-    kind: "invocation-id",
-    id,
-  });
+  const { context, row } = attempt;
+  completeCalleeId(attempt, command, id);
   if (command.type === MessageType.OneWayCall) return;
   const { completionId } = command;
   if (stored === undefined && joinRemoteCallee(context, row, completionId, id)) return;
@@ -73,6 +71,16 @@ function completeInheritedCall(
     return completeCommand(context, row, MessageType.CallCompletion, completionId, result);
   openOperation(row, completionId, { kind: "call", detail: id, since: context.at, timer: "" });
   addWaiter(context.tables, id, { id: row.id, completionId, kind: "call" });
+}
+
+function completeCalleeId(
+  attempt: CommandContext,
+  command: CallCommand | OneWayCallCommand,
+  id: string,
+): void {
+  const type = MessageType.CallInvocationIdCompletion;
+  const { context, row } = attempt;
+  completeCommand(context, row, type, command.invocationIdCompletionId, { kind: "invocation-id", id });
 }
 
 function toResult({ value = "", failure }: NonNullable<InheritedCall["result"]>): Result {
@@ -167,7 +175,7 @@ function submitCallee(
       ? submitInvocation(context, submission)
       : prepareRemote(attempt, to, submission, earlier?.callee);
   context.newCall = undefined;
-  if (submitted.kind === "refused") return submitted.refusal;
+  if (submitted.kind === "refused") return submitted.rejection;
   consumeInherited(row, earlier?.call);
   return submitted;
 }
@@ -179,7 +187,7 @@ function prepareRemote(
   joins: string | undefined,
 ): CallResult {
   const rejection = rejectFullOutbox(tables, to);
-  if (rejection !== undefined) return { kind: "refused", refusal: rejection };
+  if (rejection !== undefined) return { kind: "refused", rejection };
   const originals = row.source.kind === "restart" ? restartAncestors(tables, row) : undefined;
   return { kind: "remote", to, message: { kind: "invoke", ...submission, bytes, joins, originals } };
 }
@@ -194,31 +202,23 @@ function consumeInherited(row: Invocation, call: InheritedCall | undefined): voi
 }
 
 /** Applies the command and returns true if it repeats a kept call or send. */
-function repeatsKeptCall(
-  attempt: CommandContext,
-  command: CallCommand | OneWayCallCommand,
-  record: () => void,
-): boolean {
+function repeatsKeptCall(attempt: CommandContext, command: CallCommand | OneWayCallCommand): boolean {
   const call = findInheritedCall(attempt.row, command)?.call;
   if (call?.isKept !== true) return false;
   const unusedId = takeProposedId(attempt);
   consumeInherited(attempt.row, call);
-  record();
+  recordCommand(attempt);
   completeInheritedCall(attempt, command, call.callee ?? unusedId, call.result);
   return true;
 }
 
-export function callHandler(
-  attempt: CommandContext,
-  command: CallCommand,
-  record: () => void,
-): Rejection | undefined {
+export function callHandler(attempt: CommandContext, command: CallCommand): Rejection | undefined {
   const { context, row } = attempt;
   const reused = rejectReusedIds(row, command) ?? rejectDuringCalleeWait(row);
   if (reused !== undefined) return reused;
   const mode = getCallMode(context.tables, command);
   const isCancelled = mode !== "cleanup" && precedesCancel(row, command);
-  if (repeatsKeptCall(attempt, command, record)) {
+  if (repeatsKeptCall(attempt, command)) {
     setCallMode(row, command.completionId, mode);
     setCallDeadline(context, row, command);
     if (isCancelled) cancelCall(context, row, command.completionId, "caller");
@@ -229,9 +229,9 @@ export function callHandler(
     ? submitCallee(attempt, withoutQueueing(command), context.at + 1)
     : submitCallee(attempt, command, 0);
   if ("code" in submitted)
-    return isInvalidKey(context, submitted) ? failCall(attempt, command, record, submitted) : submitted;
-  record();
-  if (submitted.kind === "refused") return submitted.refusal;
+    return isInvalidKey(context, submitted) ? failCall(attempt, command, submitted) : submitted;
+  recordCommand(attempt);
+  if (submitted.kind === "refused") return submitted.rejection;
   if (submitted.kind === "remote") {
     const { invocationIdCompletionId: completionId, completionId: resultId } = command;
     const hasRule = mode === undefined ? undefined : (true as const);
@@ -242,16 +242,10 @@ export function callHandler(
     return undefined;
   }
   const child = submitted.row;
-  completeCommand(context, row, MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
-    kind: "invocation-id",
-    id: child.id,
-  });
+  completeCalleeId(attempt, command, child.id);
   const failure = submitted.kind === "existed" ? rejectExisting(attempt, child, command) : undefined;
   if (failure !== undefined) {
-    completeCommand(context, row, MessageType.CallCompletion, command.completionId, {
-      kind: "failure",
-      failure,
-    });
+    completeNow(attempt, command, { kind: "failure", failure });
     return undefined;
   }
   waitForCallee(attempt, command.completionId, child);
@@ -271,23 +265,13 @@ function withoutQueueing({ queueing: _queueing, ...command }: CallCommand): Call
  * Fails a call that cannot succeed on retry. The SDK also waits for the callee's invocation id, so it is given an id that
  * belongs to no invocation.
  */
-function failCall(
-  { context, row, ids, nextId }: CommandContext,
-  command: CallCommand,
-  record: () => void,
-  { code, message }: Rejection,
-): undefined {
-  record();
+function failCall(attempt: CommandContext, command: CallCommand, { code, message }: Rejection): undefined {
+  const { ids, nextId } = attempt;
+  recordCommand(attempt);
   const id = must(ids[nextId - 1], "the call has taken an id");
-  completeCommand(context, row, MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
-    kind: "invocation-id",
-    id,
-  });
-  const failure: Failure = { code: 400, message, metadata: [["holdfast.code", code]] };
-  completeCommand(context, row, MessageType.CallCompletion, command.completionId, {
-    kind: "failure",
-    failure,
-  });
+  completeCalleeId(attempt, command, id);
+  const failure: Failure = codedFailure(400, code, message);
+  completeNow(attempt, command, { kind: "failure", failure });
   return undefined;
 }
 
@@ -330,27 +314,19 @@ function breakDeadlock(attempt: CommandContext, child: Invocation, completionId:
   if (failure !== undefined) completeInvocation(attempt.context, child, { kind: "failure", failure });
 }
 
-export function sendToHandler(
-  attempt: CommandContext,
-  command: OneWayCallCommand,
-  record: () => void,
-): Rejection | undefined {
-  const { context, row } = attempt;
-  const reused = rejectReusedId(row, command.invocationIdCompletionId);
+export function sendToHandler(attempt: CommandContext, command: OneWayCallCommand): Rejection | undefined {
+  const reused = rejectReusedId(attempt.row, command.invocationIdCompletionId);
   if (reused !== undefined) return reused;
-  if (repeatsKeptCall(attempt, command, record)) return undefined;
+  if (repeatsKeptCall(attempt, command)) return undefined;
   const submitted = submitCallee(attempt, command, command.invokeAt);
   if ("code" in submitted) return submitted;
-  record();
-  if (submitted.kind === "refused") return submitted.refusal;
+  recordCommand(attempt);
+  if (submitted.kind === "refused") return submitted.rejection;
   const completionId = command.invocationIdCompletionId;
   if (submitted.kind === "remote") {
     sendRemoteRequest(attempt, submitted.to, { kind: "send", completionId }, submitted.message);
     return undefined;
   }
-  completeCommand(context, row, MessageType.CallInvocationIdCompletion, completionId, {
-    kind: "invocation-id",
-    id: submitted.row.id,
-  });
+  completeCalleeId(attempt, command, submitted.row.id);
   return undefined;
 }

@@ -1,6 +1,12 @@
 /** The context in which a command is applied. */
-import type { Invocation } from "../../rows.ts";
+import { type Command, getCompletionType, type NotificationResult } from "@holdfast/protocol";
+
+import { must } from "../../assert.ts";
+import type { Invocation, JournalEntry } from "../../rows.ts";
 import type { ApplyContext } from "../../rules/core/apply-context.ts";
+import { countRecovery } from "../../rules/deployments/release-outcomes.ts";
+import { appendEntry, completeCommand } from "../../rules/journal/journal.ts";
+import { recordProgress } from "../../rules/lifecycle/attempt-end.ts";
 
 export type CommandContext = {
   readonly context: ApplyContext;
@@ -8,4 +14,27 @@ export type CommandContext = {
   /** Invocation ids that the proposer found or created for the commands that need one, in order. */
   readonly ids: readonly string[];
   nextId: number;
+  /** The entry of the current command. Undefined if a restart has already copied it into the journal. */
+  entry: JournalEntry | undefined;
 };
+
+/** Appends the current command to the journal. */
+export function recordCommand({ context, row, entry }: CommandContext): void {
+  if (entry === undefined) return;
+  appendEntry(row, entry);
+  row.commandCount += 1;
+  recordProgress(row);
+  row.failuresSinceCommand = 0;
+  countRecovery(context, row);
+  // Empty if the handler is no longer served by any deployment.
+  if (entry.deployment !== "") row.recordedOn = entry.deployment;
+}
+
+/** Completes a command whose result is already known. */
+export function completeNow(
+  { context, row }: CommandContext,
+  { type, completionId }: Extract<Command, { completionId: number }>,
+  result: NotificationResult,
+): void {
+  completeCommand(context, row, must(getCompletionType(type), "completion type"), completionId, result);
+}

@@ -16,20 +16,16 @@ import { advanceCancelClock } from "../../rules/partitions/cancel-clock.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { acceptEvent, planEvent } from "../emit-event.ts";
 import { takeProposedId } from "./call.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, recordCommand } from "./command-context.ts";
 import { rejectReusedId } from "./steps.ts";
 
 /** The proposer provides the recipients as JSON, in the place of an invocation id. */
-export function emitEventCommand(
-  attempt: CommandContext,
-  command: EmitEventCommand,
-  record: () => void,
-): Rejection | undefined {
+export function emitEventCommand(attempt: CommandContext, command: EmitEventCommand): Rejection | undefined {
   const recipients = JSON.parse(takeProposedId(attempt)) as EventRecipient[];
   const event = { ...commandTopic(command), id: command.id || undefined, value: command.value };
   const plan = planEvent(attempt.context, event, recipients, attempt.row.id);
   if ("code" in plan) return plan;
-  record();
+  recordCommand(attempt);
   if (plan.isDuplicate) return undefined;
   const { tables } = attempt.context;
   const { placement, isCoordinator } = tables.partitions;
@@ -58,17 +54,17 @@ export function emitEventCommand(
 }
 
 export function requestEventCommand(
-  { context, row }: Pick<CommandContext, "context" | "row">,
+  attempt: CommandContext,
   command: RequestEventCommand,
-  record: () => void,
 ): Rejection | undefined {
+  const { context, row } = attempt;
   const topic = commandTopic(command);
   const problem =
     eventProblem(topic) ?? flowControlProblem(topic.scope === undefined ? {} : { scope: topic.scope });
   if (problem !== undefined) return { code: "protocol-violation", message: problem };
   const rejection = rejectReusedId(row, command.completionId);
   if (rejection !== undefined) return rejection;
-  record();
+  recordCommand(attempt);
   requestEvent(context, row, topic, command);
   return undefined;
 }

@@ -1,17 +1,16 @@
 /** The commands that append to and read the lists of an object or workflow. */
 import {
-  encodeListRange,
-  MessageType,
   type AppendListCommand,
+  encodeListRange,
   type ReadListCommand,
   type Result,
 } from "@holdfast/protocol";
 
 import { hashBytes, hashText } from "../../hash.ts";
 import { setExtras, type Rejection } from "../../rules/core/apply-context.ts";
+import { codedFailure } from "../../rules/core/rejections.ts";
 import { editObject } from "../../rules/dispatch/object-locks.ts";
 import { journalLimits } from "../../rules/journal/journal-limits.ts";
-import { completeCommand } from "../../rules/journal/journal.ts";
 import { retainList, replayBytes } from "../../rules/streams/state-lists.ts";
 import type { ListRow } from "../../sequence-rows.ts";
 import {
@@ -22,20 +21,16 @@ import {
 } from "../../settings.ts";
 import { listKey, pageIndex } from "../../tables/sequence-tables.ts";
 import { toObjectKey } from "../../tables/tables.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
 import { checkStateRead, checkStateWrite } from "./state.ts";
 import { rejectReusedId } from "./steps.ts";
 
-export function appendList(
-  attempt: CommandContext,
-  command: AppendListCommand,
-  record: () => void,
-): Rejection | undefined {
+export function appendList(attempt: CommandContext, command: AppendListCommand): Rejection | undefined {
   const { context, row } = attempt;
   const { tables } = context;
   const rejection = checkStateWrite(row) ?? rejectGrowth(attempt, command);
   if (rejection !== undefined) return rejection;
-  record();
+  recordCommand(attempt);
   if (command.items.length === 0) return undefined;
   const object = editObject(tables, row.target);
   let id = object.lists?.get(command.key);
@@ -74,11 +69,7 @@ function rejectGrowth(attempt: CommandContext, { key, items }: AppendListCommand
   return { code: "limit-exceeded", message: `A key can have at most ${LISTS_PER_KEY_MAX} lists` };
 }
 
-export function readList(
-  attempt: CommandContext,
-  command: ReadListCommand,
-  record: () => void,
-): Rejection | undefined {
+export function readList(attempt: CommandContext, command: ReadListCommand): Rejection | undefined {
   const { context, row } = attempt;
   const rejection = checkStateRead(row) ?? rejectReusedId(row, command.completionId);
   if (rejection !== undefined) return rejection;
@@ -87,14 +78,8 @@ export function readList(
     const message = `The journal and the list items that it has read have ${replayBytes(row)} bytes; the limit journalBytesMax is ${settings.journalBytesMax}`;
     return { code: "journal-too-long", message };
   }
-  record();
-  completeCommand(
-    context,
-    row,
-    MessageType.ReadListCompletion,
-    command.completionId,
-    readRange(attempt, command),
-  );
+  recordCommand(attempt);
+  completeNow(attempt, command, readRange(attempt, command));
   return undefined;
 }
 
@@ -107,10 +92,7 @@ function readRange(attempt: CommandContext, command: ReadListCommand): Result {
     const bytes = bytesBetween(list, from, to);
     if (to - from > LIST_READ_ITEMS_MAX || bytes > LIST_READ_BYTES_MAX) {
       const message = `One read of the list "${command.key}" can return at most ${LIST_READ_ITEMS_MAX} items and ${LIST_READ_BYTES_MAX} bytes. Read fewer items, with \`last\`, or with \`from\` and \`limit\``;
-      return {
-        kind: "failure",
-        failure: { code: 413, message, metadata: [["holdfast.code", "limit-exceeded"]] },
-      };
+      return { kind: "failure", failure: codedFailure(413, "limit-exceeded", message) };
     }
     retainList(attempt.context, attempt.row, list.id);
     setExtras(attempt.row, { listBytes: (attempt.row.extras?.listBytes ?? 0) + bytes });

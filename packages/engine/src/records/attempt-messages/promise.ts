@@ -8,6 +8,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Rejection } from "../../rules/core/apply-context.ts";
+import { codedFailure } from "../../rules/core/rejections.ts";
 import { notWorkflowMessage } from "../../rules/core/versioned-messages.ts";
 import { maySettleLate } from "../../rules/deployments/restate-compatibility.ts";
 import {
@@ -19,7 +20,7 @@ import {
 } from "../../rules/journal/durable-promises.ts";
 import { completeCommand } from "../../rules/journal/journal.ts";
 import { removeReleasedRun } from "../../rules/lifecycle/submit.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
 import { openOperation, rejectReusedId } from "./steps.ts";
 
 function rejectOutsideWorkflow(attempt: CommandContext): Rejection | undefined {
@@ -38,14 +39,10 @@ function toPromiseName({ row: { target } }: CommandContext, name: string): Promi
   return { ...target, name };
 }
 
-export function getPromise(
-  attempt: CommandContext,
-  command: GetPromiseCommand,
-  record: () => void,
-): Rejection | undefined {
+export function getPromise(attempt: CommandContext, command: GetPromiseCommand): Rejection | undefined {
   const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
   if (rejection !== undefined) return rejection;
-  record();
+  recordCommand(attempt);
   waitForPromise(attempt, command);
   return undefined;
 }
@@ -65,31 +62,23 @@ export function waitForPromise(
 export function peekPromiseCommand(
   attempt: CommandContext,
   command: PeekPromiseCommand,
-  record: () => void,
 ): Rejection | undefined {
   const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
   if (rejection !== undefined) return rejection;
-  record();
+  recordCommand(attempt);
   const present = peekPromise(attempt.context.tables, toPromiseName(attempt, command.key));
-  completeCommand(
-    attempt.context,
-    attempt.row,
-    MessageType.PeekPromiseCompletion,
-    command.completionId,
-    present ?? { kind: "void" },
-  );
+  completeNow(attempt, command, present ?? { kind: "void" });
   return undefined;
 }
 
 export function completePromise(
   attempt: CommandContext,
   command: CompletePromiseCommand,
-  record: () => void,
 ): Rejection | undefined {
   const { context, row } = attempt;
   const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
   if (rejection !== undefined) return rejection;
-  record();
+  recordCommand(attempt);
   removeReleasedRun(context, row.target);
   const settled = settlePromise(
     context,
@@ -97,13 +86,7 @@ export function completePromise(
     command.result,
     maySettleLate(context, row),
   );
-  completeCommand(
-    context,
-    row,
-    MessageType.CompletePromiseCompletion,
-    command.completionId,
-    settlementResult(settled, command.key),
-  );
+  completeNow(attempt, command, settlementResult(settled, command.key));
   return undefined;
 }
 
@@ -114,5 +97,5 @@ function settlementResult(settled: SettleResult, name: string): Result {
     settled.kind === "closed"
       ? `The workflow has completed: promise "${name}" is closed`
       : `Promise "${name}" was already completed`;
-  return { kind: "failure", failure: { code: 409, message, metadata: [["holdfast.code", code]] } };
+  return { kind: "failure", failure: codedFailure(409, code, message) };
 }

@@ -3,14 +3,14 @@
  * the reply arrives. A handler therefore learns the ID of a remote callee only once that callee exists, so no signal can
  * arrive before it.
  */
-import { MessageType, type CompletionType, type Result } from "@holdfast/protocol";
+import { type CompletionType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
 import type { InvokeMessage, LookupMessage, ReplyMessage, RemoteRequester } from "../../partition-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import { removeOperation } from "../../rules/calls/deadlines.ts";
 import type { ApplyContext } from "../../rules/core/apply-context.ts";
-import { appendNotification } from "../../rules/journal/journal.ts";
+import { appendNotification, completeCommand } from "../../rules/journal/journal.ts";
 import { recordLateReply } from "../../rules/journal/late-replies.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { forwardRemoteStops, forwardTask } from "../../rules/partitions/remote-tasks.ts";
@@ -74,9 +74,10 @@ export function applyRemoteReply(
   }
   if (kind === "send") return;
   if (isWaiting(context, requester, resultId)) {
-    if (result === undefined) confirm(context.tables.invocations.edit(requester.id), resultId, kind, id);
-    else
-      complete(context, takeOperation(context, requester.id, resultId), RESULT_TYPES[kind], resultId, result);
+    if (result === undefined)
+      return confirm(context.tables.invocations.edit(requester.id), resultId, kind, id);
+    const row = takeOperation(context, requester.id, resultId);
+    completeCommand(context, row, RESULT_TYPES[kind], resultId, result);
   } else if (result === undefined)
     forwardTask(context, { kind: "leave", subject: id, source: requester.id, number: resultId }, {});
 }
@@ -105,14 +106,4 @@ function confirm(row: Invocation, completionId: number, kind: RemoteRequester["k
     detail: id,
     timer: "",
   });
-}
-
-function complete(
-  context: ApplyContext,
-  row: Invocation,
-  type: CompletionType,
-  completionId: number,
-  result: Result,
-): void {
-  appendNotification(context, row, { type, completionId, result }, "");
 }

@@ -1,32 +1,24 @@
 /** The command that changes the start time of a delayed send. */
-import { MessageType, type RescheduleCommand, type Result } from "@holdfast/protocol";
+import type { RescheduleCommand, Result } from "@holdfast/protocol";
 
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
-import { completeCommand } from "../../rules/journal/journal.ts";
+import { codedFailure } from "../../rules/core/rejections.ts";
 import { rescheduleInvocation } from "../reschedule.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
 import { sendRemoteRequest } from "./remote-call.ts";
 import { rejectReusedId } from "./steps.ts";
 
 export function rescheduleCommand(
   attempt: CommandContext,
   command: RescheduleCommand,
-  record: () => void,
 ): Rejection | undefined {
   const { context, row } = attempt;
   const rejection = rejectReusedId(row, command.completionId);
   if (rejection !== undefined) return rejection;
-  record();
+  recordCommand(attempt);
   const { target: id, completionId, invokeAt: startAt } = command;
   const to = context.tables.partitions.remoteOwnerOf(id);
-  if (to === undefined)
-    completeCommand(
-      context,
-      row,
-      MessageType.RescheduleCompletion,
-      completionId,
-      rescheduleResult(context, id, startAt),
-    );
+  if (to === undefined) completeNow(attempt, command, rescheduleResult(context, id, startAt));
   else sendRemoteRequest(attempt, to, { kind: "reschedule", completionId }, { kind: "lookup", id, startAt });
   return undefined;
 }
@@ -37,8 +29,5 @@ export function rescheduleResult(context: ApplyContext, id: string, startAt: num
   if (outcome.ok) return { kind: "void" };
   // Return 404 for an unknown invocation, as attach does. Any other error means that the request came too late.
   const code = outcome.code === "invocation-not-found" ? 404 : 409;
-  return {
-    kind: "failure",
-    failure: { code, message: outcome.message, metadata: [["holdfast.code", outcome.code]] },
-  };
+  return { kind: "failure", failure: codedFailure(code, outcome.code, outcome.message) };
 }

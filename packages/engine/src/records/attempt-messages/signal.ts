@@ -12,16 +12,12 @@ import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts"
 import { sdkCancelsCallees } from "../../rules/deployments/restate-compatibility.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { sendSignal } from "../signal.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, recordCommand } from "./command-context.ts";
 
 /** Sends a signal. If the target is unknown or has completed, the signal is dropped and the sender is unaffected. */
-export function sendSignalCommand(
-  attempt: CommandContext,
-  command: SendSignalCommand,
-  record: () => void,
-): undefined {
+export function sendSignalCommand(attempt: CommandContext, command: SendSignalCommand): undefined {
   const { context, row } = attempt;
-  record();
+  recordCommand(attempt);
   const mayRepeatCancel =
     command.index === CANCEL_SIGNAL &&
     row.cancelledInAttempt > 0 &&
@@ -65,7 +61,6 @@ function isPassedOnAlready(
 export function completeAwakeable(
   attempt: CommandContext,
   command: CompleteAwakeableCommand,
-  record: () => void,
 ): Rejection | undefined {
   const { context, row } = attempt;
   const awakeable = parseAwakeableId(command.awakeableId);
@@ -75,7 +70,7 @@ export function completeAwakeable(
       message: `Not an awakeable id: ${command.awakeableId.slice(0, 100)}`,
     };
   }
-  record();
+  recordCommand(attempt);
   const { invocationId: id, signalIndex: index } = awakeable;
   signal(context, { kind: "signal", id, index, result: command.result, sender: row.id });
   return undefined;

@@ -5,7 +5,7 @@ import type { Invocation, OpenOperation } from "../../rows.ts";
 import { setExtras, type Rejection } from "../../rules/core/apply-context.ts";
 import { setTimer } from "../../rules/core/timers.ts";
 import { isNamedUndoStep } from "../../rules/journal/journal-limits.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, recordCommand } from "./command-context.ts";
 
 /** Registers a command as an open operation that is waiting for its completion. */
 export function openOperation(
@@ -37,21 +37,17 @@ export function rejectReusedIds(
   return rejectReusedId(row, invocationIdCompletionId) ?? rejectReusedId(row, completionId);
 }
 
-export function applyOutput(attempt: CommandContext, command: OutputCommand, record: () => void): undefined {
-  record();
+export function applyOutput(attempt: CommandContext, command: OutputCommand): undefined {
+  recordCommand(attempt);
   attempt.row.output = command.result;
   return undefined;
 }
 
-export function applyRun(
-  attempt: CommandContext,
-  command: RunCommand,
-  record: () => void,
-): Rejection | undefined {
+export function applyRun(attempt: CommandContext, command: RunCommand): Rejection | undefined {
   const { context, row } = attempt;
   const rejection = rejectReusedId(row, command.completionId);
   if (rejection !== undefined) return rejection;
-  record();
+  recordCommand(attempt);
   const isUndo = isUndoStep(command);
   if (isUndo !== isNamedUndoStep(row, command.name ?? ""))
     setExtras(row, { hasOrdinaryUndoName: isUndo ? undefined : true });
@@ -64,15 +60,11 @@ export function applyRun(
   return undefined;
 }
 
-export function applySleep(
-  attempt: CommandContext,
-  command: SleepCommand,
-  record: () => void,
-): Rejection | undefined {
+export function applySleep(attempt: CommandContext, command: SleepCommand): Rejection | undefined {
   const { context, row } = attempt;
   const rejection = rejectReusedId(row, command.completionId);
   if (rejection !== undefined) return rejection;
-  record();
+  recordCommand(attempt);
   const timer = setTimer(context, command.wakeUpAt, {
     kind: "sleep",
     id: row.id,

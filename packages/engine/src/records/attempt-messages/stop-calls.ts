@@ -6,17 +6,16 @@ import { isPendingCall, pendingCalls } from "../../rules/calls/call-ownership.ts
 import { isWaitingForCallees } from "../../rules/calls/callee-wait-state.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { beginCalleeWait, cancelCalls } from "../../rules/lifecycle/callee-wait.ts";
-import type { CommandContext } from "./command-context.ts";
+import { type CommandContext, recordCommand } from "./command-context.ts";
 import { openOperation, rejectReusedId } from "./steps.ts";
 
 export function stopCalls(
   attempt: CommandContext,
   command: CancelCallsCommand | EndCallsCommand,
-  record: () => void,
 ): Rejection | undefined {
-  if (command.type === MessageType.EndCalls) return endCalls(attempt, command, record);
+  if (command.type === MessageType.EndCalls) return endCalls(attempt, command);
   const { context, row } = attempt;
-  record();
+  recordCommand(attempt);
   const calls =
     command.call === 0
       ? pendingCalls(context.tables, row).filter((id) => row.open.get(id)?.mode !== "cleanup")
@@ -25,14 +24,11 @@ export function stopCalls(
   return undefined;
 }
 
-function endCalls(
-  { context, row }: CommandContext,
-  { completionId }: EndCallsCommand,
-  record: () => void,
-): Rejection | undefined {
+function endCalls(attempt: CommandContext, { completionId }: EndCallsCommand): Rejection | undefined {
+  const { context, row } = attempt;
   const rejection = rejectReusedId(row, completionId) ?? rejectDuringCalleeWait(row);
   if (rejection !== undefined) return rejection;
-  record();
+  recordCommand(attempt);
   openOperation(row, completionId, { kind: "end-calls", detail: "", since: context.at, timer: "" });
   beginCalleeWait(context, row, { completionId });
   return undefined;

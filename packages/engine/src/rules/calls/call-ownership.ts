@@ -4,7 +4,7 @@ import type { CallCommand } from "@holdfast/protocol";
 import type { CallMode, Invocation, Waiter } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { Task } from "../../task-rows.ts";
-import { isDeliveryTask } from "../core/deferred-tasks.ts";
+import { isDeliveryTask, pendingDeliveries } from "../core/deferred-tasks.ts";
 
 export function getCallMode(tables: Tables, command: CallCommand): CallMode | undefined {
   if (command.cancellation === undefined || !tables.hasBehavior("callOwnership")) return undefined;
@@ -59,8 +59,7 @@ export function markCancelled(row: Invocation, number: number): Task | undefined
 
 /** Returns the completion ids of the calls whose callee has not completed. */
 export function pendingCalls({ tasks }: Tables, row: Readonly<Invocation>): number[] {
-  const settled = new Set<number>();
-  for (const { task } of tasks.of(row.id)) if (isDeliveryTask(task)) settled.add(task.number);
+  const settled = pendingDeliveries(tasks, row.id);
   const ids: number[] = [];
   for (const [id, { kind }] of row.open) if (kind === "call" && !settled.has(id)) ids.push(id);
   return ids;

@@ -23,8 +23,8 @@ export function visitCallTree(
   for (let id = ahead.pop(); id !== undefined; id = ahead.pop()) {
     if (visited.has(id)) continue;
     visited.add(id);
-    const known = context.tables.invocations.get(id);
-    if (known === undefined || known.status === "completed") continue;
+    const known = context.tables.inFlight(id);
+    if (known === undefined) continue;
     const callees = visit(context.tables.invocations.edit(id));
     for (const callee of callees.reverse()) ahead.push(callee);
   }
@@ -46,8 +46,8 @@ export function fitsRecordBudget(
   if (context.budget === Number.POSITIVE_INFINITY) return true;
   const ids = new Set([root]);
   for (const id of ids) {
-    const row = context.tables.invocations.get(id);
-    if (row === undefined || row.status === "completed") continue;
+    const row = context.tables.inFlight(id);
+    if (row === undefined) continue;
     const children = childrenOf(row, Math.max(0, context.budget) + 1);
     if (
       children === undefined ||

@@ -7,7 +7,7 @@ import type { Invocation, Waiter } from "../../rows.ts";
 import { toObjectKey, type Tables } from "../../tables/tables.ts";
 import type { NewWait, Task } from "../../task-rows.ts";
 import { setExtras } from "../core/apply-context.ts";
-import { isDeliveryTask } from "../core/deferred-tasks.ts";
+import { pendingDeliveries } from "../core/deferred-tasks.ts";
 
 type AnyWaiter = Pick<Waiter, "id" | "completionId">;
 /** The first `length` entries of a list, by invocation id. */
@@ -107,8 +107,7 @@ export function awaitedInvocations(
   withAttached: boolean,
   limit: number = Number.POSITIVE_INFINITY,
 ): string[] {
-  const settled = new Set<number>();
-  for (const { task } of tasks.of(row.id)) if (isDeliveryTask(task)) settled.add(task.number);
+  const settled = pendingDeliveries(tasks, row.id);
   const ids: string[] = [];
   for (const [completionId, { kind, detail }] of row.open) {
     if (ids.length >= limit) break;

@@ -20,9 +20,7 @@ export function pushTasks(
 ): void {
   for (let end = tasks.length; end > 0; end -= TASKS_PER_PAGE_MAX) {
     const part = tasks.slice(Math.max(0, end - TASKS_PER_PAGE_MAX), end).reverse();
-    const meta = tables.editMeta();
-    stack.top = tables.tasks.add(meta.nextTimerSeq, { below: stack.top, stopped, by, result, tasks: part });
-    meta.nextTimerSeq += 1;
+    stack.top = tables.tasks.add(tables.takeNumber(), { below: stack.top, stopped, by, result, tasks: part });
   }
 }
 
@@ -49,4 +47,11 @@ export function isDeliveryTask({ kind }: Task): boolean {
 /** Returns true if the task cancels or kills its subject. */
 export function isStopTask({ kind }: Task): boolean {
   return kind === "cancel" || kind === "kill" || kind === "kill-created";
+}
+
+/** Returns the completion IDs of the operations whose results a later slice will deliver. */
+export function pendingDeliveries(tasks: ApplyContext["tables"]["tasks"], id: string): Set<number> {
+  const ids = new Set<number>();
+  for (const { task } of tasks.of(id)) if (isDeliveryTask(task)) ids.add(task.number);
+  return ids;
 }

@@ -24,11 +24,11 @@ export function recordIdlePeriod({ breaks }: Invocation, status: InvocationStatu
 
 /** Merges the two breaks with the shortest gap between them. The result takes the reason of the longer break. */
 function joinNearest(breaks: IdlePeriod[]): void {
-  const gapBehind = (index: number): number =>
+  const gapAfter = (index: number): number =>
     (breaks[index + 1]?.from ?? Infinity) - (breaks[index]?.to ?? 0);
   let nearest = 0;
   for (let index = 1; index < breaks.length - 1; index++)
-    if (gapBehind(index) < gapBehind(nearest)) nearest = index;
+    if (gapAfter(index) < gapAfter(nearest)) nearest = index;
   const [one, other] = breaks.slice(nearest, nearest + 2);
   if (one === undefined || other === undefined) return;
   const { why } = one.to - one.from >= other.to - other.from ? one : other;

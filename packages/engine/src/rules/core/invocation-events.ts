@@ -19,6 +19,11 @@ export function addInvocationEvent(row: Invocation, event: InvocationEvent): voi
  * Returns true if one event repeats the other. Failures of different commands are different events, even if they have the
  * same message, because operators need to know which command failed.
  */
+export function recordInvocationEvent(...args: Parameters<typeof newInvocationEvent>): void {
+  const [, row] = args;
+  addInvocationEvent(row, newInvocationEvent(...args));
+}
+
 function isSame(one: InvocationEvent, other: InvocationEvent): boolean {
   return (
     one.kind === other.kind &&

@@ -21,9 +21,7 @@ export function timeAfter(context: ApplyContext, ms: number): number {
 
 /** Sets a timer and returns its key. */
 export function setTimer(context: ApplyContext, due: number, row: TimerRow): string {
-  const meta = context.tables.editMeta();
-  const seq = meta.nextTimerSeq;
-  meta.nextTimerSeq += 1;
+  const seq = context.tables.takeNumber();
   const at = Math.min(Math.max(0, due), TIMER_DUE_MAX);
   const key = timerKey(at, seq);
   context.tables.timers.insert(key, row, true);

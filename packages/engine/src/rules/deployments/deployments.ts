@@ -4,6 +4,7 @@ import type { EndpointManifest } from "@holdfast/protocol";
 import type { ApplyOutcome } from "../../effect.ts";
 import type { Invocation, DeploymentRow } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
+import { rejectRecord } from "../core/rejections.ts";
 import { checkRestateVersion } from "./restate-compatibility.ts";
 
 /** Returns the reason why the invocation cannot continue on this deployment, or `undefined` if it can. */
@@ -13,15 +14,13 @@ export function checkDeployment(
   { target, restateVersion }: Pick<Invocation, "target" | "restateVersion">,
 ): ApplyOutcome | undefined {
   const row = tables.deployments.get(deployment);
-  if (row === undefined)
-    return { ok: false, code: "deployment-not-found", message: `There is no deployment ${deployment}` };
+  if (row === undefined) return rejectRecord("deployment-not-found", `There is no deployment ${deployment}`);
   const service = row.manifest.services.find((candidate) => candidate.name === target.service);
   if (service?.handlers.some((handler) => handler.name === target.handler) !== true) {
-    return {
-      ok: false,
-      code: "handler-not-found",
-      message: `Deployment ${deployment} does not serve ${target.service}/${target.handler}`,
-    };
+    return rejectRecord(
+      "handler-not-found",
+      `Deployment ${deployment} does not serve ${target.service}/${target.handler}`,
+    );
   }
   return checkRestateVersion(tables, deployment, restateVersion);
 }

@@ -9,6 +9,7 @@ import type { Invocation, HandlerTarget } from "../../rows.ts";
 import { LEGACY_RESTATE_VERSION_MAX, type ApplySettings } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
+import { rejectRecord } from "../core/rejections.ts";
 
 /** Starting with this Restate protocol version, a handler's random numbers come from a seed in the start message. */
 const RESTATE_VERSION_SEEDED = 6;
@@ -50,11 +51,10 @@ export function checkRestateVersion(
   if (restateVersion === 0 || restate === undefined) return undefined;
   const { minProtocolVersion: min, maxProtocolVersion: max } = restate;
   if (min <= restateVersion && restateVersion <= max) return undefined;
-  return {
-    ok: false,
-    code: "protocol-version-mismatch",
-    message: `Deployment ${deployment} supports Restate protocol versions ${min} to ${max}, but the journal requires version ${restateVersion}`,
-  };
+  return rejectRecord(
+    "protocol-version-mismatch",
+    `Deployment ${deployment} supports Restate protocol versions ${min} to ${max}, but the journal requires version ${restateVersion}`,
+  );
 }
 
 /**
@@ -63,11 +63,10 @@ export function checkRestateVersion(
  */
 export function rejectUnseeded(id: string, restateVersion: number): ApplyOutcome | undefined {
   if (restateVersion === 0 || restateVersion >= RESTATE_VERSION_SEEDED) return undefined;
-  return {
-    ok: false,
-    code: "restart-unsupported",
-    message: `The invocation ${id} uses Restate protocol version ${restateVersion}, which derives random numbers from the invocation ID: it can only be restarted from the beginning`,
-  };
+  return rejectRecord(
+    "restart-unsupported",
+    `The invocation ${id} uses Restate protocol version ${restateVersion}, which derives random numbers from the invocation ID: it can only be restarted from the beginning`,
+  );
 }
 
 /**

@@ -28,8 +28,8 @@ export function hasRunStarted({ settings }: Tables, row: Readonly<Invocation>): 
   // Distinguish a rejected input from a handler that rethrows a callee's rejection. An invocation with a rejected input has
   // only the Input and Output commands. Once the journal is removed, the two cases are indistinguishable, so the key remains
   // in use.
-  const isRefused = row.commandCount === 2 && isInputRejection(row.result, row.restateVersion !== 0);
-  return row.attempt > 0 && !(isRefused && hasBehavior(settings, "rejectedInputFreesKey"));
+  const isRejected = row.commandCount === 2 && isInputRejection(row.result, row.restateVersion !== 0);
+  return row.attempt > 0 && !(isRejected && hasBehavior(settings, "rejectedInputFreesKey"));
 }
 
 /** True if a promise was settled and the workflow has not been called. */

@@ -1,12 +1,12 @@
 /** Handles attempts that end without an outcome, because they fail, pause or suspend. */
-import { ErrorBehavior } from "@holdfast/protocol";
+import { ErrorBehavior, type RetryPolicy } from "@holdfast/protocol";
 
 import { assert } from "../../assert.ts";
 import { hashText } from "../../hash.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../../rows.ts";
 import { defaultApplySettings } from "../../settings.ts";
 import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
-import { addInvocationEvent, newInvocationEvent } from "../core/invocation-events.ts";
+import { addInvocationEvent, newInvocationEvent, recordInvocationEvent } from "../core/invocation-events.ts";
 import { clearTimer, setTimer, timeAfter } from "../core/timers.ts";
 import { countRecovery, countStall, countSuspension } from "../deployments/release-outcomes.ts";
 import { joinBacklog } from "../dispatch/backlog.ts";
@@ -98,8 +98,8 @@ export function failAttempt(context: ApplyContext, row: Invocation, failure: Att
   if (failure.counted) row.failuresSinceCommand += 1;
   if (failure.counted && failure.retryDelayMs < 0) {
     row.retryCount += 1;
-    const mayGoOn = isWoken && retryPolicy.onMaxAttempts === "pause";
-    if (row.retryCount >= retryPolicy.maxAttempts && !mayGoOn) {
+    const mayContinue = isWoken && retryPolicy.onMaxAttempts === "pause";
+    if (row.retryCount >= retryPolicy.maxAttempts && !mayContinue) {
       stopRetrying(context, row, failure, retryPolicy.onMaxAttempts);
       return;
     }
@@ -171,16 +171,10 @@ function stopRetrying(
   }
 }
 
-type Backoff = {
-  readonly initialIntervalMs: number;
-  readonly factor: number;
-  readonly maxIntervalMs: number;
-};
-
 /** The retry delay without and with jitter, in milliseconds. */
 type RetryDelay = { readonly baseMs: number; readonly spreadMs: number };
 
-function retryDelay(row: Invocation, failure: AttemptFailure, policy: Backoff): RetryDelay {
+function retryDelay(row: Invocation, failure: AttemptFailure, policy: RetryPolicy): RetryDelay {
   if (failure.retryDelayMs >= 0) return { baseMs: failure.retryDelayMs, spreadMs: failure.retryDelayMs };
   const failures = failure.counted ? row.retryCount : row.lostAttempts;
   const capMs = failure.counted ? policy.maxIntervalMs : Math.min(policy.maxIntervalMs, LOST_RETRY_MS_MAX);
@@ -230,7 +224,7 @@ export function pauseInvocation(context: ApplyContext, row: Invocation, code: st
   enterStatus(context, row, "paused");
   row.awaiting = undefined;
   row.modifiedAt = context.at;
-  addInvocationEvent(row, newInvocationEvent(context, row, "paused", code, message));
+  recordInvocationEvent(context, row, "paused", code, message);
 }
 
 /** Resets the failure counters. Call this when an attempt has made progress. */

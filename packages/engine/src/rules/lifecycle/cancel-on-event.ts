@@ -9,7 +9,7 @@ import type { Invocation } from "../../rows.ts";
 import { cancelLink, cancelLinkKey, findCancelList, joinCancelLists } from "../../tables/cancel-lists.ts";
 import { topicKey } from "../../tables/event-tables.ts";
 import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { addInvocationEvent, newInvocationEvent } from "../core/invocation-events.ts";
+import { recordInvocationEvent } from "../core/invocation-events.ts";
 import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
 import { deriveCancelKey, cancellingEvent, cancelOnOption, currentCutoff } from "../events/cancel-keys.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
@@ -70,15 +70,12 @@ export function applyCancelEvents(context: ApplyContext, row: Invocation): void 
   const event = cancellingEvent(context.tables, row.target, cancelKey);
   if (event === undefined) return;
   setExtras(row, { cancelKey: { ...cancelKey, appliedUpTo: context.tables.events.log.position } });
-  addInvocationEvent(
+  recordInvocationEvent(
+    context,
     row,
-    newInvocationEvent(
-      context,
-      row,
-      "cancel-requested",
-      "cancelled",
-      `Cancelled by the event ${event.name} ${event.id}`,
-    ),
+    "cancel-requested",
+    "cancelled",
+    `Cancelled by the event ${event.name} ${event.id}`,
   );
   cancelCallTree(context, row.id, "");
 }

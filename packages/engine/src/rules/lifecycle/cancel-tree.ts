@@ -7,7 +7,7 @@ import { isPendingCall, survivesCancel, markCancelled, propagateCancel } from ".
 import { listCallees, fitsRecordBudget } from "../calls/call-tree.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, pushTasks, type TaskStack } from "../core/deferred-tasks.ts";
-import { addInvocationEvent, newInvocationEvent } from "../core/invocation-events.ts";
+import { recordInvocationEvent } from "../core/invocation-events.ts";
 import { cancelRepeatedMessage, cancelRequestedMessage } from "../core/versioned-messages.ts";
 import { sdkCancelsCallees, usesRestateSdk } from "../deployments/restate-compatibility.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
@@ -35,7 +35,7 @@ export function cancelCallTree(
   reason: CancelReason = "request",
 ): void {
   const { invocations } = context.tables;
-  if (inFlight(context, id) === undefined) return;
+  if (context.tables.inFlight(id) === undefined) return;
   const fits = fitsRecordBudget(context, id, (row, limit) => listCallees(context.tables, row, limit));
   const ahead = cancel(context, invocations.edit(id), { by, reason }, true);
   if (!fits) return deferTasks(context, ahead, { stopped: id, by });
@@ -98,7 +98,7 @@ function runCancelTask(
 
 /** Returns true if the subject of a task must be cancelled. If the subject is spared, its call is released instead. */
 function reachesCallee(context: ApplyContext, task: Task, reason: CancelReason): boolean {
-  const callee = inFlight(context, task.subject);
+  const callee = context.tables.inFlight(task.subject);
   if (callee === undefined) return false;
   if (task.number === 0) return true;
   if (!survivesCancel(context.tables, callee, task))
@@ -112,11 +112,6 @@ function reachesCallee(context: ApplyContext, task: Task, reason: CancelReason):
 /** The first deadline is never treated as a repeated cancellation, because the handler may have swallowed the earlier one. */
 function isFirstDeadline({ extras }: Readonly<Invocation>, reason: CancelReason): boolean {
   return reason === "timeout" && extras?.isPastDeadline !== true;
-}
-
-function inFlight({ tables }: ApplyContext, id: string): Readonly<Invocation> | undefined {
-  const row = tables.invocations.get(id);
-  return row?.status === "completed" ? undefined : row;
 }
 
 type Cause = { readonly by: string; readonly reason: CancelReason };
@@ -147,7 +142,7 @@ function cancel(context: ApplyContext, row: Invocation, { by, reason }: Cause, i
     (row.id === by || !hasOutlivedCancel(context, row));
   const { settings } = context.tables;
   const message = isRepeated ? cancelRepeatedMessage(settings) : cancelRequestedMessage(settings);
-  addInvocationEvent(row, newInvocationEvent(context, row, "cancel-requested", "cancelled", message));
+  recordInvocationEvent(context, row, "cancel-requested", "cancelled", message);
   // Deliver first, because delivery can start an attempt, and that attempt's SDK determines who cancels the callees.
   if (!isRepeated) deliverCancel(context, row, reason);
   else if (isRoot && usesRestateSdk(row)) deferCancel(context, row);

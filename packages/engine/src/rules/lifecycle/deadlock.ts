@@ -17,6 +17,7 @@ import {
   waitTargets,
 } from "../calls/wait-chain-search.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
+import { codedFailure } from "../core/rejections.ts";
 import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
 import { isBucketFull, heldSlotBuckets, waitsForHeldSlot } from "../limits/limit-buckets.ts";
 import { isSlotAwaited } from "../limits/partition-permits.ts";
@@ -57,7 +58,7 @@ type Members = { get(id: string): Member | undefined };
 export function deadlockFailure(members: Members, chain: readonly string[], kind: NewWait["kind"]): Failure {
   const target = must(members.get(chain[0] ?? ""), "deadlock target");
   const message = `Deadlock: ${describeChain(members, chain, target, kind === "call" ? "calls" : "attaches to")}`;
-  return { code: 409, message, metadata: [["holdfast.code", "deadlock"]] };
+  return codedFailure(409, "deadlock", message);
 }
 
 /**

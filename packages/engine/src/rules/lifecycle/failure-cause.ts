@@ -15,6 +15,7 @@ import {
 
 import { hashText } from "../../hash.ts";
 import type { Invocation, InvocationEvent, InvocationStatus, JournalEntry } from "../../rows.ts";
+import type { InvocationColumns } from "../../tables/packed-writes.ts";
 import { endedByRequest, hasTimedOut } from "../core/termination-reason.ts";
 import { ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
 
@@ -40,13 +41,7 @@ const TEXT_LENGTH_MAX = 1_000;
 const TRIED: ReadonlySet<string> = new Set<InvocationStatus>(["running", "ready", "backing-off", "paused"]);
 
 /** Returns false if an invocation with this status and result cannot have a failure. */
-export function mayHaveFailed({
-  status,
-  result,
-}: {
-  readonly status: string;
-  readonly result: string;
-}): boolean {
+export function mayHaveFailed({ status, result }: Pick<InvocationColumns, "status" | "result">): boolean {
   return result === "failure" || TRIED.has(status);
 }
 

@@ -20,7 +20,8 @@ import {
 import { must } from "../../assert.ts";
 import type { Invocation, InvocationSource } from "../../rows.ts";
 import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
-import { addInvocationEvent, newInvocationEvent } from "../core/invocation-events.ts";
+import { recordInvocationEvent } from "../core/invocation-events.ts";
+import { codedFailure } from "../core/rejections.ts";
 import { spendBudget, spendCopyBudget } from "../core/work-budget.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
 import { eventStartPosition } from "../journal/event-waits.ts";
@@ -60,7 +61,7 @@ export function failInvalidEvents(
   const moved = ids.slice(0, items.length - remaining.size);
   const text = `Moved invalid events to the failed invocations ${moved.slice(0, 3).join(", ")}`;
   const more = moved.length > 3 ? ` and ${moved.length - 3} more` : "";
-  addInvocationEvent(row, newInvocationEvent(context, row, "attempt-failed", INPUT_REJECTED, text + more));
+  recordInvocationEvent(context, row, "attempt-failed", INPUT_REJECTED, text + more);
   replaceInput(context, row, [...remaining.values()], true);
   startAttempt(context, row);
   return true;
@@ -134,5 +135,5 @@ function createFailed(
 }
 
 function toFailure(message: string): Result {
-  return { kind: "failure", failure: { code: 400, message, metadata: [["holdfast.code", INPUT_REJECTED]] } };
+  return { kind: "failure", failure: codedFailure(400, INPUT_REJECTED, message) };
 }

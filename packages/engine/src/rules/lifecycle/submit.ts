@@ -26,7 +26,7 @@ export type SubmitResult =
   | { readonly kind: "created"; readonly row: Invocation }
   /** An invocation already exists for the idempotency key or the workflow key. */
   | { readonly kind: "existed"; readonly row: Readonly<Invocation> }
-  | { readonly kind: "refused"; readonly refusal: Rejection };
+  | { readonly kind: "refused"; readonly rejection: Rejection };
 
 /** Finds the handler in the newest revision of the service. */
 export function resolveTarget(
@@ -87,7 +87,7 @@ export function submitInvocation(context: ApplyContext, submission: Submission):
   // The inboxes of an event's subscribers were checked when the event was accepted.
   const isAccepted = submission.isAccepted === true || submission.source.kind === "event";
   const rejection = isAccepted ? undefined : rejectFullInbox(context, submission);
-  if (rejection !== undefined) return { kind: "refused", refusal: rejection };
+  if (rejection !== undefined) return { kind: "refused", rejection };
   if (existing !== undefined) removeCompleted(context, existing);
   const row = createInvocation(context, submission);
   const queueing = resolveQueueing(tables, row.target, row.extras?.queueing);
