@@ -10,13 +10,7 @@ export {
   readManifest,
   unpackBackup,
 } from "./backup/archive.ts";
-export {
-  DirectoryMovedError,
-  clearMovedMarker,
-  isDirectoryMoved,
-  markDirectoryMoved,
-  requireNotMoved,
-} from "./moved-directory.ts";
+export { backUpOffline, DirectoryDamagedError } from "./backup/offline-backup.ts";
 export {
   createEmptyLog,
   DirectoryNotEmptyError,
@@ -24,7 +18,12 @@ export {
   replaceStore,
   requireDiskSpace,
   restoreBackup,
-  type RestoreOptions,
   SYNC_CHUNK_BYTES,
 } from "./backup/restore.ts";
-export { backUpOffline, DirectoryDamagedError } from "./backup/offline-backup.ts";
+export {
+  clearMovedMarker,
+  DirectoryMovedError,
+  isDirectoryMoved,
+  markDirectoryMoved,
+  requireNotMoved,
+} from "./moved-directory.ts";

@@ -84,9 +84,9 @@ export async function openDataDirectory(
     ...(options.segmentBytes === undefined ? {} : { segmentBytes: options.segmentBytes }),
   });
   opened.defer(() => log.close());
-  const running = new RunningMarker(join(dir, RUNNING_FILE), onWarning);
-  const wasCrash = running.exists;
-  if (!wasCrash) running.set();
+  const marker = join(dir, RUNNING_FILE);
+  const wasCrash = existsSync(marker);
+  if (!wasCrash) setRunningMarker(marker, true, onWarning);
   const all = opened.move();
   return {
     lock,
@@ -94,44 +94,20 @@ export async function openDataDirectory(
     log,
     wasCrash,
     noteEnd: ({ status }) => {
-      if (status !== "failed") running.remove();
+      if (status !== "failed") setRunningMarker(marker, false, onWarning);
     },
     close: () => all.disposeAsync(),
   };
 }
 
-class RunningMarker {
-  readonly #path: string;
-  readonly #onWarning: (message: string) => void;
-
-  constructor(path: string, onWarning: (message: string) => void) {
-    this.#path = path;
-    this.#onWarning = onWarning;
-  }
-
-  get exists(): boolean {
-    return existsSync(this.#path);
-  }
-
-  set(): void {
-    this.#attempt(
-      () => writeFileSync(this.#path, "", { mode: FILE_MODE }),
-      "cannot be written, so a crash of this process will not be detected",
-    );
-  }
-
-  remove(): void {
-    this.#attempt(
-      () => rmSync(this.#path, { force: true }),
-      "cannot be removed, so the next start will treat this shutdown as a crash",
-    );
-  }
-
-  #attempt(change: () => void, consequence: string): void {
-    try {
-      change();
-    } catch (error) {
-      this.#onWarning(`${this.#path} ${consequence}: ${errorMessage(error)}`);
-    }
+function setRunningMarker(path: string, isRunning: boolean, onWarning: (message: string) => void): void {
+  try {
+    if (isRunning) writeFileSync(path, "", { mode: FILE_MODE });
+    else rmSync(path, { force: true });
+  } catch (error) {
+    const consequence = isRunning
+      ? "cannot be written, so a crash of this process will not be detected"
+      : "cannot be removed, so the next start will treat this shutdown as a crash";
+    onWarning(`${path} ${consequence}: ${errorMessage(error)}`);
   }
 }

@@ -2,28 +2,17 @@
 export {
   type AppendOutcome,
   type LogBatch,
-  type NewBatch,
   LogCorruptError,
   LogFailedError,
   LogTrimmedError,
   LogVersionError,
+  type NewBatch,
   type PartitionLog,
   SHARED_LOG,
 } from "./log/log.ts";
 export { LogMemory, MemoryLog } from "./log/memory-log.ts";
-export { failingSince } from "./store/failure-groups.ts";
-export { LabelMatches } from "./store/label-matches.ts";
-export { MemoryStore, StoreMemory } from "./store/memory-store.ts";
-export {
-  compareInvocations,
-  comparePositions,
-  meetsConditions,
-  sortPosition,
-  withCurrentReason,
-} from "./store/invocation-order.ts";
-export { mergeFailures, mergeTagCounts } from "./store/merge-counts.ts";
-export { rowSource } from "./store/row-source.ts";
-export { storeCorruptError } from "./store/store-damage.ts";
+export { COPY_SLICE_BYTES, copyInSlices } from "./sliced-copy.ts";
+export { startWorker } from "./start-worker.ts";
 export {
   type CheckpointStore,
   type CountedConditions,
@@ -31,23 +20,30 @@ export {
   type FailureQuery,
   type FoundFailures,
   type FoundLabels,
-  type InvocationCount,
   type InvocationConditions,
+  type InvocationCount,
+  type InvocationCursor,
   type InvocationHit,
   type InvocationOrder,
-  type InvocationCursor,
-  type InvocationQuery,
   type KeyQuery,
-  type MatchingCount,
   type RowWrite,
-  type ScannedTable,
   type SearchQuery,
-  type TagCounts,
   StoreCorruptError,
   StoreFormatError,
-  type StoreTable,
   StoreUpgradeError,
+  type TagCounts,
 } from "./store/checkpoint-store.ts";
-export { TagValueCounter, tagSearchStrings } from "./store/tag-counts.ts";
-export { COPY_SLICE_BYTES, copyInSlices } from "./sliced-copy.ts";
-export { startWorker } from "./start-worker.ts";
+export { failingSince } from "./store/failure-groups.ts";
+export {
+  compareInvocations,
+  comparePositions,
+  meetsConditions,
+  sortPosition,
+  withCurrentReason,
+} from "./store/invocation-order.ts";
+export { LabelMatches } from "./store/label-matches.ts";
+export { MemoryStore, StoreMemory } from "./store/memory-store.ts";
+export { mergeFailures, mergeTagCounts } from "./store/merge-counts.ts";
+export { rowSource } from "./store/row-source.ts";
+export { storeCorruptError } from "./store/store-damage.ts";
+export { tagSearchStrings, TagValueCounter } from "./store/tag-counts.ts";

@@ -20,7 +20,7 @@ import {
 } from "../partition-layout.ts";
 import { packBackup, partitionFileName, type BackupFile, type PackedBackup } from "./archive.ts";
 
-const PIECE_BYTES = 256 * 1024;
+const CHUNK_BYTES = 256 * 1024;
 
 /** The data directory is damaged, so a backup of it could not be restored or would lack acknowledged work. */
 export class DirectoryDamagedError extends Error {
@@ -85,5 +85,5 @@ function toBackupFile(directory: string, name: string): BackupFile[] {
 
 /** Streams a file. The file is not opened until its first chunk is requested. */
 async function* readChunks(path: string): AsyncGenerator<Uint8Array, void, undefined> {
-  yield* createReadStream(path, { highWaterMark: PIECE_BYTES }) as AsyncIterable<Buffer>;
+  yield* createReadStream(path, { highWaterMark: CHUNK_BYTES }) as AsyncIterable<Buffer>;
 }

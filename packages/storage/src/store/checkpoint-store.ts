@@ -13,18 +13,10 @@
  * - Keys are ordered by UTF-16 code units, like JavaScript's `<`, for the ASCII-safe keys that the engine creates.
  */
 
-import type { InvocationColumns } from "@holdfast/engine";
-import type { Tags, TagValues } from "@holdfast/engine";
+import type { InvocationColumns, Tags, TagValues } from "@holdfast/engine";
 
-export type StoreTable =
-  | "invocations"
-  | "journal"
-  | "objects"
-  | "inbox"
-  | "promises"
-  | "timers"
-  | "deployments"
-  | "meta";
+export const KEY_VALUE_TABLES = ["objects", "inbox", "promises", "timers", "deployments", "meta"] as const;
+export type StoreTable = "invocations" | "journal" | (typeof KEY_VALUE_TABLES)[number];
 
 /** All tables except `journal`. Journal chunks are read individually, because the invocation's row lists them. */
 export type ScannedTable = Exclude<StoreTable, "journal">;
@@ -99,7 +91,7 @@ export type InvocationOrder =
   | "expiry"
   | `${GroupOrder} ${"asc" | "desc"}`;
 
-/** A row's position in an order. See `placeOf`. */
+/** A row's position in an order. See `sortPosition`. */
 export type InvocationCursor = {
   readonly sortValue: number | string;
   readonly createdAt: number;
@@ -314,6 +306,20 @@ export interface CheckpointStore {
    */
   onDamaged?(listener: (reason: StoreCorruptError) => void): void;
   close(): Promise<void>;
+}
+
+/** Returns the reason why a store cannot start a commit, if there is one. */
+export function checkCommit(
+  store: CheckpointStore,
+  position: number,
+  isClosed: boolean,
+  isCommitting: boolean,
+): Error | undefined {
+  if (isClosed) return new Error("Cannot commit to the store: it is closed");
+  if (isCommitting) return new Error("Cannot commit to the store: another commit is in progress");
+  const applied = store.appliedPosition();
+  if (position >= applied) return undefined;
+  return new Error(`Cannot commit position ${position} to the store: it is already at position ${applied}`);
 }
 
 /** The file is not a Holdfast store, or has a format that this version does not support. */

@@ -19,7 +19,7 @@ import type { StoreRows } from "./store-rows.ts";
 import type { StoredGroup } from "./store-state.ts";
 
 /** The maximum number of cached rows, which take about 30 MB. */
-const REMEMBERED_MAX = 300_000;
+const CACHED_ROWS_MAX = 300_000;
 /**
  * The maximum number of cached causes, each with up to a few kB of text. The limit is higher than the number of rows that
  * one search reads.
@@ -45,7 +45,7 @@ type CachedFailure = { readonly checksum: number; readonly failure: StoredFailur
 export class FailureSearch {
   readonly #database: DatabaseSync;
   readonly #rows: StoreRows;
-  readonly #remembered = new Map<number, CachedFailure>();
+  readonly #cache = new Map<number, CachedFailure>();
   /** One shared cause object for all failures in a group. */
   readonly #causes = new Map<string, FailureCause>();
 
@@ -88,7 +88,7 @@ export class FailureSearch {
   }
 
   #read(number: number, checksum: number): StoredFailure | undefined {
-    const known = this.#remembered.get(number);
+    const known = this.#cache.get(number);
     if (known?.checksum === checksum) return known.failure;
     const value = this.#rows.invocationByNumber(number);
     const read =
@@ -96,11 +96,11 @@ export class FailureSearch {
         ? undefined
         : readStoredFailure(value, (id, first) => this.#rows.get("journal", journalChunkKey(id, first)));
     const failure = read === undefined ? undefined : { ...read, cause: this.#shared(read.cause) };
-    if (this.#remembered.size >= REMEMBERED_MAX || this.#causes.size >= CAUSES_MAX) {
-      this.#remembered.clear();
+    if (this.#cache.size >= CACHED_ROWS_MAX || this.#causes.size >= CAUSES_MAX) {
+      this.#cache.clear();
       this.#causes.clear();
     }
-    this.#remembered.set(number, { checksum, failure });
+    this.#cache.set(number, { checksum, failure });
     return failure;
   }
 

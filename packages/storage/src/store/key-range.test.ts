@@ -4,10 +4,10 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
+import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
 import { scanByCodeUnit } from "./key-range.ts";
 import { rowChecksum } from "./row-checksum.ts";
 import { StoreRows } from "./store-rows.ts";
-import { KEY_VALUE_TABLES } from "./store-tables.ts";
 
 test("a scan selects and orders keys by UTF-16 code units", () => {
   using database = new DatabaseSync(":memory:");

@@ -1,24 +1,25 @@
 import { journalChunkKey, decodeInvocation, mayHaveFailed } from "@holdfast/engine";
 
 import { queueMicrotask } from "../log/microtask.ts";
-import type {
-  CheckpointStore,
-  CountedConditions,
-  FailureQuery,
-  FoundFailures,
-  FoundLabels,
-  InvocationColumns,
-  InvocationCount,
-  InvocationHit,
-  InvocationQuery,
-  KeyQuery,
-  MatchingCount,
-  RowWrite,
-  ScannedTable,
-  SearchQuery,
-  StoreTable,
-  TagCounts,
-  TagQuery,
+import {
+  checkCommit,
+  type CheckpointStore,
+  type CountedConditions,
+  type FailureQuery,
+  type FoundFailures,
+  type FoundLabels,
+  type InvocationColumns,
+  type InvocationCount,
+  type InvocationHit,
+  type InvocationQuery,
+  type KeyQuery,
+  type MatchingCount,
+  type RowWrite,
+  type ScannedTable,
+  type SearchQuery,
+  type StoreTable,
+  type TagCounts,
+  type TagQuery,
 } from "./checkpoint-store.ts";
 import { FailureGrouper, readStoredFailure, type StoredFailure } from "./failure-groups.ts";
 import {
@@ -219,14 +220,8 @@ export class MemoryStore implements CheckpointStore {
   }
 
   #rejection(writes: Iterable<RowWrite>, appliedPosition: number): Error | undefined {
-    if (this.#closed) return new Error("Cannot commit to the store: it is closed");
-    if (this.#committing !== undefined)
-      return new Error("Cannot commit to the store: another commit is in progress");
-    if (appliedPosition < this.#memory.appliedPosition) {
-      return new Error(
-        `Cannot commit position ${appliedPosition} to the store: it is already at position ${this.#memory.appliedPosition}`,
-      );
-    }
+    const rejection = checkCommit(this, appliedPosition, this.#closed, this.#committing !== undefined);
+    if (rejection !== undefined) return rejection;
     const incomplete = [...writes].find(
       ({ table, value, columns }) => table === "invocations" && value !== undefined && columns === undefined,
     );

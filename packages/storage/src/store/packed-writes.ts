@@ -1,17 +1,8 @@
 import { readBlockWrites, type WriteBlock } from "@holdfast/engine/packed-writes";
 
-import type { RowWrite, StoreTable } from "./checkpoint-store.ts";
+import { KEY_VALUE_TABLES, type RowWrite, type StoreTable } from "./checkpoint-store.ts";
 
-export const STORE_TABLES: readonly StoreTable[] = [
-  "invocations",
-  "journal",
-  "objects",
-  "inbox",
-  "promises",
-  "timers",
-  "deployments",
-  "meta",
-];
+export const STORE_TABLES: readonly StoreTable[] = ["invocations", "journal", ...KEY_VALUE_TABLES];
 
 const NAMES: ReadonlySet<string> = new Set(STORE_TABLES);
 

@@ -52,7 +52,7 @@ export class ScrubSchedule {
         await this.#interruption;
         signal.throwIfAborted();
         if (this.#isClosed) throw new Error(`Cannot check the store ${path}: it is closed`);
-        this.#verificationSlice = thread.scrub(file(), SLICE_MS);
+        this.#verificationSlice = thread.run("scrub", { file: file(), sliceMs: SLICE_MS });
       } while (!(await this.#verificationSlice));
     } finally {
       await thread.close();
@@ -86,7 +86,7 @@ export class ScrubSchedule {
     const { path, file, onError } = this.#options;
     const thread = (this.#thread ??= new SearchThread({ path }));
     try {
-      if (!(await thread.scrub(file(), SLICE_MS))) return this.#schedule(PAUSE_MS);
+      if (!(await thread.run("scrub", { file: file(), sliceMs: SLICE_MS }))) return this.#schedule(PAUSE_MS);
     } catch (error) {
       onError(error);
     }

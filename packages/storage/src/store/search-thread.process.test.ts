@@ -7,7 +7,7 @@ import { Child } from "@holdfast/testkit";
 const PROGRAM = `
   const { SearchThread } = await import(${JSON.stringify(new URL("./search-thread.ts", import.meta.url).href)});
   const thread = new SearchThread({ path: "no-such-folder/store.db" });
-  const search = thread.count({}).catch(() => console.log("answered"));
+  const search = thread.run("count", {}).catch(() => console.log("answered"));
   await Promise.all([search, thread.close()]);
   console.log("closed");
 `;

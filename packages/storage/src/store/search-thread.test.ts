@@ -8,10 +8,10 @@ import { SearchThread } from "./search-thread.ts";
 test("the exit of a failed thread does not affect requests to its replacement", async () => {
   const thread = new SearchThread({ path: "no-such-folder/store.db" });
   const begun = once(process, "worker") as Promise<[Worker]>;
-  const first = assert.rejects(thread.count({}), /its thread failed: Error: out of memory/);
+  const first = assert.rejects(thread.run("count", {}), /its thread failed: Error: out of memory/);
   const [worker] = await begun;
   worker.emit("error", new Error("out of memory"));
-  const second = assert.rejects(thread.count({}), /unable to open database file/);
+  const second = assert.rejects(thread.run("count", {}), /unable to open database file/);
   await worker.terminate();
   await Promise.all([first, second]);
   await thread.close();

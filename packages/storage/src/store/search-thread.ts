@@ -2,22 +2,17 @@ import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 
 import { startWorker } from "../start-worker.ts";
-import {
-  StoreCorruptError,
-  type CountedConditions,
-  type FailureQuery,
-  type FoundFailures,
-  type FoundLabels,
-  type InvocationHit,
-  type KeyQuery,
-  type MatchingCount,
-  type SearchQuery,
-  type TagCounts,
-  type TagQuery,
-} from "./checkpoint-store.ts";
-import type { SearchReply, SearchRequest, SearchWorkerOptions } from "./search-worker.ts";
+import { StoreCorruptError } from "./checkpoint-store.ts";
+import type {
+  Searches,
+  SearchKind,
+  SearchReply,
+  SearchRequest,
+  SearchResult,
+  SearchWorkerOptions,
+} from "./search-worker.ts";
 
-type Waiting = { readonly resolve: (reply: SearchReply) => void; readonly reject: (reason: Error) => void };
+type Waiting = { readonly resolve: (result: SearchResult) => void; readonly reject: (reason: Error) => void };
 /** A running thread. `waiting` has one element per pending request, in order. */
 type Running = { readonly worker: Worker; readonly waiting: Waiting[] };
 
@@ -34,46 +29,6 @@ export class SearchThread {
     this.#options = options;
   }
 
-  async find(query: SearchQuery): Promise<readonly InvocationHit[]> {
-    const reply = await this.#request({ kind: "find", query });
-    return reply.kind === "found" ? reply.hits : [];
-  }
-
-  async count(conditions: CountedConditions): Promise<readonly MatchingCount[]> {
-    const reply = await this.#request({ kind: "count", conditions });
-    return reply.kind === "counted" ? reply.counts : [];
-  }
-
-  async failures(query: FailureQuery): Promise<FoundFailures> {
-    const reply = await this.#request({ kind: "failures", query });
-    if (reply.kind !== "failures") throw this.#failure(`unexpected reply "${reply.kind}"`);
-    return reply.found;
-  }
-
-  async countByTag(query: TagQuery): Promise<TagCounts> {
-    const reply = await this.#request({ kind: "tag", query });
-    if (reply.kind !== "tag") throw this.#failure(`unexpected reply "${reply.kind}"`);
-    return reply.counts;
-  }
-
-  async keys(query: KeyQuery): Promise<readonly string[]> {
-    const reply = await this.#request({ kind: "keys", query });
-    if (reply.kind !== "keys") throw this.#failure(`unexpected reply "${reply.kind}"`);
-    return reply.ids;
-  }
-
-  async labels(text: string): Promise<FoundLabels> {
-    const reply = await this.#request({ kind: "labels", text });
-    if (reply.kind !== "labels") throw this.#failure(`unexpected reply "${reply.kind}"`);
-    return reply.found;
-  }
-
-  /** Runs the next slice of this thread's scrub. Returns true when the whole store has been checked. */
-  async scrub(file: number, sliceMs: number): Promise<boolean> {
-    const reply = await this.#request({ kind: "scrub", file, sliceMs });
-    return reply.kind === "scrubbed" && reply.isComplete;
-  }
-
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#running === undefined) return;
@@ -84,13 +39,16 @@ export class SearchThread {
     await exited;
   }
 
-  #request(request: SearchRequest): Promise<SearchReply> {
-    if (this.#isClosed) return Promise.reject(new Error("Cannot search the store: it is closed"));
+  async run<Kind extends SearchKind>(
+    kind: Kind,
+    query: Searches[Kind]["query"],
+  ): Promise<SearchResult<Kind>> {
+    if (this.#isClosed) throw new Error("Cannot search the store: it is closed");
     const { worker, waiting } = (this.#running ??= this.#start());
-    const { promise, resolve, reject } = Promise.withResolvers<SearchReply>();
+    const { promise, resolve, reject } = Promise.withResolvers<SearchResult>();
     waiting.push({ resolve, reject });
     worker.ref();
-    worker.postMessage(request);
+    worker.postMessage({ kind, query });
     return promise;
   }
 
@@ -106,7 +64,7 @@ export class SearchThread {
       // Do not unref the worker while closing. It might be the only thing that keeps the process alive until the thread
       // exits.
       if (waiting.length === 0 && !this.#isClosed) worker.unref();
-      if (reply.kind !== "failed") first?.resolve(reply);
+      if (reply.kind !== "failed") first?.resolve(reply.result);
       else if (reply.damage === undefined) first?.reject(this.#failure(reply.message));
       else first?.reject(new StoreCorruptError(reply.message, reply.damage));
     });

@@ -29,25 +29,25 @@ import { StoreRows } from "./store-rows.ts";
 import { scrubStore } from "./store-scrub.ts";
 import { SELECT_STATE, parseStoreState, type StoreState } from "./store-state.ts";
 
-export type SearchRequest =
-  | { readonly kind: "find"; readonly query: SearchQuery }
-  | { readonly kind: "count"; readonly conditions: CountedConditions }
-  | { readonly kind: "failures"; readonly query: FailureQuery }
-  | { readonly kind: "tag"; readonly query: TagQuery }
-  | { readonly kind: "keys"; readonly query: KeyQuery }
-  | { readonly kind: "labels"; readonly text: string }
-  | { readonly kind: "scrub"; readonly file: number; readonly sliceMs: number }
-  | { readonly kind: "close" };
+/** The argument and the result of each kind of request. */
+export type Searches = {
+  find: { query: SearchQuery; result: readonly InvocationHit[] };
+  count: { query: CountedConditions; result: readonly MatchingCount[] };
+  failures: { query: FailureQuery; result: FoundFailures };
+  tag: { query: TagQuery; result: TagCounts };
+  keys: { query: KeyQuery; result: readonly string[] };
+  labels: { query: string; result: FoundLabels };
+  /** Runs the next slice of this thread's scrub. The result is true when the whole store has been checked. */
+  scrub: { query: { file: number; sliceMs: number }; result: boolean };
+};
+export type SearchKind = keyof Searches;
+export type SearchResult<Kind extends SearchKind = SearchKind> = Searches[Kind]["result"];
+type Search = { [Kind in SearchKind]: { kind: Kind; query: Searches[Kind]["query"] } }[SearchKind];
+export type SearchRequest = Search | { readonly kind: "close" };
 
 /** The thread sends one reply for each request except "close", in order. */
 export type SearchReply =
-  | { readonly kind: "found"; readonly hits: readonly InvocationHit[] }
-  | { readonly kind: "counted"; readonly counts: readonly MatchingCount[] }
-  | { readonly kind: "failures"; readonly found: FoundFailures }
-  | { readonly kind: "tag"; readonly counts: TagCounts }
-  | { readonly kind: "keys"; readonly ids: readonly string[] }
-  | { readonly kind: "labels"; readonly found: FoundLabels }
-  | { readonly kind: "scrubbed"; readonly isComplete: boolean }
+  | { readonly kind: "result"; readonly result: SearchResult }
   /** `damage` is set if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport };
 
@@ -76,26 +76,20 @@ class Searcher {
     this.#failures = new FailureSearch(this.#database, this.#rows);
   }
 
-  answer(request: Exclude<SearchRequest, { kind: "close" }>): SearchReply {
+  run({ kind, query }: Search): SearchResult {
     // From its first read on, the transaction sees one consistent snapshot.
     this.#database.exec("BEGIN");
     this.#state = undefined;
     try {
-      if (request.kind === "find") return { kind: "found", hits: this.#search.find(request.query) };
+      if (kind === "find") return this.#search.find(query);
       const { groups } = this.#currentState();
-      if (request.kind === "scrub") {
-        this.#scrub ??= scrubStore({ ...request, database: this.#database, path: this.#path });
-        return { kind: "scrubbed", isComplete: this.#scrub.next().done === true };
-      }
-      if (request.kind === "failures")
-        return { kind: "failures", found: this.#failures.find(request.query, groups) };
-      if (request.kind === "tag")
-        return { kind: "tag", counts: countByTag(this.#statement, this.#rows, groups, request.query) };
-      if (request.kind === "keys")
-        return { kind: "keys", ids: findKeys(this.#statement, groups, request.query) };
-      if (request.kind === "labels")
-        return { kind: "labels", found: findLabels(this.#statement, this.#rows, groups, request.text) };
-      return { kind: "counted", counts: countMatching(this.#statement, groups, request.conditions) };
+      if (kind === "count") return countMatching(this.#statement, groups, query);
+      if (kind === "failures") return this.#failures.find(query, groups);
+      if (kind === "tag") return countByTag(this.#statement, this.#rows, groups, query);
+      if (kind === "keys") return findKeys(this.#statement, groups, query);
+      if (kind === "labels") return findLabels(this.#statement, this.#rows, groups, query);
+      this.#scrub ??= scrubStore({ ...query, database: this.#database, path: this.#path });
+      return this.#scrub.next().done === true;
     } catch (error) {
       throw toCorruptError(error, this.#path, { table: "invocations" });
     } finally {
@@ -129,7 +123,7 @@ function main({ path }: SearchWorkerOptions): void {
     let reply: SearchReply;
     try {
       searcher ??= new Searcher(path);
-      reply = searcher.answer(request);
+      reply = { kind: "result", result: searcher.run(request) };
     } catch (error) {
       const damage = error instanceof StoreCorruptError ? { damage: error.report } : {};
       reply = { kind: "failed", message: errorMessage(error), ...damage };

@@ -7,7 +7,7 @@ import { readBlockKeys, PackedWrites } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
 import {
-  StoreCorruptError,
+  checkCommit,
   type CheckpointStore,
   type CountedConditions,
   type FailureQuery,
@@ -21,6 +21,7 @@ import {
   type RowWrite,
   type ScannedTable,
   type SearchQuery,
+  StoreCorruptError,
   type StoreFileCopy,
   type StoreTable,
   type TagCounts,
@@ -43,7 +44,7 @@ import { FILTERED_TABLES, TableKeyFilters } from "./table-key-filters.ts";
 const FILE_NAME = "checkpoint.db";
 const DIRECTORY_MODE = 0o700;
 /** How long a copy waits for queries that are reading an older snapshot, and how often it retries, in milliseconds. */
-const COPY_PATIENCE_MS = 60_000;
+const COPY_TIMEOUT_MS = 60_000;
 const COPY_RETRY_MS = 50;
 /** A commit yields to the event loop after sending this many bytes to the store's thread, usually in two blocks. */
 const SLICE_BYTES = 384 * 1024;
@@ -75,7 +76,7 @@ export class SqliteStore implements CheckpointStore {
   readonly #longSearches: SearchThread;
   readonly #scrubs: ScrubSchedule;
   readonly #keys: KeyVerifier;
-  readonly #known: TableKeyFilters;
+  readonly #filters: TableKeyFilters;
   /** The state as of the last commit. It is reloaded on the first use after each commit. */
   #state: StoreState | undefined;
   #appliedPosition: number;
@@ -120,7 +121,7 @@ export class SqliteStore implements CheckpointStore {
     this.#rows = this.#reading({ table: "store" }, () => new StoreRows(reader, path));
     this.#keys = new KeyVerifier(this.#statement, path);
     // With a damaged key in the filter, a lookup would report the row as missing without reading the file.
-    this.#known = new TableKeyFilters({
+    this.#filters = new TableKeyFilters({
       readKeys: (table, after, limit) =>
         this.#reading({ table }, () => this.#keys.keysAfter(table, after, limit)),
     });
@@ -148,7 +149,7 @@ export class SqliteStore implements CheckpointStore {
   }
 
   get(table: StoreTable, key: string): Uint8Array | undefined {
-    if (this.#known.lacks(table, key)) return undefined;
+    if (this.#filters.lacks(table, key)) return undefined;
     return this.#reading({ table, key }, () => {
       const value = table === "invocations" ? this.#search.get(key) : this.#rows.get(table, key);
       if (value === undefined && table !== "journal") this.#keys.verifyGap(table, key);
@@ -220,27 +221,27 @@ export class SqliteStore implements CheckpointStore {
     // A search through all values takes seconds, so it uses a separate thread to avoid delaying other searches.
     const isLong = query.containing !== undefined || query.failureGroup !== undefined;
     const thread = isLong ? this.#longSearches : this.#searches;
-    return this.#searched(thread.find(query));
+    return this.#searched(thread.run("find", query));
   }
 
   async countMatching(conditions: CountedConditions): Promise<readonly MatchingCount[]> {
-    return this.#searched(this.#searches.count(conditions));
+    return this.#searched(this.#searches.run("count", conditions));
   }
 
   async countByTag(query: TagQuery): Promise<TagCounts> {
-    return this.#searched(this.#longSearches.countByTag(query));
+    return this.#searched(this.#longSearches.run("tag", query));
   }
 
   async findKeys(query: KeyQuery): Promise<readonly string[]> {
-    return this.#searched(this.#searches.keys(query));
+    return this.#searched(this.#searches.run("keys", query));
   }
 
   async findLabels(text: string): Promise<FoundLabels> {
-    return this.#searched(this.#searches.labels(text));
+    return this.#searched(this.#searches.run("labels", text));
   }
 
   async findFailures(query: FailureQuery): Promise<FoundFailures> {
-    return this.#searched(this.#longSearches.failures(query));
+    return this.#searched(this.#longSearches.run("failures", query));
   }
 
   verify(signal: AbortSignal): Promise<void> {
@@ -265,7 +266,7 @@ export class SqliteStore implements CheckpointStore {
   }
 
   commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void> {
-    const rejection = this.#rejection(appliedPosition);
+    const rejection = checkCommit(this, appliedPosition, this.#closed, this.#committing !== undefined);
     if (rejection !== undefined) return Promise.reject(rejection);
     const committing = this.#commit(writes, appliedPosition).finally(() => {
       this.#committing = undefined;
@@ -277,7 +278,7 @@ export class SqliteStore implements CheckpointStore {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#known.close();
+    this.#filters.close();
     // Ignore the error here, because the caller of `commit` receives it.
     await this.#committing?.catch(() => undefined);
     await Promise.all([this.#searches.close(), this.#longSearches.close(), this.#scrubs.close()]);
@@ -303,7 +304,7 @@ export class SqliteStore implements CheckpointStore {
   }
 
   async #beginCopy(file: number): Promise<StoreFileCopy> {
-    const last = performance.now() + COPY_PATIENCE_MS;
+    const last = performance.now() + COPY_TIMEOUT_MS;
     for (;;) {
       while (this.#committing !== undefined) await this.#committing.catch(() => undefined);
       if (this.#closed) throw this.#noCopy("it is closed");
@@ -357,18 +358,6 @@ export class SqliteStore implements CheckpointStore {
     return this.#thread;
   }
 
-  #rejection(appliedPosition: number): Error | undefined {
-    if (this.#closed) return new Error("Cannot commit to the store: it is closed");
-    if (this.#committing !== undefined)
-      return new Error("Cannot commit to the store: another commit is in progress");
-    if (appliedPosition < this.#appliedPosition) {
-      return new Error(
-        `Cannot commit position ${appliedPosition} to the store: it is already at position ${this.#appliedPosition}`,
-      );
-    }
-    return undefined;
-  }
-
   async #commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void> {
     const thread = this.#openThread();
     thread.hold();
@@ -385,7 +374,7 @@ export class SqliteStore implements CheckpointStore {
       let sentBytes = 0;
       for (const block of PackedWrites.of(writes).blocks()) {
         for (const table of FILTERED_TABLES)
-          for (const key of readBlockKeys(block, table)) this.#known.add(table, key);
+          for (const key of readBlockKeys(block, table)) this.#filters.add(table, key);
         sentBytes += await thread.write(block);
         if (sentBytes < SLICE_BYTES) continue;
         sentBytes = 0;
@@ -403,7 +392,7 @@ export class SqliteStore implements CheckpointStore {
       this.#reader.exec("COMMIT");
       this.#state = undefined;
       this.#keys.clearCache();
-      this.#known.betweenCommits();
+      this.#filters.betweenCommits();
       this.#settled = this.#scrubs.betweenSlices(() => thread.settle());
       thread.release();
     }

@@ -29,11 +29,11 @@ export type StoreFormat = {
   readonly summaryOf: (rows: readonly StateRow[]) => Summary | undefined;
 };
 
+type OldSummary = Summary & { readonly counts: readonly OldFormatCount[] };
+
 /** A format that `store-upgrade.ts` reads. */
 export type OldFormat = Omit<StoreFormat, "summaryOf"> & {
-  readonly summaryOf: (
-    rows: readonly StateRow[],
-  ) => (Summary & { readonly counts: readonly OldFormatCount[] }) | undefined;
+  readonly summaryOf: (rows: readonly StateRow[]) => OldSummary | undefined;
 };
 
 export const CURRENT_FORMAT: StoreFormat = {
@@ -106,23 +106,7 @@ export const FORMAT_3: OldFormat = {
   selectState: `
     SELECT applied_position, completed_bytes, store.checksum, service, handler, status, count
     FROM store LEFT JOIN invocation_counts ON TRUE ORDER BY service, handler, status`,
-  summaryOf(rows) {
-    const [first] = rows;
-    if (first === undefined) return undefined;
-    const counts = rows
-      .filter(({ service }) => service !== null)
-      .map((row) => ({
-        service: String(row["service"]),
-        handler: String(row["handler"]),
-        status: String(row["status"]),
-        count: Number(row["count"]),
-      }));
-    const appliedPosition = Number(first["applied_position"]);
-    const completedBytes = Number(first["completed_bytes"]);
-    const kinds = counts.map(({ service, handler, status, count }) => [service, handler, status, count]);
-    const checksum = crc32(JSON.stringify([appliedPosition, completedBytes, kinds])) | 0;
-    return first["checksum"] === checksum ? { appliedPosition, completedBytes, counts } : undefined;
-  },
+  summaryOf: (rows) => verifiedSummary(rows, rows.filter(({ service }) => service !== null).map(parseCount)),
 };
 
 /** Like format 5, but groups have no `reason` column. */
@@ -132,10 +116,6 @@ const FORMAT_4: OldFormat = {
   selectInvocations: SELECT_INVOCATIONS.replace("reason,", "'' AS reason,"),
   selectState: SELECT_STATE.replace("reason,", ""),
   summaryOf(rows) {
-    const [first] = rows;
-    if (first === undefined) return undefined;
-    const appliedPosition = Number(first["applied_position"]);
-    const completedBytes = Number(first["completed_bytes"]);
     const counts = rows
       .filter((row) => row["group_id"] !== null)
       .map((row) => ({
@@ -147,10 +127,24 @@ const FORMAT_4: OldFormat = {
         result: String(row["result"]),
         count: Number(row["count"]),
       }));
-    const groups = counts.map((group) => Object.values(group));
-    const checksum = crc32(JSON.stringify([appliedPosition, completedBytes, groups])) | 0;
-    return first["checksum"] === checksum ? { appliedPosition, completedBytes, counts } : undefined;
+    return verifiedSummary(rows, counts);
   },
 };
 
 export const OLD_FORMATS: readonly OldFormat[] = [FORMAT_3, FORMAT_4];
+
+function parseCount({ service, handler, status, count }: StateRow): OldFormatCount {
+  return { service: String(service), handler: String(handler), status: String(status), count: Number(count) };
+}
+
+/** The checksum covers the values of each count in the order of its properties. */
+function verifiedSummary(
+  [first]: readonly StateRow[],
+  counts: readonly OldFormatCount[],
+): OldSummary | undefined {
+  if (first === undefined) return undefined;
+  const appliedPosition = Number(first["applied_position"]);
+  const completedBytes = Number(first["completed_bytes"]);
+  const checksum = crc32(JSON.stringify([appliedPosition, completedBytes, counts.map(Object.values)])) | 0;
+  return first["checksum"] === checksum ? { appliedPosition, completedBytes, counts } : undefined;
+}

@@ -4,13 +4,13 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 
 import type { RowSource } from "@holdfast/engine";
 
+import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
 import { readBlob, readColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { parseChunkKey, chunkKeySql } from "./journal-chunk-key.ts";
 import { scanByCodeUnit } from "./key-range.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import { statementCache } from "./store-file.ts";
-import { KEY_VALUE_TABLES } from "./store-tables.ts";
 import { readStoredKey, selectKeySql } from "./stored-key.ts";
 
 type Row = Readonly<Record<string, unknown>>;
@@ -59,10 +59,8 @@ export class StoreRows implements RowSource {
   ): Array<readonly [key: string, value: Uint8Array]> {
     if (table === "invocations") {
       const sql = `${this.#selectInvocations} WHERE i.id >= ? AND i.id < ? ORDER BY i.id LIMIT ?`;
-      return this.#scanned(sql, from, to, limit).map((row) => [
-        String(row["id"]),
-        this.#checkedInvocation(row),
-      ]);
+      const rows = this.#statement(sql).all(from, to, Math.max(0, limit));
+      return rows.map((row) => [String(row["id"]), this.#checkedInvocation(row)]);
     }
     const known = KEY_VALUE_TABLES.find((name) => name === table);
     if (known === undefined) throw new Error(`Cannot scan the table ${table} of a store`);
@@ -82,10 +80,6 @@ export class StoreRows implements RowSource {
       const key = readStoredKey(row);
       yield [key, this.#checked(table, key, row)];
     }
-  }
-
-  #scanned(sql: string, from: string, to: string, limit: number): Row[] {
-    return this.#statement(sql).all(from, to, Math.max(0, limit));
   }
 
   #invocation(row: Row | undefined): Uint8Array | undefined {

@@ -8,11 +8,11 @@
 
 import type { DatabaseSync } from "node:sqlite";
 
+import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { checkPageGroup } from "./sqlite-page-check.ts";
 import { pragma } from "./store-connection.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
-import { KEY_VALUE_TABLES } from "./store-tables.ts";
 import {
   CHECKSUM_MISMATCH,
   chunkDamage,

@@ -2,20 +2,11 @@
 
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
-import type { StoreTable } from "./checkpoint-store.ts";
+import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
 import { stateChecksum } from "./store-state.ts";
 
 /** The SQLite application ID that identifies a Holdfast store: "HFST". */
 export const APPLICATION_ID = 0x48465354;
-
-export const KEY_VALUE_TABLES: ReadonlyArray<Exclude<StoreTable, "invocations" | "journal">> = [
-  "objects",
-  "inbox",
-  "promises",
-  "timers",
-  "deployments",
-  "meta",
-];
 
 /**
  * A group is a combination of service, handler, status, deployment, result and reason that occurs in the store, with the

@@ -19,14 +19,14 @@ import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { errorMessage } from "../error-message.ts";
 import { NodeDisk } from "../log/node-disk.ts";
-import { StoreCorruptError, StoreUpgradeError } from "./checkpoint-store.ts";
+import { KEY_VALUE_TABLES, StoreCorruptError, StoreUpgradeError } from "./checkpoint-store.ts";
 import { readBlob, readColumns } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
 import { limitFileSize, syncFile } from "./store-file.ts";
 import type { OldFormatCount, OldFormat } from "./store-format.ts";
 import { stateChecksum, type StoredGroup } from "./store-state.ts";
-import { INVOCATION_INDEXES, KEY_VALUE_TABLES, TABLES_SQL } from "./store-tables.ts";
+import { INVOCATION_INDEXES, TABLES_SQL } from "./store-tables.ts";
 import {
   CHECKSUM_MISMATCH,
   chunkDamage,

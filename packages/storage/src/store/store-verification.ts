@@ -6,11 +6,11 @@
 import { DatabaseSync } from "node:sqlite";
 
 import { errorMessage } from "../error-message.ts";
+import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
 import { readBlob, readColumns } from "./invocation-rows.ts";
 import { ENTRY_INDEX_BITS } from "./journal-chunk-key.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import type { StoreFormat } from "./store-format.ts";
-import { KEY_VALUE_TABLES } from "./store-tables.ts";
 import { readStoredKey, selectKeySql } from "./stored-key.ts";
 
 export type FoundDamage = { readonly table: string; readonly key?: string; readonly what: string };
