@@ -21,7 +21,7 @@ type Gap = { readonly low: string | undefined; readonly high: string | undefined
 /** The number of cached gaps per table. Repeated misses fall into a few gaps, such as the prefixes of unused features. */
 const GAPS_MAX = 32;
 /** The time limit of `keysAfter`, which blocks the engine's thread, in ms. */
-const SLICE_MS = 1;
+const SLICE_MS = 3;
 
 export class KeyVerifier {
   readonly #statement: (sql: string) => StatementSync;
