@@ -45,7 +45,9 @@ export function detectSurge(
     const { at, ended, failed } = sumIntervals(recent.slice(from));
     const pastOf = (since: number): IntervalCounts =>
       sumIntervals([...older, ...recent.filter((one) => one.at < since)]);
-    if (compareFailureRates({ ended, failed }, pastOf(Math.min(at, known)), tolerance) === "worse") {
+    const earlier = pastOf(Math.min(at, known));
+    const baseline = earlier.ended < BASELINE_CALLS_MIN ? undefined : earlier;
+    if (compareFailureRates({ ended, failed }, baseline, tolerance) === "worse") {
       const since = Math.min(onsetOf(recent, from, pastOf) ?? at, known);
       const past = pastOf(since);
       const baselineShare = past.ended < BASELINE_CALLS_MIN ? undefined : past.failed / past.ended;

@@ -17,7 +17,7 @@ export type FailureTolerance = {
 export const TERMINAL_TOLERANCE: FailureTolerance = { failuresMin: 3, margin: 0.2, rateWithoutBaseline: 0.9 };
 export const STALL_TOLERANCE: FailureTolerance = { failuresMin: 3, margin: 0.05, rateWithoutBaseline: 0.5 };
 
-/** Fewer calls do not count as a baseline. */
+/** Fewer calls do not replace an earlier baseline, and their rate is not reported as the normal one. */
 export const BASELINE_CALLS_MIN = 10;
 /** This is high because every incident check repeats the comparison for every handler. */
 const STANDARD_ERRORS = 5;
@@ -31,7 +31,7 @@ export function compareFailureRates(
   if (failed < failuresMin) return "not-worse";
   const isShort = (baseline?.ended ?? 0) < 2 * BASELINE_CALLS_MIN;
   if (isShort && failed >= ended * rateWithoutBaseline) return "worse";
-  if (baseline === undefined || baseline.ended < BASELINE_CALLS_MIN) return "not-worse";
+  if (baseline === undefined || baseline.ended === 0) return "not-worse";
   // A short baseline may have had few failures by chance, so two failures and two successes are added (Agresti-Coull).
   const normal = isShort ? (baseline.failed + 2) / (baseline.ended + 4) : baseline.failed / baseline.ended;
   if (failed < ended * (normal + margin)) return "not-worse";
