@@ -350,3 +350,30 @@ test("a running job keeps its links after its audit entry is removed", async (t)
   while (!actions.get(id).finished) await nextTurn();
   assert.equal(engine.log.filter(({ body }) => body.kind === "restart").length, 5);
 });
+
+test("the search reports its matches while it runs, and ends when the job is stopped", async (t) => {
+  const engine = await shop();
+  await ordered(engine);
+  const actions = bulkActions(engine);
+  const operator = { role: "operator" } as const;
+  const order = {
+    request: readAction("cancel", {}),
+    filter: { service: "orders" },
+    dryRun: true,
+    limit: 10,
+    repeat: false,
+    operator,
+  };
+  const reported: number[] = [];
+  t.mock.method(engine.store, "searchInvocations", async () => {
+    reported.push(actions.list()[0].matched);
+    return [];
+  });
+  const complete = await actions.start(order);
+  while (!complete.finished) await nextTurn();
+  assert.deepEqual(reported, [1]);
+
+  const stopped = await actions.stop((await actions.start(order)).id, operator);
+  while (!stopped.finished) await nextTurn();
+  assert.equal(reported.length, 1, "the stopped job does not search the store");
+});

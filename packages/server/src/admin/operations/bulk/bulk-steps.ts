@@ -40,18 +40,28 @@ export function isInterruption({ code }: HoldfastError): boolean {
 
 export type BulkMatch = { readonly id: string; readonly status: string; readonly createdAt: number };
 
-export const FIND_BULK_MATCHES: Procedure<
-  { readonly filter: ParsedFilter; readonly limit: number },
-  readonly BulkMatch[]
-> = {
+type MatchQuery = { readonly filter: ParsedFilter; readonly limit: number };
+
+export const FIND_BULK_MATCHES: Procedure<MatchQuery, readonly BulkMatch[]> = {
   name: "admin.bulk-matches",
-  async run(engine, { filter, limit }) {
-    const found: InvocationMatch[] = [];
-    for await (const matches of eachMatch(engine, filter)) for (const match of matches) found.push(match);
-    const newest = found.toSorted(newestMatchFirst).slice(0, limit);
-    return newest.map(({ id, columns: { status, createdAt } }) => ({ id, status, createdAt }));
-  },
+  run: findBulkMatches,
 };
+
+/** In the partition that stores the job, the search updates `progress`, and ends early if the job is stopped. */
+export async function findBulkMatches(
+  engine: EngineAccess,
+  { filter, limit }: MatchQuery,
+  progress: { matched: number; readonly stopped?: string } = { matched: 0 },
+): Promise<readonly BulkMatch[]> {
+  const found: InvocationMatch[] = [];
+  for await (const matches of eachMatch(engine, filter)) {
+    for (const match of matches) found.push(match);
+    progress.matched = Math.max(progress.matched, Math.min(found.length, limit));
+    if (progress.stopped !== undefined) break;
+  }
+  const newest = found.toSorted(newestMatchFirst).slice(0, limit);
+  return newest.map(({ id, columns: { status, createdAt } }) => ({ id, status, createdAt }));
+}
 
 export type BulkStepResult = {
   readonly error?: Pick<HoldfastError, "code" | "message"> & {

@@ -14,14 +14,15 @@ import {
 import { compareStrings } from "../pagination/merge-pages.ts";
 import type { BulkJob } from "./bulk-job.ts";
 import {
-  FIND_BULK_MATCHES,
-  RUN_BULK_STEPS,
-  SHUTDOWN_CODES,
-  isInterruption,
-  type BulkStepResult,
   type BulkSlice,
-  type SliceOptions,
+  type BulkStepResult,
+  FIND_BULK_MATCHES,
+  findBulkMatches,
+  isInterruption,
+  RUN_BULK_STEPS,
   runBulkSteps,
+  SHUTDOWN_CODES,
+  type SliceOptions,
 } from "./bulk-steps.ts";
 
 const PREVIEWS = 200;
@@ -44,19 +45,21 @@ export class PartitionedJob {
 
   /** Returns the matches with their statuses, oldest first. Beyond the limit, only the newest are kept. */
   async find(): Promise<ReadonlyMap<string, string>> {
-    const { order, orderedAt } = this.#job;
+    const { order, orderedAt, progress } = this.#job;
     const { limit } = order;
     const createdBefore = Math.min(orderedAt + 1, order.filter.createdBefore ?? Number.POSITIVE_INFINITY);
     const filter = { ...order.filter, createdBefore };
-    const all = await this.retrying(() =>
-      callAllPartitions(this.#engine, FIND_BULK_MATCHES, { filter, limit }),
-    );
+    const search: typeof FIND_BULK_MATCHES = {
+      ...FIND_BULK_MATCHES,
+      run: (engine, query) => findBulkMatches(engine, query, progress),
+    };
+    const all = await this.retrying(() => callAllPartitions(this.#engine, search, { filter, limit }));
     const newest = all
       .flat()
       .sort((a, b) => b.createdAt - a.createdAt || compareStrings(a.id, b.id))
       .slice(0, limit);
     const found = new Map(newest.reverse().map(({ id, status }) => [id, status]));
-    this.#job.progress.matched = found.size;
+    progress.matched = found.size;
     this.#ahead = found.keys();
     return found;
   }
