@@ -18,6 +18,8 @@ import fc from "fast-check";
 import { calleesHistory } from "../../../../../engine/src/testing/callees-history.ts";
 import type { HistoryTheme } from "../../../../../engine/src/testing/history-theme.ts";
 import { playHistory } from "../../../../../engine/src/testing/random-history.ts";
+import { shape, StoredDocument } from "../../../base/stored-document.ts";
+import { documentText } from "../../../runtime/engine/documents.ts";
 import { FakeEngine, manifestOf } from "../../../runtime/engine/testing/fake-engine.ts";
 import { resolveMoveTarget } from "../actions/move.ts";
 import { AuditLog } from "../audit/audit-log.ts";
@@ -376,4 +378,12 @@ test("the search reports its matches while it runs, and ends when the job is sto
   const stopped = await actions.stop((await actions.start(order)).id, operator);
   while (!stopped.finished) await nextTurn();
   assert.equal(reported.length, 1, "the stopped job does not search the store");
+});
+
+test("an older server cannot read the position of a job that was interrupted within a slice", async () => {
+  const { log, id } = await interruptedRestart();
+  const key = `job-places/${id}`;
+  const text = documentText((await engineAfter(log)).tables, key) ?? assert.fail("no position is stored");
+  const released = new StoredDocument({ name: "position", shape: shape.object({ next: shape.number }) });
+  assert.throws(() => released.read(key, text), { code: "document-unreadable" });
 });

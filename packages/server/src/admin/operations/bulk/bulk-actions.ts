@@ -275,6 +275,8 @@ export class BulkActions {
     const { progress, refusedTops } = job;
     let next = readJobCursor(this.#engine.tables, progress.id)?.next ?? 0;
     if (job.order.request.action === "restart") this.#findRestarted(job, alone.slice(0, next));
+    // The version of this document keeps older servers from resuming the job, so it must precede the first step.
+    await this.#store([cursorDocument(progress, next)]);
     const below = new Map<string, number>();
     for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
     /** `offset` is the position of the first id in the whole plan. */

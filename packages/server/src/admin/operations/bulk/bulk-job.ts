@@ -5,7 +5,7 @@
  *   accepted, and again whenever it has new entries.
  * - The plan: the ordered list of invocations to act on. It is written before the first change, because repeating the
  *   search after changes have been made would give different results.
- * - The place: the current position in the plan. It is written after each slice. After a crash, the audit links show
+ * - The cursor: the current position in the plan. It is written after each slice. After a crash, the audit links show
  *   which later steps were performed. See `bulk-steps.ts`.
  */
 
@@ -153,6 +153,9 @@ const CURSOR = new StoredDocument({
     waitingForLock: optional(number),
     skippedCallees: optional(number),
   }),
+  // Version 2 has the same fields, but steps after `next` may have been performed. An older server with one partition ignores
+  // the audit links and would repeat those steps, so it must not resume the job.
+  upgrades: [(cursor: JobCursor) => cursor],
 });
 
 type PlanPart<Item> = StoredDocument<{ readonly items: readonly Item[] }>;
