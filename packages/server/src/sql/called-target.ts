@@ -11,7 +11,7 @@ export type CalledTarget =
   | { readonly VirtualObject: KeyedAddress }
   | { readonly Workflow: KeyedAddress };
 
-type CallMessage = CallCommand | OneWayCallCommand;
+export type CallMessage = CallCommand | OneWayCallCommand;
 type Duration = { readonly secs: number; readonly nanos: number };
 type Retention = {
   readonly completion_retention_duration: Duration;

@@ -20,7 +20,7 @@ import {
   type NotificationResult,
 } from "@holdfast/protocol";
 
-import { calledTarget, NO_SPAN, calleeRetention } from "./called-target.ts";
+import { calledTarget, calleeRetention, type CallMessage, NO_SPAN } from "./called-target.ts";
 import { shortJson } from "./cell.ts";
 import type { DecodedEntry, LazyJournal } from "./journal-reader.ts";
 
@@ -78,7 +78,7 @@ function commandFields(row: Entry, message: Command, form: JsonForm): Fields {
     case MessageType.Input:
       return form === "lite" ? {} : { headers: headersOf(message.headers), payload: bytesOf(message.value) };
     case MessageType.Output:
-      return { result: form === "whole" ? resultOf(message.result) : resultName(message.result) };
+      return { result: resultJson(message.result, form) };
     case MessageType.Sleep:
       return { wake_up_time: message.wakeUpAt, completion_id: message.completionId };
     case MessageType.Call:
@@ -110,24 +110,8 @@ function commandFields(row: Entry, message: Command, form: JsonForm): Fields {
   }
 }
 
-type Plain = Exclude<
-  Command,
-  {
-    readonly type:
-      | typeof MessageType.Input
-      | typeof MessageType.Output
-      | typeof MessageType.Sleep
-      | typeof MessageType.Call
-      | typeof MessageType.OneWayCall
-      | typeof MessageType.SetState
-      | typeof MessageType.CompletePromise
-      | typeof MessageType.GetEagerState
-      | typeof MessageType.GetEagerStateKeys;
-  }
->;
-
 /** Returns the fields of a command that has only ids, names and possibly a result. */
-function plainFields(message: Plain, form: JsonForm): Fields {
+function plainFields(message: Command, form: JsonForm): Fields {
   return {
     ...("key" in message ? { key: message.key } : {}),
     ...("event" in message ? { event: message.event } : {}),
@@ -146,9 +130,7 @@ function plainFields(message: Plain, form: JsonForm): Fields {
             message.signalName === undefined ? { Index: message.index } : { Name: message.signalName },
         }
       : {}),
-    ...("result" in message
-      ? { result: form === "whole" ? resultOf(message.result) : resultName(message.result) }
-      : {}),
+    ...("result" in message ? { result: resultJson(message.result, form) } : {}),
     ...("completionId" in message ? { completion_id: message.completionId } : {}),
   };
 }
@@ -176,11 +158,6 @@ function targetFields(target: string | InvocationTarget): Fields {
     }
   }
 }
-
-type CallMessage = Extract<
-  Command,
-  { readonly type: typeof MessageType.Call | typeof MessageType.OneWayCall }
->;
 
 function calleeFields({ journal, tables }: Entry, message: CallMessage, form: JsonForm): Fields {
   const invocationId = journal.invocationId(message.invocationIdCompletionId);
@@ -215,6 +192,10 @@ function completionFields(type: number, result: NotificationResult): Fields {
   return type === MessageType.SleepCompletion ? {} : { result: resultOf(result) };
 }
 
+function resultJson(result: NotificationResult, form: JsonForm): unknown {
+  return form === "whole" ? resultOf(result) : resultName(result);
+}
+
 function resultOf(result: NotificationResult): unknown {
   switch (result.kind) {
     case "value":
@@ -247,7 +228,7 @@ function failureOf({ code, message, metadata = [] }: Failure): Fields {
 
 function eagerResult(value: Uint8Array | undefined, form: JsonForm): Fields {
   const result: NotificationResult = value === undefined ? { kind: "void" } : { kind: "value", value };
-  return { result: form === "whole" ? resultOf(result) : resultName(result) };
+  return { result: resultJson(result, form) };
 }
 
 function payload(name: string, value: Uint8Array, form: JsonForm): Fields {

@@ -5,7 +5,7 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { QueryProcess } from "./query-process-handle.ts";
+import { QueryProcess, type QueryResponse } from "./query-process-handle.ts";
 import { queryProgram, type QueryProgram } from "./query-program.ts";
 import { QueryRefusal, type PartitionsTask, type QueryLimits, type QueryTask } from "./query-task.ts";
 
@@ -24,9 +24,7 @@ export type QueryHostOptions = {
   readonly idleMs?: number;
 };
 
-export type QueryResponse = { readonly chunks: readonly Uint8Array[]; readonly rows: number };
-
-type SlotWaiter = { take(): void; refuse(reason: unknown): void };
+type SlotWaiter = { take(): void; reject(reason: unknown): void };
 
 export class QueryHost {
   readonly #options: QueryHostOptions;
@@ -94,22 +92,22 @@ export class QueryHost {
       throw new HoldfastError("overloaded", { reason, name: "query.waitingMax", limit: waitingMax });
     }
     await new Promise<void>((resolve, reject) => {
-      const turn: SlotWaiter = {
+      const waiter: SlotWaiter = {
         take: () => {
           signal.removeEventListener("abort", leave);
           this.#running += 1;
           resolve();
         },
-        refuse: (reason) => {
+        reject: (reason) => {
           signal.removeEventListener("abort", leave);
           reject(reason as Error);
         },
       };
       const leave = (): void => {
-        this.#slotWaiters.splice(this.#slotWaiters.indexOf(turn), 1);
+        this.#slotWaiters.splice(this.#slotWaiters.indexOf(waiter), 1);
         reject(signal.reason as Error);
       };
-      this.#slotWaiters.push(turn);
+      this.#slotWaiters.push(waiter);
       signal.addEventListener("abort", leave, { once: true });
     });
   }
@@ -118,7 +116,7 @@ export class QueryHost {
     try {
       await unlessAborted(freshen(), signal);
     } catch (error) {
-      if (!signal.aborted) for (const next of this.#slotWaiters.splice(0)) next.refuse(error);
+      if (!signal.aborted) for (const next of this.#slotWaiters.splice(0)) next.reject(error);
       throw error;
     }
   }

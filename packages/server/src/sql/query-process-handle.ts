@@ -16,9 +16,11 @@ import { QueryRefusal, type QueryReply, type QueryTask } from "./query-task.ts";
  */
 const GRACE_MS = 30_000;
 
+export type QueryResponse = { readonly chunks: readonly Uint8Array[]; readonly rows: number };
+
 type Waiting = {
   readonly chunks: Uint8Array[];
-  readonly resolve: (response: { readonly chunks: readonly Uint8Array[]; readonly rows: number }) => void;
+  readonly resolve: (response: QueryResponse) => void;
   readonly reject: (reason: Error) => void;
   readonly late: NodeJS.Timeout;
 };
@@ -59,13 +61,10 @@ export class QueryProcess {
     return this.#child.pid;
   }
 
-  run(task: QueryTask): Promise<{ readonly chunks: readonly Uint8Array[]; readonly rows: number }> {
+  run(task: QueryTask): Promise<QueryResponse> {
     clearTimeout(this.#idleTimer);
     this.#child.channel?.ref();
-    const { promise, resolve, reject } = Promise.withResolvers<{
-      readonly chunks: readonly Uint8Array[];
-      readonly rows: number;
-    }>();
+    const { promise, resolve, reject } = Promise.withResolvers<QueryResponse>();
     const late = setTimeout(() => this.kill(), task.limits.timeMs + GRACE_MS);
     this.#waiting = { chunks: [], resolve, reject, late };
     this.#child.send(task, (error) => {

@@ -7,7 +7,7 @@ import { booleanColumnNames } from "./boolean-columns.ts";
 import type { Cell } from "./cell.ts";
 import { exportRows, importRows } from "./exported-rows.ts";
 import { writeJsonArrays, writeJsonObjects } from "./json-response.ts";
-import { QueryRefusal, type QueryLimits, type QueryTask } from "./query-task.ts";
+import { type QueryLimitName, type QueryLimits, QueryRefusal, type QueryTask } from "./query-task.ts";
 import { resultColumns, type ResultColumn } from "./result-column.ts";
 import { Snapshot } from "./snapshot.ts";
 import { runFailure } from "./statement-failure.ts";
@@ -120,10 +120,6 @@ function boundedSend(send: (bytes: Uint8Array) => void, limits: QueryLimits): (b
   };
 }
 
-function limitError(
-  what: string,
-  name: "query.rowsMax" | "query.resultBytesMax",
-  limit: number,
-): QueryRefusal {
+function limitError(what: string, name: QueryLimitName, limit: number): QueryRefusal {
   return new QueryRefusal({ kind: "limit", what, name, limit });
 }

@@ -25,12 +25,13 @@ import {
   copiedColumns,
   createViews,
   privatePrefix,
-  viewFunctions,
   type UsedFilters,
+  viewFunctionName,
 } from "./view-sql.ts";
 import { numbersBelow } from "./views/journal-views.ts";
 import { isExclusive } from "./views/lock-views.ts";
 import { objectKeyPart, listEntryNames } from "./views/object-views.ts";
+import { views } from "./views/views.ts";
 
 /** The number of decoded rows to cache. Without the cache, each column would decode its row again. */
 const INVOCATIONS_KEPT = 256;
@@ -163,21 +164,23 @@ export class Snapshot implements SnapshotRows {
   }
 
   #defineViewFunctions(): void {
-    for (const { name, read } of viewFunctions()) {
-      this.#database.function(name, { varargs: true, deterministic: true }, (index, ...row) =>
-        toCell(read(this, Number(index), row.map(argumentOf))),
+    for (const view of views) {
+      this.#database.function(
+        viewFunctionName(view),
+        { varargs: true, deterministic: true },
+        (index, ...row) => toCell(view.read(this, Number(index), row.map(argumentOf))),
       );
     }
     // These functions return lists that `json_each` expands into rows.
-    const number = (given: unknown): Invocation => this.invocation(Number(given));
-    this.#database.function("holdfast_entries", (given) => numbersBelow(number(given).journalLength));
-    this.#database.function("holdfast_events", (given) => numbersBelow(number(given).events.length));
+    const number = (input: unknown): Invocation => this.invocation(Number(input));
+    this.#database.function("holdfast_entries", (input) => numbersBelow(number(input).journalLength));
+    this.#database.function("holdfast_events", (input) => numbersBelow(number(input).events.length));
     this.#database.function("holdfast_address", { deterministic: true }, (part, rowKey) =>
       toCell(objectKeyPart(String(part), String(argumentOf(rowKey)))),
     );
     this.#database.function("holdfast_caller", (value) => decodeCallerId(value));
-    this.#database.function("holdfast_is_exclusive", (given) => toCell(isExclusive(number(given))));
-    this.#database.function("holdfast_has_begun", (given) => toCell(number(given).attempt > 0));
+    this.#database.function("holdfast_is_exclusive", (input) => toCell(isExclusive(number(input))));
+    this.#database.function("holdfast_has_begun", (input) => toCell(number(input).attempt > 0));
     this.#database.function("holdfast_names", { varargs: true }, (what, key) =>
       listEntryNames(this, String(what), String(argumentOf(key))),
     );

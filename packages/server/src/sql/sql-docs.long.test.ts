@@ -3,9 +3,9 @@ import { test } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { generateSqlDocs } from "./sql-docs.ts";
 import { QueryHarness, type Row } from "./testing/query-harness.ts";
 import { startWorld } from "./testing/query-world.ts";
+import { generateSqlDocs } from "./testing/sql-docs.ts";
 import { views } from "./views/views.ts";
 
 test("docs/reference/sql.md matches the view definitions", () => {

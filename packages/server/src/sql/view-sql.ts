@@ -4,8 +4,7 @@ import { randomBytes } from "node:crypto";
 import type { DatabaseSync } from "node:sqlite";
 
 import { CALLER_SQL } from "./caller-sql.ts";
-import type { ColumnType, CellInput } from "./cell.ts";
-import type { SnapshotRows } from "./snapshot-rows.ts";
+import type { ColumnType } from "./cell.ts";
 import type { ViewBranch, SqlView } from "./view.ts";
 import { views } from "./views/views.ts";
 
@@ -51,7 +50,7 @@ export type UsedFilters = {
 type ViewOptions = { readonly searched: UsedFilters; readonly hidesPayloads: boolean };
 
 /**
- * Creates the views. The functions from `viewFunctions` must already be defined. Call this in the same transaction as the
+ * Creates the views. The functions named by `viewFunctionName` must already be defined. Call this in the same transaction as the
  * user's statement.
  */
 export function createViews(database: DatabaseSync, prefix: string, options: ViewOptions): void {
@@ -91,24 +90,15 @@ function withCallers(view: SqlView, branch: ViewBranch): ViewBranch {
   };
 }
 
-export type ViewFunction = {
-  readonly name: string;
-  readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => CellInput;
-};
-
-/** Returns one SQL function per view. Its arguments are the column index and the values that identify the row. */
-export function viewFunctions(): readonly ViewFunction[] {
-  return views.map((view) => ({ name: functionOf(view), read: view.read }));
-}
-
-function functionOf(view: SqlView): string {
+/** Names the SQL function of a view. Its arguments are the column index and the values that identify the row. */
+export function viewFunctionName(view: SqlView): string {
   return `holdfast_${view.name}`;
 }
 
 function selectOf(view: SqlView, branch: ViewBranch, hidesPayloads: boolean): string {
   const columns = view.columns.map(({ name, isPayload = false }, index) => {
     if (isPayload && hidesPayloads) return `NULL AS "${name}"`;
-    const call = `${functionOf(view)}(${[index, ...view.row].join(", ")})`;
+    const call = `${viewFunctionName(view)}(${[index, ...view.row].join(", ")})`;
     return `${branch.columns?.[name] ?? view.sqlOf(index) ?? call} AS "${name}"`;
   });
   return `SELECT ${columns.join(", ")} FROM ${branch.from}${branch.where === undefined ? "" : ` WHERE ${branch.where}`}`;

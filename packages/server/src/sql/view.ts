@@ -17,9 +17,24 @@ export type ViewColumn<Row> = {
     }
   | {
       /** Computes the value from the decoded row. Called only for rows and columns that the statement needs. */
-      readonly read: (row: Row, snapshot: SnapshotRows) => CellInput;
+      readonly read: ReadCell<Row>;
     }
 );
+
+type ReadCell<Row> = (row: Row, snapshot: SnapshotRows) => CellInput;
+
+export function sqlColumn(name: string, type: ColumnType, meaning: string, sql: string): ViewColumn<unknown> {
+  return { name, type, meaning, sql };
+}
+
+export function column<Row>(
+  name: string,
+  type: ColumnType,
+  meaning: string,
+  read: ReadCell<Row>,
+): ViewColumn<Row> {
+  return { name, type, meaning, read };
+}
 
 export type ViewBranch = {
   /** The contents of the FROM and WHERE clauses. */
@@ -47,17 +62,7 @@ export type ViewDefinition<Row> = {
 };
 
 /** A view with its row type erased. */
-export type SqlView = {
-  readonly name: string;
-  readonly meaning: string;
-  readonly columns: ReadonlyArray<{
-    readonly name: string;
-    readonly type: ColumnType;
-    readonly meaning: string;
-    readonly isPayload?: boolean;
-  }>;
-  readonly branches: ViewBranches;
-  readonly row: readonly string[];
+export type SqlView = Omit<ViewDefinition<never>, "find"> & {
   /** Returns the SQL for a column that needs no decoding, and undefined for other columns. */
   readonly sqlOf: (index: number) => string | undefined;
   /** Computes a column for the row with these identifying values. */
@@ -69,17 +74,16 @@ export function defineView<Row>(view: ViewDefinition<Row>): SqlView {
   return {
     ...view,
     sqlOf: (index) => {
-      const column = columns[index];
-      return column !== undefined && "sql" in column ? column.sql : undefined;
+      const found = columns[index];
+      return found !== undefined && "sql" in found ? found.sql : undefined;
     },
     read: (snapshot, index, row) => {
-      const column = columns[index];
-      if (column === undefined || !("read" in column)) return undefined;
-      const value = column.read(find(snapshot, ...row), snapshot);
+      const found = columns[index];
+      if (found === undefined || !("read" in found)) return undefined;
+      const value = found.read(find(snapshot, ...row), snapshot);
       // Do not truncate payloads, because users select them to see them in full. Do not truncate JSON either, because the
       // strings in it are already truncated.
-      const isWhole =
-        column.type !== "text" || column.isPayload === true || /_json$|^tags$/.test(column.name);
+      const isWhole = found.type !== "text" || found.isPayload === true || /_json$|^tags$/.test(found.name);
       return typeof value === "string" && !isWhole ? truncateForDetail(value) : value;
     },
   };

@@ -3,59 +3,39 @@
 import type { AuditEntry } from "@holdfast/protocol";
 
 import { AUDIT_KEY_PREFIX, decodeAuditEntry } from "../../runtime/engine/audit-entry.ts";
-import { defineView } from "../view.ts";
+import { column, defineView } from "../view.ts";
 import { requireRow } from "./require-row.ts";
 
 export const auditView = defineView<AuditEntry>({
   name: "sys_audit",
   meaning: "The audit log of changes made through the admin API.",
   columns: [
-    { name: "at", type: "instant", meaning: "Time of the change", read: ({ at }) => at },
-    {
-      name: "name",
-      type: "text",
-      meaning: "Name of the token. NULL for `admin.token`, or if no token is required",
-      read: ({ name }) => name,
-    },
-    {
-      name: "role",
-      type: "text",
-      meaning: "Role of the token: viewer, operator or admin",
-      read: ({ role }) => role,
-    },
-    { name: "address", type: "text", meaning: "Address of the client", read: ({ from }) => from },
-    {
-      name: "action",
-      type: "text",
-      meaning: "Name of the action, such as kill",
-      read: ({ action }) => action,
-    },
-    { name: "target", type: "text", meaning: "Target of the action", read: ({ target }) => target },
-    {
-      name: "invocation_id",
-      type: "text",
-      meaning: "ID of the invocation, for an action on one invocation",
-      read: ({ invocationId }) => invocationId,
-    },
-    {
-      name: "job_id",
-      type: "text",
-      meaning: "ID of the job, for a bulk action",
-      read: ({ jobId }) => jobId,
-    },
-    {
-      name: "outcome",
-      type: "text",
-      meaning: "Outcome of the action: done, or the progress of a bulk action",
-      read: ({ outcome }) => outcome,
-    },
-    { name: "reason", type: "text", meaning: "Reason that the operator gave", read: ({ reason }) => reason },
-    {
-      name: "detail",
-      type: "text",
-      meaning: "Details of the change, such as the new limit",
-      read: ({ detail }) => detail,
-    },
+    column("at", "instant", "Time of the change", ({ at }) => at),
+    column(
+      "name",
+      "text",
+      "Name of the token. NULL for `admin.token`, or if no token is required",
+      ({ name }) => name,
+    ),
+    column("role", "text", "Role of the token: viewer, operator or admin", ({ role }) => role),
+    column("address", "text", "Address of the client", ({ from }) => from),
+    column("action", "text", "Name of the action, such as kill", ({ action }) => action),
+    column("target", "text", "Target of the action", ({ target }) => target),
+    column(
+      "invocation_id",
+      "text",
+      "ID of the invocation, for an action on one invocation",
+      ({ invocationId }) => invocationId,
+    ),
+    column("job_id", "text", "ID of the job, for a bulk action", ({ jobId }) => jobId),
+    column(
+      "outcome",
+      "text",
+      "Outcome of the action: done, or the progress of a bulk action",
+      ({ outcome }) => outcome,
+    ),
+    column("reason", "text", "Reason that the operator gave", ({ reason }) => reason),
+    column("detail", "text", "Details of the change, such as the new limit", ({ detail }) => detail),
     {
       name: "value",
       type: "text",

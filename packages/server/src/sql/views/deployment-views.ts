@@ -4,7 +4,7 @@ import { IN_PROCESS_SCHEME, type DeploymentRow, type ServiceRow } from "@holdfas
 import type { ServiceKind } from "@holdfast/protocol";
 
 import { instantCell } from "../cell.ts";
-import { defineView } from "../view.ts";
+import { column, defineView, sqlColumn } from "../view.ts";
 
 const TYPES: Readonly<Record<ServiceKind, string>> = {
   service: "service",
@@ -16,38 +16,25 @@ export const deploymentView = defineView<DeploymentRow>({
   name: "sys_deployment",
   meaning: "Registered deployments.",
   columns: [
-    { name: "id", type: "text", meaning: "ID of the deployment", sql: "d.key" },
-    {
-      name: "ty",
-      type: "text",
-      meaning: "Type of the deployment: http or in_process",
-      read: ({ url }) => typeOf(url),
-    },
-    { name: "endpoint", type: "text", meaning: "URL of the deployment", read: ({ url }) => url },
-    {
-      name: "created_at",
-      type: "instant",
-      meaning: "Time of registration",
-      read: ({ createdAt }) => instantCell(createdAt),
-    },
-    {
-      name: "min_service_protocol_version",
-      type: "integer",
-      meaning: "Lowest supported version of Restate's protocol. NULL for other protocols",
-      read: ({ manifest }) => manifest.restate?.minProtocolVersion,
-    },
-    {
-      name: "max_service_protocol_version",
-      type: "integer",
-      meaning: "Highest supported version of Restate's protocol. NULL for other protocols",
-      read: ({ manifest }) => manifest.restate?.maxProtocolVersion,
-    },
-    {
-      name: "services",
-      type: "texts",
-      meaning: "Names of the deployment's services",
-      read: ({ manifest }) => JSON.stringify(manifest.services.map(({ name }) => name)),
-    },
+    sqlColumn("id", "text", "ID of the deployment", "d.key"),
+    column("ty", "text", "Type of the deployment: http or in_process", ({ url }) => typeOf(url)),
+    column("endpoint", "text", "URL of the deployment", ({ url }) => url),
+    column("created_at", "instant", "Time of registration", ({ createdAt }) => instantCell(createdAt)),
+    column(
+      "min_service_protocol_version",
+      "integer",
+      "Lowest supported version of Restate's protocol. NULL for other protocols",
+      ({ manifest }) => manifest.restate?.minProtocolVersion,
+    ),
+    column(
+      "max_service_protocol_version",
+      "integer",
+      "Highest supported version of Restate's protocol. NULL for other protocols",
+      ({ manifest }) => manifest.restate?.maxProtocolVersion,
+    ),
+    column("services", "texts", "Names of the deployment's services", ({ manifest }) =>
+      JSON.stringify(manifest.services.map(({ name }) => name)),
+    ),
   ],
   branches: { whole: { from: "main.deployments AS d" } },
   row: ["d.key"],
@@ -58,31 +45,26 @@ export const serviceView = defineView<ServiceRow>({
   name: "sys_service",
   meaning: "Registered services, each at its newest revision.",
   columns: [
-    { name: "name", type: "text", meaning: "Name of the service", sql: "s.value" },
-    {
-      name: "revision",
-      type: "integer",
-      meaning: "Number of the newest revision",
-      read: (row) => row.revision,
-    },
-    {
-      name: "public",
-      type: "boolean",
-      meaning: "Whether the service can be called through the ingress",
-      read: ({ manifest }) => manifest.ingressPrivate !== true,
-    },
-    {
-      name: "ty",
-      type: "text",
-      meaning: "Type of the service: service, virtual_object or workflow",
-      read: ({ manifest }) => TYPES[manifest.kind],
-    },
-    {
-      name: "deployment_id",
-      type: "text",
-      meaning: "ID of the deployment that receives new invocations",
-      read: ({ deployment }) => deployment,
-    },
+    sqlColumn("name", "text", "Name of the service", "s.value"),
+    column("revision", "integer", "Number of the newest revision", (row) => row.revision),
+    column(
+      "public",
+      "boolean",
+      "Whether the service can be called through the ingress",
+      ({ manifest }) => manifest.ingressPrivate !== true,
+    ),
+    column(
+      "ty",
+      "text",
+      "Type of the service: service, virtual_object or workflow",
+      ({ manifest }) => TYPES[manifest.kind],
+    ),
+    column(
+      "deployment_id",
+      "text",
+      "ID of the deployment that receives new invocations",
+      ({ deployment }) => deployment,
+    ),
   ],
   branches: { whole: { from: "json_each(holdfast_names('services')) AS s" } },
   row: ["s.value"],

@@ -21,17 +21,19 @@ import {
 } from "../cell.ts";
 import { entryKind } from "../entry-json.ts";
 import type { SnapshotRows } from "../snapshot-rows.ts";
-import type { ViewColumn } from "../view.ts";
+import { sqlColumn, type ViewColumn, type ViewDefinition } from "../view.ts";
 import { documentationCode, formatFailure } from "./failure-columns.ts";
-import { partitionKeyOfInvocation } from "./partition-key.ts";
+import { idPartitionKey } from "./partition-key.ts";
 
 /** An invocation and the row number that is used to look up its journal. */
 export type InvocationRow = { readonly row: Readonly<Invocation>; readonly number: number };
 type Column = ViewColumn<InvocationRow>;
 
-export function findInvocationRow(snapshot: SnapshotRows, number: string | number): InvocationRow {
-  return { row: snapshot.invocation(Number(number)), number: Number(number) };
-}
+/** Identifies a row of a view by the invocation's row number. */
+export const BY_INVOCATION: Pick<ViewDefinition<InvocationRow>, "row" | "find"> = {
+  row: ["i.number"],
+  find: (snapshot, number) => ({ row: snapshot.invocation(Number(number)), number: Number(number) }),
+};
 
 const SERVICE_TYPES: Readonly<Record<HandlerKind, string>> = {
   plain: "service",
@@ -39,10 +41,6 @@ const SERVICE_TYPES: Readonly<Record<HandlerKind, string>> = {
   shared: "virtual_object",
   run: "workflow",
 };
-
-function sql(name: string, type: ColumnType, meaning: string, expression: string): Column {
-  return { name, type, meaning, sql: expression };
-}
 
 function read(
   name: string,
@@ -57,28 +55,23 @@ function nullColumn(name: string, type: ColumnType): Column {
   return { name, type, meaning: "Always NULL. Provided for Restate's tools", sql: "NULL" };
 }
 
-export const partitionKey: Column = read(
-  "partition_key",
-  "unsigned",
-  "First part of the invocation ID. Provided for Restate's tools",
-  ({ id }) => partitionKeyOfInvocation(id),
-);
+export const partitionKey: Column = idPartitionKey(({ row }) => row.id);
 
-export const idColumn: Column = sql("id", "text", "ID of the invocation", "i.id");
+export const idColumn: Column = sqlColumn("id", "text", "ID of the invocation", "i.id");
 
 /** The key, truncated for display. The ingress limits the length of keys, but handlers can use keys of any length. */
 const KEY = truncateSql("i.key");
 
 const target: readonly Column[] = [
-  sql(
+  sqlColumn(
     "target",
     "text",
     "Target of the call, as service/handler or service/key/handler",
     `CASE i.key WHEN '' THEN g.service || '/' || g.handler ELSE g.service || '/' || ${KEY} || '/' || g.handler END`,
   ),
-  sql("target_service_name", "text", "Name of the service", "g.service"),
-  sql("target_service_key", "text", "Key of the object or workflow", `NULLIF(${KEY}, '')`),
-  sql("target_handler_name", "text", "Name of the handler", "g.handler"),
+  sqlColumn("target_service_name", "text", "Name of the service", "g.service"),
+  sqlColumn("target_service_key", "text", "Key of the object or workflow", `NULLIF(${KEY}, '')`),
+  sqlColumn("target_handler_name", "text", "Name of the handler", "g.handler"),
   read(
     "target_service_ty",
     "text",
@@ -127,7 +120,7 @@ const origin: readonly Column[] = [
 ];
 
 const execution: readonly Column[] = [
-  sql(
+  sqlColumn(
     "pinned_deployment_id",
     "text",
     "ID of the deployment that the invocation is pinned to, starting with its first attempt",
@@ -150,9 +143,14 @@ const execution: readonly Column[] = [
 ];
 
 const times: readonly Column[] = [
-  sql("created_at", "instant", "Time at which the invocation was accepted", instantSql("i.created_at")),
+  sqlColumn("created_at", "instant", "Time at which the invocation was accepted", instantSql("i.created_at")),
   nullColumn("created_using_restate_version", "text"),
-  sql("modified_at", "instant", "Time of the last change to the invocation", instantSql("i.modified_at")),
+  sqlColumn(
+    "modified_at",
+    "instant",
+    "Time of the last change to the invocation",
+    instantSql("i.modified_at"),
+  ),
   read(
     "inboxed_at",
     "instant",
@@ -172,7 +170,7 @@ const times: readonly Column[] = [
     ({ scheduledAt }) => instantCell(scheduledAt),
   ),
   read("running_at", "instant", "Start time of the first attempt", ({ startedAt }) => instantCell(startedAt)),
-  sql(
+  sqlColumn(
     "completed_at",
     "instant",
     "Time at which the invocation completed",
@@ -306,7 +304,7 @@ export const failureGroupColumn: Column = read(
   },
 );
 
-export const reasonColumn: Column = sql(
+export const reasonColumn: Column = sqlColumn(
   "reason",
   "text",
   "Category of the wait, such as decision, retry or key. This column does not detect unreachable deployments",

@@ -3,19 +3,19 @@
  * with the attempt columns. Statuses use Restate's names.
  */
 
-import { defineView, type ViewBranches, type ViewColumn } from "../view.ts";
+import { defineView, sqlColumn, type ViewBranches, type ViewColumn } from "../view.ts";
 import {
   attemptColumns,
+  BY_INVOCATION,
   durableColumns,
   failureGroupColumn,
-  findInvocationRow,
   idColumn,
+  type InvocationRow,
   outcomeColumns,
   partitionKey,
   reasonColumn,
   tagsColumn,
   waitingForColumn,
-  type InvocationRow,
 } from "./invocation-columns.ts";
 
 const FROM = "main.invocations AS i JOIN main.invocation_groups AS g ON g.id = i.group_id";
@@ -29,13 +29,12 @@ const status: ViewColumn<InvocationRow> = {
   sql: "g.status",
 };
 
-const rawStatus: ViewColumn<InvocationRow> = {
-  name: "status",
-  type: "text",
-  meaning:
-    "One of scheduled, inboxed (pending), invoked (ready, running or backing off), suspended, paused or completed",
-  sql: "g.status",
-};
+const rawStatus: ViewColumn<InvocationRow> = sqlColumn(
+  "status",
+  "text",
+  "One of scheduled, inboxed (pending), invoked (ready, running or backing off), suspended, paused or completed",
+  "g.status",
+);
 
 /** Maps each Restate status name to the store statuses that it covers. */
 type Renamed = Readonly<Record<string, readonly string[]>>;
@@ -96,8 +95,7 @@ export const invocationView = defineView<InvocationRow>({
     tagsColumn,
   ],
   branches: statusBranches({ pending: ["queued"] }, { fresh: "pending", begun: "ready" }),
-  row: ["i.number"],
-  find: (snapshot, number) => findInvocationRow(snapshot, number ?? 0),
+  ...BY_INVOCATION,
 });
 
 export const invocationStatusView = defineView<InvocationRow>({
@@ -108,8 +106,7 @@ export const invocationStatusView = defineView<InvocationRow>({
     { inboxed: ["queued"], invoked: ["running", "backing-off"] },
     { fresh: "inboxed", begun: "invoked" },
   ),
-  row: ["i.number"],
-  find: (snapshot, number) => findInvocationRow(snapshot, number ?? 0),
+  ...BY_INVOCATION,
 });
 
 export const invocationStateView = defineView<InvocationRow>({
@@ -118,15 +115,9 @@ export const invocationStateView = defineView<InvocationRow>({
   columns: [
     partitionKey,
     idColumn,
-    {
-      name: "in_flight",
-      type: "boolean",
-      meaning: "Whether an attempt is running",
-      sql: "g.status = 'running'",
-    },
+    sqlColumn("in_flight", "boolean", "Whether an attempt is running", "g.status = 'running'"),
     ...attemptColumns,
   ],
   branches: { whole: { from: FROM, where: "g.status IN ('running', 'backing-off')" } },
-  row: ["i.number"],
-  find: (snapshot, number) => findInvocationRow(snapshot, number ?? 0),
+  ...BY_INVOCATION,
 });

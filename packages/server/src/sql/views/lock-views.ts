@@ -8,8 +8,8 @@
 import type { Invocation } from "@holdfast/engine";
 
 import { instantCell, instantSql } from "../cell.ts";
-import { defineView, type ViewColumn } from "../view.ts";
-import { findInvocationRow, type InvocationRow } from "./invocation-columns.ts";
+import { column, defineView, sqlColumn, type ViewColumn } from "../view.ts";
+import { BY_INVOCATION, type InvocationRow } from "./invocation-columns.ts";
 import { partitionKeyColumn } from "./partition-key.ts";
 
 type Column = ViewColumn<InvocationRow>;
@@ -30,25 +30,19 @@ const partitionKey: Column = partitionKeyColumn(({ row: { target } }) => target.
 
 const address: readonly Column[] = [
   partitionKey,
-  { name: "service_name", type: "text", meaning: "Name of the object or workflow", sql: "g.service" },
-  { name: "service_key", type: "text", meaning: "Key of the object or workflow", sql: "i.key" },
+  sqlColumn("service_name", "text", "Name of the object or workflow", "g.service"),
+  sqlColumn("service_key", "text", "Key of the object or workflow", "i.key"),
 ];
-
-/** The row lookup that these views share. It uses the invocation's row number. */
-const invocationRow = {
-  row: ["i.number"],
-  find: findInvocationRow,
-} as const;
 
 export const keyedServiceStatusView = defineView<InvocationRow>({
   name: "sys_keyed_service_status",
   meaning: "Object keys that are currently locked.",
   columns: [
     ...address,
-    { name: "invocation_id", type: "text", meaning: "ID of the invocation that holds the lock", sql: "i.id" },
+    sqlColumn("invocation_id", "text", "ID of the invocation that holds the lock", "i.id"),
   ],
   branches: held,
-  ...invocationRow,
+  ...BY_INVOCATION,
 });
 
 export const lockView = defineView<InvocationRow>({
@@ -56,28 +50,18 @@ export const lockView = defineView<InvocationRow>({
   meaning: "The locks of sys_keyed_service_status, in the format that newer Restate tools expect.",
   columns: [
     partitionKey,
-    {
-      name: "scope",
-      type: "text",
-      meaning: "Scope of the key, if any",
-      read: ({ row }) => row.target.scope,
-    },
-    {
-      name: "lock_name",
-      type: "text",
-      meaning: "Name of the lock, as service/key",
-      sql: "g.service || '/' || i.key",
-    },
-    { name: "acquired_by", type: "text", meaning: "ID of the invocation that holds the lock", sql: "i.id" },
-    {
-      name: "acquired_at",
-      type: "instant",
-      meaning: "Time at which the lock was acquired, which is the start of the holder's first attempt",
-      read: ({ row }) => instantCell(row.startedAt),
-    },
+    column("scope", "text", "Scope of the key, if any", ({ row }) => row.target.scope),
+    sqlColumn("lock_name", "text", "Name of the lock, as service/key", "g.service || '/' || i.key"),
+    sqlColumn("acquired_by", "text", "ID of the invocation that holds the lock", "i.id"),
+    column(
+      "acquired_at",
+      "instant",
+      "Time at which the lock was acquired, which is the start of the holder's first attempt",
+      ({ row }) => instantCell(row.startedAt),
+    ),
   ],
   branches: held,
-  ...invocationRow,
+  ...BY_INVOCATION,
 });
 
 export const inboxView = defineView<InvocationRow>({
@@ -85,22 +69,22 @@ export const inboxView = defineView<InvocationRow>({
   meaning: "Invocations that are waiting for the lock on their key.",
   columns: [
     ...address,
-    { name: "id", type: "text", meaning: "ID of the waiting invocation", sql: "i.id" },
-    {
-      name: "sequence_number",
-      type: "integer",
-      meaning: "Position in the queue. For each key, the lowest number runs next",
-      read: ({ row }) => row.inboxSeq,
-    },
-    {
-      name: "created_at",
-      type: "instant",
-      meaning: "Time at which the invocation was accepted",
-      sql: instantSql("i.created_at"),
-    },
+    sqlColumn("id", "text", "ID of the waiting invocation", "i.id"),
+    column(
+      "sequence_number",
+      "integer",
+      "Position in the queue. For each key, the lowest number runs next",
+      ({ row }) => row.inboxSeq,
+    ),
+    sqlColumn(
+      "created_at",
+      "instant",
+      "Time at which the invocation was accepted",
+      instantSql("i.created_at"),
+    ),
   ],
   branches: { whole: { from: FROM, where: "g.status = 'queued' AND i.key <> ''" } },
-  ...invocationRow,
+  ...BY_INVOCATION,
 });
 
 export function isExclusive({ target }: Readonly<Invocation>): boolean {

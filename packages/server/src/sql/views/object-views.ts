@@ -5,13 +5,12 @@ import { splitObjectKey, type ObjectName, type ObjectRow, type PromiseRow } from
 import { truncateForDetail } from "../../base/truncation.ts";
 import { truncateSql } from "../cell.ts";
 import type { SnapshotRows } from "../snapshot-rows.ts";
-import { defineView, type ViewColumn } from "../view.ts";
+import { column, defineView, sqlColumn, type ViewColumn } from "../view.ts";
 import { formatFailure } from "./failure-columns.ts";
 import { partitionKeyColumn } from "./partition-key.ts";
 import { requireRow } from "./require-row.ts";
 
-type Addressed = ObjectName;
-type Keyed = Addressed & { readonly row: Readonly<ObjectRow> };
+type Keyed = ObjectName & { readonly row: Readonly<ObjectRow> };
 type Named = Keyed & { readonly name: string };
 type StateEntry = Named & { readonly value: Uint8Array };
 type NamedPromise = Named & { readonly promise: PromiseRow };
@@ -19,32 +18,32 @@ type NamedPromise = Named & { readonly promise: PromiseRow };
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Returns the address columns. They are computed from the row key alone, so filters skip other rows without decoding them. */
-function address<Row extends Addressed>(): ReadonlyArray<ViewColumn<Row>> {
+function address<Row extends ObjectName>(): ReadonlyArray<ViewColumn<Row>> {
   return [
     partitionKeyColumn(({ scope, key }) => scope ?? key),
-    {
-      name: "service_name",
-      type: "text",
-      meaning: "Name of the object or workflow",
-      sql: "holdfast_address('service', CAST(o.key AS BLOB))",
-    },
-    {
-      name: "service_key",
-      type: "text",
-      meaning: "Key of the object or workflow",
-      sql: "holdfast_address('key', CAST(o.key AS BLOB))",
-    },
+    sqlColumn(
+      "service_name",
+      "text",
+      "Name of the object or workflow",
+      "holdfast_address('service', CAST(o.key AS BLOB))",
+    ),
+    sqlColumn(
+      "service_key",
+      "text",
+      "Key of the object or workflow",
+      "holdfast_address('key', CAST(o.key AS BLOB))",
+    ),
   ];
 }
 
 /** Returns the scope column. It is separate from the address, because only some of Restate's views have it. */
 function scope<Row>(): ViewColumn<Row> {
-  return {
-    name: "scope",
-    type: "text",
-    meaning: "Scope of the key, if any",
-    sql: "holdfast_address('scope', CAST(o.key AS BLOB))",
-  };
+  return sqlColumn(
+    "scope",
+    "text",
+    "Scope of the key, if any",
+    "holdfast_address('scope', CAST(o.key AS BLOB))",
+  );
 }
 
 export const stateView = defineView<StateEntry>({
@@ -53,13 +52,8 @@ export const stateView = defineView<StateEntry>({
   columns: [
     ...address<StateEntry>(),
     scope(),
-    { name: "key", type: "text", meaning: "Name of the state entry", sql: truncateSql("e.value") },
-    {
-      name: "key_length",
-      type: "integer",
-      meaning: "Length of the name in bytes",
-      sql: "octet_length(e.value)",
-    },
+    sqlColumn("key", "text", "Name of the state entry", truncateSql("e.value")),
+    sqlColumn("key_length", "integer", "Length of the name in bytes", "octet_length(e.value)"),
     {
       name: "value_utf8",
       type: "text",
@@ -74,12 +68,7 @@ export const stateView = defineView<StateEntry>({
       isPayload: true,
       read: ({ value }) => value,
     },
-    {
-      name: "value_length",
-      type: "integer",
-      meaning: "Length of the value in bytes",
-      read: ({ value }) => value.length,
-    },
+    column("value_length", "integer", "Length of the value in bytes", ({ value }) => value.length),
   ],
   branches: {
     whole: { from: "main.objects AS o, json_each(holdfast_names('state', CAST(o.key AS BLOB))) AS e" },
@@ -97,13 +86,13 @@ export const promiseView = defineView<NamedPromise>({
   columns: [
     ...address<NamedPromise>(),
     scope(),
-    { name: "key", type: "text", meaning: "Name of the promise", sql: truncateSql("e.value") },
-    {
-      name: "completed",
-      type: "boolean",
-      meaning: "Whether the promise is settled",
-      read: ({ promise }) => promise.result !== undefined,
-    },
+    sqlColumn("key", "text", "Name of the promise", truncateSql("e.value")),
+    column(
+      "completed",
+      "boolean",
+      "Whether the promise is settled",
+      ({ promise }) => promise.result !== undefined,
+    ),
     {
       name: "completion_success_value",
       type: "binary",
@@ -121,13 +110,12 @@ export const promiseView = defineView<NamedPromise>({
         return value === undefined ? undefined : textOf(value);
       },
     },
-    {
-      name: "completion_failure",
-      type: "text",
-      meaning: "Failure of a rejected promise, as [code] message",
-      read: ({ promise: { result } }) =>
-        result?.kind === "failure" ? formatFailure(result.failure) : undefined,
-    },
+    column(
+      "completion_failure",
+      "text",
+      "Failure of a rejected promise, as [code] message",
+      ({ promise: { result } }) => (result?.kind === "failure" ? formatFailure(result.failure) : undefined),
+    ),
   ],
   branches: {
     whole: { from: "main.objects AS o, json_each(holdfast_names('promises', CAST(o.key AS BLOB))) AS e" },

@@ -1,6 +1,6 @@
 import { parseInvocationId, hashPartitionKey } from "@holdfast/protocol";
 
-import type { ViewColumn } from "../view.ts";
+import { column, type ViewColumn } from "../view.ts";
 
 /** Reads eight bytes as a signed integer, which is how SQLite stores integers. */
 function signed(bytes: Uint8Array): bigint {
@@ -8,17 +8,18 @@ function signed(bytes: Uint8Array): bigint {
   return view.getBigInt64(0);
 }
 
-export function partitionKeyOfInvocation(id: string): bigint | undefined {
-  const raw = parseInvocationId(id);
-  return raw === undefined ? undefined : signed(raw);
+/** Returns the `partition_key` column of a view of invocations. */
+export function idPartitionKey<Row>(idOf: (row: Row) => string): ViewColumn<Row> {
+  const meaning = "First part of the invocation ID. Provided for Restate's tools";
+  return column("partition_key", "unsigned", meaning, (row) => {
+    const raw = parseInvocationId(idOf(row));
+    return raw === undefined ? undefined : signed(raw);
+  });
 }
 
 /** Returns the `partition_key` column. `keyOf` returns the key that is hashed for a row. */
 export function partitionKeyColumn<Row>(keyOf: (row: Row) => string): ViewColumn<Row> {
-  return {
-    name: "partition_key",
-    type: "unsigned",
-    meaning: "Hash of the key. Provided for Restate's tools",
-    read: (row) => signed(hashPartitionKey(keyOf(row))),
-  };
+  return column("partition_key", "unsigned", "Hash of the key. Provided for Restate's tools", (row) =>
+    signed(hashPartitionKey(keyOf(row))),
+  );
 }

@@ -2,9 +2,9 @@
 
 import { QUERY_EXAMPLES } from "@holdfast/protocol";
 
-import type { SqlView } from "./view.ts";
-import { views } from "./views/views.ts";
-import { vqueueViews } from "./views/vqueue-views.ts";
+import type { SqlView } from "../view.ts";
+import { views } from "../views/views.ts";
+import { vqueueViews } from "../views/vqueue-views.ts";
 
 const HEADER = `# SQL reference
 
