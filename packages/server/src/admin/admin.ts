@@ -51,20 +51,10 @@ import { RestateRefusal, sendRestateError } from "./restate/restate-errors.ts";
 import { restateRoutes } from "./restate/routes.ts";
 import { getVersion, registerInEitherApi, updateInEitherApi } from "./restate/unversioned-routes.ts";
 import type { AdminSettings } from "./routes/admin-settings.ts";
-import {
-  deleteLimitRule,
-  listLimitRules,
-  pauseLimitRule,
-  resumeLimitRule,
-} from "./routes/configuration/limit-rules.ts";
+import * as rules from "./routes/configuration/limit-rules.ts";
 import { deleteTag, listTags, putTags } from "./routes/configuration/tags.ts";
 import { checkCode, sendJournals, checkTriggers } from "./routes/deployments/check-route.ts";
-import {
-  activateDeployment,
-  getDeployment,
-  listDeployments,
-  removeDeployment,
-} from "./routes/deployments/deployments.ts";
+import * as deployments from "./routes/deployments/deployments.ts";
 import { listReleases, getService, listServices } from "./routes/deployments/services.ts";
 import { rollBackService, getUnserved, listSinceNames } from "./routes/deployments/version-routes.ts";
 import {
@@ -78,50 +68,20 @@ import {
   type RouteOptions,
   type RouteDeclaration,
 } from "./routes/exchange.ts";
-import {
-  actOnInvocation,
-  getBulk,
-  listBulk,
-  startBulk,
-  stopBulk,
-} from "./routes/invocations/action-routes.ts";
-import {
-  getCallTree,
-  listDecisions,
-  settleAwakeable,
-  getFailures,
-  getInvocationCounts,
-  getInvocation,
-  getJournal,
-  getPayload,
-  listInvocations,
-  getStepOutput,
-} from "./routes/invocations/invocations.ts";
+import * as actions from "./routes/invocations/action-routes.ts";
+import * as invocations from "./routes/invocations/invocations.ts";
 import { sendToHandler } from "./routes/invocations/operator-sends.ts";
 import { listAudit } from "./routes/monitoring/audit-route.ts";
 import { getChanges } from "./routes/monitoring/change-feed.ts";
 import { getHistory } from "./routes/monitoring/history-route.ts";
-import {
-  testAlerts,
-  acknowledgeIncident,
-  getIncident,
-  getIncidents,
-  unacknowledgeIncident,
-} from "./routes/monitoring/incidents-route.ts";
+import * as incidents from "./routes/monitoring/incidents-route.ts";
 import { forwardToOwner } from "./routes/partition-routing.ts";
 import { handleQuery } from "./routes/queries/query-route.ts";
 import { search } from "./routes/queries/search-route.ts";
 import { getBackup } from "./routes/server/backup-route.ts";
 import { getCluster, handOver } from "./routes/server/cluster-routes.ts";
 import { isConsoleRequest, sendConsole } from "./routes/server/console-page.ts";
-import {
-  getMetrics,
-  getCounts,
-  getConfig,
-  getHealth,
-  getIdentity,
-  getLimits,
-} from "./routes/server/server-info.ts";
+import * as server from "./routes/server/server-info.ts";
 import { deleteList, getListItems, listLists } from "./routes/state/lists.ts";
 import { getQueue, listObjects } from "./routes/state/objects.ts";
 import { completePromise, getPromise, listPromises } from "./routes/state/promises.ts";
@@ -137,46 +97,54 @@ export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journ
 
 type Row = readonly [methods: string, pattern: string, Role, PartitionRouting, AdminRoute, RouteOptions?];
 
+const PARSES_BODY: RouteOptions = { parsesBody: true };
+const purgeJournal = asAdminRoute(patchInvocationRoute("purge-journal"));
+const restartAsNew = asAdminRoute(patchInvocationRoute("restart-as-new"));
+
 /** If two routes match, the first one wins. */
 const ROUTES: readonly Row[] = [
-  ["GET", "/health", "viewer", "merged", getHealth],
-  ["GET", "/counts", "viewer", "merged", getCounts],
+  ["GET", "/health", "viewer", "merged", server.getHealth],
+  ["GET", "/counts", "viewer", "merged", server.getCounts],
   ["GET", "/search", "viewer", "merged", search],
-  ["GET", "/metrics", "viewer", "merged", getMetrics],
-  ["GET", "/incidents", "viewer", "merged", getIncidents],
-  ["GET", "/incidents/:id", "viewer", "merged", getIncident],
-  ["POST", "/incidents/:id/acknowledge", "operator", "merged", acknowledgeIncident],
-  ["POST", "/incidents/:id/unacknowledge", "operator", "merged", unacknowledgeIncident],
-  ["POST", "/alerts/test", "operator", "coordinator", testAlerts],
+  ["GET", "/metrics", "viewer", "merged", server.getMetrics],
+  ["GET", "/incidents", "viewer", "merged", incidents.getIncidents],
+  ["GET", "/incidents/:id", "viewer", "merged", incidents.getIncident],
+  ["POST", "/incidents/:id/acknowledge", "operator", "merged", incidents.acknowledgeIncident],
+  ["POST", "/incidents/:id/unacknowledge", "operator", "merged", incidents.unacknowledgeIncident],
+  ["POST", "/alerts/test", "operator", "coordinator", incidents.testAlerts],
   ["GET", "/history", "viewer", "merged", getHistory],
   ["GET", "/version", "viewer", "coordinator", getVersion],
-  ["GET", "/whoami", "viewer", "coordinator", getIdentity],
+  ["GET", "/whoami", "viewer", "coordinator", server.getIdentity],
   ["GET", "/cluster", "viewer", "merged", getCluster],
   ["POST", "/cluster/hand-over", "operator", "merged", handOver],
-  ["GET", "/limits", "viewer", "coordinator", getLimits],
-  ["GET", "/limits/rules", "viewer", "coordinator", listLimitRules],
+  ["GET", "/limits", "viewer", "coordinator", server.getLimits],
+  ["GET", "/limits/rules", "viewer", "coordinator", rules.listLimitRules],
   ["PUT", "/limits/rules", "operator", "coordinator", putRulesInEitherApi],
-  ["DELETE", "/limits/rules", "operator", "coordinator", deleteLimitRule],
-  ["POST", "/limits/rules/pause", "operator", "coordinator", pauseLimitRule],
-  ["POST", "/limits/rules/resume", "operator", "coordinator", resumeLimitRule],
+  ["DELETE", "/limits/rules", "operator", "coordinator", rules.deleteLimitRule],
+  ["POST", "/limits/rules/pause", "operator", "coordinator", rules.pauseLimitRule],
+  ["POST", "/limits/rules/resume", "operator", "coordinator", rules.resumeLimitRule],
   ["POST", "/query", "viewer", "coordinator", handleQuery],
-  ["POST", "/v2/query", "viewer", "coordinator", handleQuery],
-  ["POST", "/v3/query", "viewer", "coordinator", handleQuery],
-  ["POST", "/v4/query", "viewer", "coordinator", handleQuery],
-  ["POST", "/v5/query", "viewer", "coordinator", handleQuery],
-  ["GET", "/config", "viewer", "coordinator", getConfig],
+  ...API_VERSIONS.map((version): Row => ["POST", `/v${version}/query`, "viewer", "coordinator", handleQuery]),
+  ["GET", "/config", "viewer", "coordinator", server.getConfig],
   ["GET", "/audit", "viewer", "merged", listAudit],
   // A backup contains every payload, and the key that signs requests to handlers.
   ["GET", "/backup", "admin", "coordinator", getBackup],
   ["GET", "/changes", "viewer", "merged", getChanges],
-  ["GET", "/deployments", "viewer", "merged", listDeployments],
+  ["GET", "/deployments", "viewer", "merged", deployments.listDeployments],
   ["POST", "/deployments", "operator", "merged", registerInEitherApi],
   ["GET", "/deployments/since", "viewer", "merged", listSinceNames],
   ["GET", "/deployments/unserved", "viewer", "merged", getUnserved],
-  ["GET", "/deployments/:id", "viewer", "merged", getDeployment],
+  ["GET", "/deployments/:id", "viewer", "merged", deployments.getDeployment],
   ["PATCH", "/deployments/:id", "operator", "merged", updateInEitherApi],
   // With `force`, in-flight invocations can lose their deployment.
-  ["DELETE", "/deployments/:id", "operator", "merged", removeDeployment, { roleIfForced: "admin" }],
+  [
+    "DELETE",
+    "/deployments/:id",
+    "operator",
+    "merged",
+    deployments.removeDeployment,
+    { roleIfForced: "admin" },
+  ],
   // A compatibility check needs the operator role, because it sends journals to an address that the caller chooses.
   ["POST", "/check", "operator", "merged", checkCode],
   ["POST", "/check/triggers", "operator", "coordinator", checkTriggers],
@@ -184,7 +152,7 @@ const ROUTES: readonly Row[] = [
   ["GET", "/services", "viewer", "merged", listServices],
   ["GET", "/services/:service", "viewer", "merged", getService],
   ["GET", "/services/:service/releases", "viewer", "merged", listReleases],
-  ["POST", "/deployments/:id/activate", "operator", "merged", activateDeployment],
+  ["POST", "/deployments/:id/activate", "operator", "merged", deployments.activateDeployment],
   ["POST", "/services/:service/roll-back", "operator", "merged", rollBackService],
   // This route forwards the request itself.
   [
@@ -193,7 +161,7 @@ const ROUTES: readonly Row[] = [
     "operator",
     "coordinator",
     sendToHandler,
-    { parsesBody: true },
+    PARSES_BODY,
   ],
   ["GET", "/schedules", "viewer", "coordinator", scheduleRoutes.list],
   ["POST", "/schedules", "operator", "coordinator", scheduleRoutes.create],
@@ -225,40 +193,28 @@ const ROUTES: readonly Row[] = [
   ["PUT", "/tags", "operator", "coordinator", putTags],
   ["DELETE", "/tags", "operator", "coordinator", deleteTag],
   ["GET", "/objects", "viewer", "merged", listObjects],
-  ["GET", "/decisions", "viewer", "merged", listDecisions],
-  ["POST", "/awakeables/:id/:verb", "operator", "awakeable", settleAwakeable, { parsesBody: true }],
-  ["GET", "/invocations", "viewer", "merged", listInvocations],
-  ["GET", "/invocations/count", "viewer", "merged", getInvocationCounts],
-  ["GET", "/invocations/failures", "viewer", "merged", getFailures],
-  ["GET", "/invocations/bulk", "viewer", "merged", listBulk],
+  ["GET", "/decisions", "viewer", "merged", invocations.listDecisions],
+  ["POST", "/awakeables/:id/:verb", "operator", "awakeable", invocations.settleAwakeable, PARSES_BODY],
+  ["GET", "/invocations", "viewer", "merged", invocations.listInvocations],
+  ["GET", "/invocations/count", "viewer", "merged", invocations.getInvocationCounts],
+  ["GET", "/invocations/failures", "viewer", "merged", invocations.getFailures],
+  ["GET", "/invocations/bulk", "viewer", "merged", actions.listBulk],
   // An action's entry in the action table may require a higher role.
-  ["POST", "/invocations/bulk", "operator", "merged", startBulk],
-  ["GET", "/invocations/bulk/:id", "viewer", "merged", getBulk],
-  ["DELETE", "/invocations/bulk/:id", "operator", "merged", stopBulk],
-  ["GET", "/invocations/:id", "viewer", "invocation", getInvocation],
-  ["GET", "/invocations/:id/tree", "viewer", "merged", getCallTree],
-  ["GET", "/invocations/:id/step-output", "operator", "invocation", getStepOutput],
-  ["GET", "/invocations/:id/journal", "viewer", "invocation", getJournal],
-  ["GET", "/invocations/:id/journal/:index", "operator", "invocation", getPayload],
-  [
-    "PATCH",
-    "/invocations/:id/purge-journal",
-    "operator",
-    "invocation",
-    asAdminRoute(patchInvocationRoute("purge-journal")),
-  ],
-  [
-    "PATCH",
-    "/invocations/:id/restart-as-new",
-    "operator",
-    "invocation",
-    asAdminRoute(patchInvocationRoute("restart-as-new")),
-  ],
-  ["POST PATCH", "/invocations/:id/:action", "operator", "invocation", actOnInvocation],
+  ["POST", "/invocations/bulk", "operator", "merged", actions.startBulk],
+  ["GET", "/invocations/bulk/:id", "viewer", "merged", actions.getBulk],
+  ["DELETE", "/invocations/bulk/:id", "operator", "merged", actions.stopBulk],
+  ["GET", "/invocations/:id", "viewer", "invocation", invocations.getInvocation],
+  ["GET", "/invocations/:id/tree", "viewer", "merged", invocations.getCallTree],
+  ["GET", "/invocations/:id/step-output", "operator", "invocation", invocations.getStepOutput],
+  ["GET", "/invocations/:id/journal", "viewer", "invocation", invocations.getJournal],
+  ["GET", "/invocations/:id/journal/:index", "operator", "invocation", invocations.getPayload],
+  ["PATCH", "/invocations/:id/purge-journal", "operator", "invocation", purgeJournal],
+  ["PATCH", "/invocations/:id/restart-as-new", "operator", "invocation", restartAsNew],
+  ["POST PATCH", "/invocations/:id/:action", "operator", "invocation", actions.actOnInvocation],
   ["GET", "/services/:service/state", "viewer", "merged", listState],
   ["GET", "/services/:service/state/:key", "viewer", "key", getState],
-  ["PUT", "/services/:service/state/:key", "operator", "key", putState, { parsesBody: true }],
-  ["PATCH", "/services/:service/state/:key", "operator", "key", patchState, { parsesBody: true }],
+  ["PUT", "/services/:service/state/:key", "operator", "key", putState, PARSES_BODY],
+  ["PATCH", "/services/:service/state/:key", "operator", "key", patchState, PARSES_BODY],
   ["DELETE", "/services/:service/state/:key", "operator", "key", clearState],
   ["GET", "/lists", "viewer", "merged", listLists],
   ["GET", "/services/:service/lists/:key", "viewer", "key", getListItems],
@@ -268,14 +224,7 @@ const ROUTES: readonly Row[] = [
   ["GET", "/services/:service/queue/:key", "viewer", "key", getQueue],
   ["GET", "/services/:service/promises/:key", "viewer", "key", listPromises],
   ["GET", "/services/:service/promises/:key/:name", "viewer", "key", getPromise],
-  [
-    "POST",
-    "/services/:service/promises/:key/:name/:verb",
-    "operator",
-    "key",
-    completePromise,
-    { parsesBody: true },
-  ],
+  ["POST", "/services/:service/promises/:key/:name/:verb", "operator", "key", completePromise, PARSES_BODY],
 ];
 
 export const adminRoutes: Router<RouteDeclaration> = new Router();
@@ -318,11 +267,11 @@ export function createAdmin(
   settings: AdminSettings,
   onInternalError: (error: unknown) => void = console.error,
 ): HttpHandler {
-  const rules: AccessRules = { hosts: settings.hosts, refuseCrossSite: true, origins: [] };
+  const access: AccessRules = { hosts: settings.hosts, refuseCrossSite: true, origins: [] };
   const scope = startOperations(engine, settings, onInternalError);
   const identify = adminAuthenticator(settings.token, settings.tokens ?? []);
   return (req, res) => {
-    let form: ApiKind = "ours";
+    let api: ApiKind = "holdfast";
     let path: readonly string[] = [];
     let operator: Partial<Operator> = addressOf(req);
     const { method = "GET" } = req;
@@ -333,15 +282,15 @@ export function createAdmin(
       onRejected(error);
       // Do not report internal errors during shutdown, because a request that is still in flight may find the store closed.
       const report = settings.closing?.aborted === true ? () => {} : onInternalError;
-      if (form === "ours") sendError(res, error, "admin", report);
+      if (api === "holdfast") sendError(res, error, "admin", report);
       else sendRestateError(res, error, report);
     };
     try {
       if (isConsoleRequest(req)) {
-        sendConsole(rules, req, res).catch(reject);
+        sendConsole(access, req, res).catch(reject);
         return;
       }
-      checkAccess(rules, req);
+      checkAccess(access, req);
       const identity = identify(req.headers.authorization);
       if (identity === undefined) throw new HoldfastError("unauthorized");
       const known: Operator = { ...identity, ...operator, ...reasonOf(req) };
@@ -349,10 +298,10 @@ export function createAdmin(
       rejectSimplePost(req);
       const { segments, query } = readPath(req.url ?? "/");
       path = segments;
-      if (versionedPath(segments) !== undefined) form = "restate";
+      if (versionedPath(segments) !== undefined) api = "restate";
       const found = findRoute(method, segments);
       const { params } = found;
-      form = found.form;
+      api = found.api;
       requireRole(identity, requiredRole(found.handler, query));
       const theirs = isWriteRequest(method, segments)
         ? auditedEngine(engine, scope.audit, known, (entry) => settings.onAction?.(changeAction(entry)))
@@ -370,8 +319,8 @@ export function createAdmin(
 }
 
 /** The API that a route belongs to: Holdfast's own, or Restate's. */
-type ApiKind = "ours" | "restate";
-type FoundRoute = RouteMatch<RouteDeclaration> & { readonly form: ApiKind };
+type ApiKind = "holdfast" | "restate";
+type FoundRoute = RouteMatch<RouteDeclaration> & { readonly api: ApiKind };
 
 /**
  * Finds the route for a path. If both APIs have the path, Holdfast's route wins. A versioned path always uses Restate's
@@ -379,7 +328,7 @@ type FoundRoute = RouteMatch<RouteDeclaration> & { readonly form: ApiKind };
  */
 function findRoute(method: string, segments: readonly string[]): FoundRoute {
   const ours = adminRoutes.peek(method, segments);
-  if (ours !== undefined) return { ...ours, form: "ours" };
+  if (ours !== undefined) return { ...ours, api: "holdfast" };
   const versioned = versionedPath(segments);
   if (versioned !== undefined) {
     if (versioned.apiVersion === undefined) throw unknownVersion(segments[0]);
@@ -400,7 +349,7 @@ function fromRestate(
   { handler: route, ...found }: RouteMatch<RouteDeclaration<RestateRoute>>,
   version?: ApiVersion,
 ): FoundRoute {
-  return { ...found, form: "restate", handler: { ...route, handler: asAdminRoute(route.handler, version) } };
+  return { ...found, api: "restate", handler: { ...route, handler: asAdminRoute(route.handler, version) } };
 }
 
 function unknownVersion(version: string | undefined): RestateRefusal {
@@ -414,10 +363,10 @@ async function respond(
 ): Promise<void> {
   if (exchange.engine.partitions !== undefined && (await forwardToOwner(routing, exchange))) return;
   const needsInspection = exchange.engine.bodies.isLarge(exchange.body.length) && parsesBody !== true;
-  const answered = await handler(needsInspection ? await withInspection(exchange) : exchange);
+  const response = await handler(needsInspection ? await withInspection(exchange) : exchange);
   // The route has written the response itself.
-  if (answered === undefined) return;
-  const { status = 200, body, headers = [] } = answered;
+  if (response === undefined) return;
+  const { status = 200, body, headers = [] } = response;
   sendJsonText(exchange.res, status, stringifyExactJson(body), ["cache-control", "no-store", ...headers]);
 }
 

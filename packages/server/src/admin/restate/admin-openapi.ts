@@ -4,28 +4,34 @@ import { documentedPath } from "../../base/index.ts";
 import { ARROW_STREAM_TYPE } from "../../sql/index.ts";
 import type { ApiVersion } from "./exchange.ts";
 import { INVOCATION_CHANGES } from "./invocation-changes.ts";
-import { OPENAPI_SCHEMAS, type Schema, type SchemaName } from "./openapi-schemas.ts";
+import {
+  ERROR_REFERENCE,
+  jsonContent,
+  OPENAPI_SCHEMAS,
+  type Schema,
+  type SchemaName,
+} from "./openapi-schemas.ts";
 
 /** The parameters and responses of a route. All errors have the same form. */
 export type RouteDescription = {
   /** The name of the operation. */
   readonly id: string;
-  readonly tag: string;
   readonly summary: string;
   readonly query?: ReadonlyArray<keyof typeof QUERY_PARAMETERS>;
   readonly body?: SchemaName | "bytes";
   /** The response schema by status, or null for an empty response. If there are no entries, the route rejects every request. */
-  readonly answers: Readonly<Record<number, ResponseKind>>;
+  readonly responses: Readonly<Record<number, ResponseKind>>;
 };
 
 type ResponseKind = SchemaName | "document" | "bytes" | "table" | null;
 
 export type DescribedRoute = {
-  /** The HTTP methods, such as "GET DELETE". */
-  readonly methods: string;
+  readonly method: string;
   readonly pattern: string;
   readonly about: RouteDescription;
 };
+
+type RoutesByTag = Readonly<Record<string, readonly DescribedRoute[]>>;
 
 export type OpenApiOptions = {
   readonly version: string;
@@ -34,7 +40,6 @@ export type OpenApiOptions = {
 };
 
 const JSON_TYPE = "application/json";
-const ERROR = { $ref: "#/components/responses/error" };
 
 const QUERY_PARAMETERS = {
   force: {
@@ -67,12 +72,11 @@ const PATH_PARAMETERS: Readonly<Record<string, Schema>> = {
   serde: { schema: { type: "string" }, description: "The name of the serde. It can contain slashes." },
 };
 
-export function adminOpenApi(routes: readonly DescribedRoute[], options: OpenApiOptions): object {
+export function adminOpenApi(byTag: RoutesByTag, options: OpenApiOptions): object {
   const paths: Record<string, Record<string, unknown>> = {};
-  for (const { methods, pattern, about } of routes) {
-    for (const method of methods.split(" ")) {
-      const id = methods.includes(" ") ? `${method.toLowerCase()}_${about.id}` : about.id;
-      const operation = { ...operationOf(pattern, about), operationId: id };
+  for (const [tag, routes] of Object.entries(byTag)) {
+    for (const { method, pattern, about } of routes) {
+      const operation = { tags: [tag], ...operationOf(pattern, about), operationId: about.id };
       const path = documentedPath(pattern);
       paths[path] = { ...paths[path], [method.toLowerCase()]: operation };
     }
@@ -89,22 +93,23 @@ export function adminOpenApi(routes: readonly DescribedRoute[], options: OpenApi
     paths,
     components: {
       schemas: OPENAPI_SCHEMAS,
-      responses: { error: { description: "The request was rejected.", content: json("Error") } },
+      responses: { error: { description: "The request was rejected.", content: jsonContent("Error") } },
       ...(options.needsToken ? { securitySchemes: { token: { type: "http", scheme: "bearer" } } } : {}),
     },
   };
 }
 
-function operationOf(pattern: string, { tag, summary, query = [], body, answers }: RouteDescription): object {
+function operationOf(pattern: string, { summary, query = [], body, responses }: RouteDescription): object {
   const parameters = [...pathParameters(pattern), ...query.map(queryParameter)];
-  const isOffered = Object.keys(answers).length > 0;
-  const rejections = isOffered ? { "4XX": ERROR, "5XX": ERROR } : { "501": ERROR, "4XX": ERROR };
+  const isOffered = Object.keys(responses).length > 0;
+  const rejections = isOffered
+    ? { "4XX": ERROR_REFERENCE, "5XX": ERROR_REFERENCE }
+    : { "501": ERROR_REFERENCE, "4XX": ERROR_REFERENCE };
   return {
-    tags: [tag],
     summary,
     ...(parameters.length === 0 ? {} : { parameters }),
     ...(body === undefined ? {} : { requestBody: requestBody(body) }),
-    responses: { ...responsesOf(answers), ...rejections },
+    responses: { ...responsesOf(responses), ...rejections },
   };
 }
 
@@ -124,11 +129,11 @@ function queryParameter(name: keyof typeof QUERY_PARAMETERS): object {
 }
 
 function requestBody(body: SchemaName | "bytes"): object {
-  return { required: true, content: body === "bytes" ? { "*/*": {} } : json(body) };
+  return { required: true, content: body === "bytes" ? { "*/*": {} } : jsonContent(body) };
 }
 
-function responsesOf(answers: RouteDescription["answers"]): Record<string, object> {
-  const entries = Object.entries(answers).map(([status, response]) => {
+function responsesOf(responses: RouteDescription["responses"]): Record<string, object> {
+  const entries = Object.entries(responses).map(([status, response]) => {
     const isLater = status === "202";
     const description =
       response !== null
@@ -150,12 +155,8 @@ function contentOf(response: ResponseKind): { content?: object } {
     case "bytes":
       return { content: { [JSON_TYPE]: {}, "application/octet-stream": {} } };
     case "table":
-      return { content: { ...json("Rows"), [ARROW_STREAM_TYPE]: {} } };
+      return { content: { ...jsonContent("Rows"), [ARROW_STREAM_TYPE]: {} } };
     default:
-      return { content: json(response) };
+      return { content: jsonContent(response) };
   }
-}
-
-function json(name: SchemaName): object {
-  return { [JSON_TYPE]: { schema: { $ref: `#/components/schemas/${name}` } } };
 }

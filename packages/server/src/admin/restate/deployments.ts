@@ -17,8 +17,7 @@ import {
 import { param } from "../routes/exchange.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
 import { queryFlag, readRequest } from "./request.ts";
-import { RestateRefusal } from "./restate-errors.ts";
-import { unsupportedError } from "./unsupported-routes.ts";
+import { RestateRefusal, unsupportedError } from "./restate-errors.ts";
 
 export type RestateRegistration = {
   readonly url: string;

@@ -3,7 +3,6 @@
 import type { Invocation, PausableWork } from "@holdfast/engine";
 import { HoldfastError, isCommandType, parseInvocationId, type InvocationAction } from "@holdfast/protocol";
 
-import { invalidRequest } from "../../base/index.ts";
 import type { EngineAccess } from "../../runtime/index.ts";
 import { performAction } from "../operations/actions/invocation-actions.ts";
 import type { ActionRequest } from "../operations/invocations/action-request.ts";
@@ -40,7 +39,8 @@ const SPELLED_OTHERWISE: ReadonlyMap<string, string> = new Map([
   ["Latest", "latest"],
 ]);
 
-const ACTION_OF = {
+/** The Holdfast action that corresponds to each change. */
+export const CHANGE_ACTIONS: Readonly<Record<InvocationChange, InvocationAction>> = {
   cancel: "cancel",
   kill: "kill",
   purge: "purge",
@@ -48,12 +48,7 @@ const ACTION_OF = {
   pause: "pause",
   resume: "resume",
   "restart-as-new": "restart",
-} as const satisfies Readonly<Record<InvocationChange, InvocationAction>>;
-
-/** Returns the Holdfast action that corresponds to a change. */
-export function actionForChange(change: InvocationChange): InvocationAction {
-  return ACTION_OF[change];
-}
+};
 
 export function isInvocationChange(name: string): name is InvocationChange {
   return INVOCATION_CHANGES.some((change) => change === name);
@@ -138,11 +133,4 @@ function toRestateError(change: InvocationChange, error: unknown): unknown {
     return new RestateRefusal(409, messageWithHint(error));
   if (isUnfit) return new RestateRefusal(400, messageWithHint(error));
   return error;
-}
-
-export function entryIndex(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  if (!/^\d{1,15}$/.test(text))
-    throw invalidRequest('"from" must be a non-negative integer', { field: "from" });
-  return Number(text);
 }

@@ -16,28 +16,24 @@ import {
 } from "../../runtime/index.ts";
 import type { Operator } from "../operations/access/operator-auth.ts";
 import { loadPlanGraph, planBulk } from "../operations/bulk/bulk-plan.ts";
-import { param } from "../routes/exchange.ts";
+import { param, queryCount, queryText } from "../routes/exchange.ts";
 import type { RestateResponse, RestateExchange, RestateRoute } from "./exchange.ts";
 import {
-  actionForChange,
+  CHANGE_ACTIONS,
   changeInvocation,
-  entryIndex,
-  invocationById,
-  isInvocationChange,
-  type InvocationChange,
   type ChangeOptions,
+  invocationById,
+  type InvocationChange,
+  isInvocationChange,
 } from "./invocation-changes.ts";
-import { queryText, readRequest } from "./request.ts";
+import { readRequest } from "./request.ts";
 import { messageWithHint } from "./restate-errors.ts";
 
 /** The maximum number of invocations in one request. */
 const BATCH_MAX = 1_000;
 /** The number of changes proposed at a time, so that other requests are served in between. */
 const SLICE = 50;
-const MODES = { cancel: "cancel", kill: "kill", purge: "purge" } as const satisfies Record<
-  string,
-  InvocationChange
->;
+const MODES: readonly InvocationChange[] = ["cancel", "kill", "purge"];
 
 const ALONE = "To restart it anyway, use PATCH /invocations/{id}/restart-as-new";
 
@@ -54,7 +50,7 @@ function isFailed(result: Changed): result is Failed {
 export async function deleteInvocation(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine } = exchange;
   const mode = (queryText(exchange, "mode") ?? "Cancel").toLowerCase();
-  const change = Object.hasOwn(MODES, mode) ? MODES[mode as keyof typeof MODES] : undefined;
+  const change = MODES.find((each) => each === mode);
   if (change === undefined) throw invalidRequest('"mode" must be Cancel, Kill or Purge', { field: "mode" });
   await changeInvocation(engine, invocationById(engine, param(exchange, "id")), change);
   return { status: 202 };
@@ -67,7 +63,7 @@ export function patchInvocationRoute(change: InvocationChange): RestateRoute {
     const row = invocationById(engine, param(exchange, "id"));
     const { isPending, newInvocationId } = await changeInvocation(engine, row, change, {
       deployment: queryText(exchange, "deployment"),
-      from: entryIndex(queryText(exchange, "from")),
+      from: queryCount(queryText(exchange, "from"), "from", 0, Infinity),
     });
     return {
       status: isPending ? 202 : 200,
@@ -95,8 +91,10 @@ export async function changeInvocations(exchange: RestateExchange): Promise<Rest
     throw invalidRequest(`"invocation_ids" has ${ids.length} IDs; the maximum is ${BATCH_MAX}`);
   const results = await changeAll(exchange, ids, change, options);
   // An invocation has no result of its own if the change propagated to it from its caller.
-  const told = ids.map((id) => results.get(id) ?? id);
-  return { body: { succeeded: told.filter((each) => !isFailed(each)), failed: told.filter(isFailed) } };
+  const outcomes = ids.map((id) => results.get(id) ?? id);
+  return {
+    body: { succeeded: outcomes.filter((each) => !isFailed(each)), failed: outcomes.filter(isFailed) },
+  };
 }
 
 type ChangeRequest = {
@@ -122,7 +120,7 @@ async function changeAll(
   // Include cancelled invocations, because the request lists each id explicitly.
   const rules = {
     engine,
-    action: actionForChange(change),
+    action: CHANGE_ACTIONS[change],
     repeat: false,
     includeCancelled: true,
     keepsSends: false,
@@ -141,12 +139,12 @@ async function changeAll(
     );
     for (const [id, result] of changed) results.set(id, result);
   };
-  let looked = 0;
+  let planned = 0;
   const plan = await planBulk(new Set(ids.toSorted((a, b) => createdAt(a) - createdAt(b))), graph, {
     ...rules,
     // Rejections are handled per invocation, when it is changed.
     isRefused: () => Promise.resolve(false),
-    pause: () => (++looked % SLICE === 0 ? nextTurn() : undefined),
+    pause: () => (++planned % SLICE === 0 ? nextTurn() : undefined),
   });
   for (const { id, reason } of plan.leftOut) {
     const error = `Skipped to avoid duplicate work: ${reason}. ${ALONE}`;

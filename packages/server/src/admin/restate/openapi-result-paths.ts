@@ -1,7 +1,6 @@
 /** The paths that every service's OpenAPI document has for fetching invocation results, by id or by target. */
 
-const JSON_TYPE = "application/json";
-const ERROR = { $ref: "#/components/responses/error" };
+import { ERROR_REFERENCE, jsonContent } from "./openapi-schemas.ts";
 const UNFINISHED = { $ref: "#/components/responses/unfinished" };
 const RESULT = { description: "The handler's result." };
 
@@ -9,7 +8,7 @@ const text = { type: "string" };
 const ID = { name: "invocationId", in: "path", required: true, schema: text };
 
 /** The operations, keyed by the path segment after `/restate`. */
-const QUESTIONS = {
+const OPERATIONS = {
   attach: {
     id: "attachInvocation",
     summary: "Wait for the result of an invocation",
@@ -23,17 +22,19 @@ const QUESTIONS = {
   status: {
     id: "getInvocationStatus",
     summary: "Get the status of an invocation",
-    responses: { "200": { description: "The status of the invocation.", content: json("InvocationStatus") } },
+    responses: {
+      "200": { description: "The status of the invocation.", content: jsonContent("InvocationStatus") },
+    },
   },
 };
 
 export const RESULT_PATHS: Readonly<Record<string, object>> = Object.fromEntries(
-  Object.entries(QUESTIONS).flatMap(([question, { id, summary, responses }]): Array<[string, object]> => {
-    const about = { summary, tags: ["invocations"], responses: { ...responses, default: ERROR } };
-    const requestBody = { required: true, content: json("InvocationTarget") };
+  Object.entries(OPERATIONS).flatMap(([segment, { id, summary, responses }]): Array<[string, object]> => {
+    const about = { summary, tags: ["invocations"], responses: { ...responses, default: ERROR_REFERENCE } };
+    const requestBody = { required: true, content: jsonContent("InvocationTarget") };
     return [
-      [`/restate/${question}/{invocationId}`, { get: { operationId: id, ...about, parameters: [ID] } }],
-      [`/restate/${question}`, { post: { operationId: `${id}ByTarget`, ...about, requestBody } }],
+      [`/restate/${segment}/{invocationId}`, { get: { operationId: id, ...about, parameters: [ID] } }],
+      [`/restate/${segment}`, { post: { operationId: `${id}ByTarget`, ...about, requestBody } }],
     ];
   }),
 );
@@ -63,8 +64,4 @@ function target(name: string, required: readonly string[], optional: readonly st
     required: ["target", ...required],
     properties: { target: { type: "string", enum: [name] }, ...Object.fromEntries(fields) },
   };
-}
-
-function json(schema: keyof typeof RESULT_SCHEMAS): object {
-  return { [JSON_TYPE]: { schema: { $ref: `#/components/schemas/${schema}` } } };
 }

@@ -32,6 +32,12 @@ function ref(name: SchemaName): Schema {
   return { $ref: `#/components/schemas/${name}` };
 }
 
+export const ERROR_REFERENCE: Schema = { $ref: "#/components/responses/error" };
+
+export function jsonContent(schema: string): object {
+  return { "application/json": { schema: { $ref: `#/components/schemas/${schema}` } } };
+}
+
 const deployment: Properties = {
   type: oneOf("http"),
   id: text,

@@ -3,7 +3,7 @@
 import { HoldfastError, parseDuration } from "@holdfast/protocol";
 
 import { invalidRequest, list, text, type FieldParser, type ParsedFields, known } from "../../base/index.ts";
-import { jsonBody } from "../routes/exchange.ts";
+import { jsonBody, queryText } from "../routes/exchange.ts";
 import type { RestateExchange } from "./exchange.ts";
 import { messageWithHint, RestateRefusal } from "./restate-errors.ts";
 
@@ -52,11 +52,6 @@ export function durationField(value: unknown, path: string): number {
   const ms = parseDuration(text(value, path));
   if (ms === undefined) throw invalidRequest(`"${path}" must be a duration such as 90s, 1h 30m or PT1H30M`);
   return ms;
-}
-
-/** Reads one query parameter, and ignores all others. */
-export function queryText(exchange: RestateExchange, name: string): string | undefined {
-  return new URLSearchParams(exchange.query).get(name) ?? undefined;
 }
 
 export function queryFlag(exchange: RestateExchange, name: string): boolean {

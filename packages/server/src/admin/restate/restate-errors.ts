@@ -71,3 +71,11 @@ function headersOf(error: unknown): string[] {
   if (error.code === "unauthorized") headers.push("www-authenticate", "Bearer");
   return headers;
 }
+
+/** The error for a Restate feature that this server does not support. */
+export function unsupportedError(what: string): RestateRefusal {
+  return new RestateRefusal(
+    501,
+    `This server does not support ${what}. For alternatives, see docs/reference/restate-admin-api.md`,
+  );
+}

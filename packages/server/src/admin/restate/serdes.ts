@@ -5,11 +5,10 @@
 
 import { HoldfastError, isRestateEndpoint } from "@holdfast/protocol";
 
-import { param } from "../routes/exchange.ts";
+import { param, queryText } from "../routes/exchange.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
-import { queryText } from "./request.ts";
-import { RestateRefusal } from "./restate-errors.ts";
-import { unsupportedError } from "./unsupported-routes.ts";
+import {} from "./request.ts";
+import { RestateRefusal, unsupportedError } from "./restate-errors.ts";
 
 const JSON_TYPE = "application/json";
 const BYTES_TYPE = "application/octet-stream";

@@ -7,6 +7,7 @@ import type { HandlerManifest } from "@holdfast/protocol";
 
 import type { ServiceRevision } from "../operations/restate-views/service-view.ts";
 import { RESULT_PATHS, RESULT_SCHEMAS } from "./openapi-result-paths.ts";
+import { ERROR_REFERENCE, jsonContent } from "./openapi-schemas.ts";
 
 type Schema = unknown;
 type Operation = {
@@ -27,7 +28,6 @@ const KEY = { $ref: "#/components/parameters/key" };
 const SCOPE = { $ref: "#/components/parameters/scope" };
 const LIMIT_KEY = { $ref: "#/components/parameters/limitKey" };
 const DELAY = { $ref: "#/components/parameters/delay" };
-const ERROR = { $ref: "#/components/responses/error" };
 
 export function serviceOpenApi(row: ServiceRevision, ingressUrl: string): object {
   const { name, documentation, handlers, ingressPrivate = false } = row.manifest;
@@ -75,19 +75,19 @@ function callOf(row: ServiceRevision, handler: HandlerManifest): Operation {
     ...aboutOf(row, handler, "", `Call ${handler.name} and wait for its result`),
     parameters: parametersOf(row, handler),
     ...requestOf(row, handler),
-    responses: { "200": outputOf(row, handler), default: ERROR },
+    responses: { "200": outputOf(row, handler), default: ERROR_REFERENCE },
   };
 }
 
 function sendOf(row: ServiceRevision, handler: HandlerManifest): Operation {
-  const content = { [JSON_TYPE]: { schema: { $ref: "#/components/schemas/Sent" } } };
+  const content = jsonContent("Sent");
   return {
     ...aboutOf(row, handler, "Send", `Call ${handler.name} without waiting for its result`),
     parameters: [...parametersOf(row, handler), DELAY],
     ...requestOf(row, handler),
     responses: {
       "202": { description: "The call was accepted, or had already been accepted.", content },
-      default: ERROR,
+      default: ERROR_REFERENCE,
     },
   };
 }
@@ -116,7 +116,7 @@ function resultOf(row: ServiceRevision, handler: HandlerManifest, mode: "Attach"
     responses: {
       "200": outputOf(row, handler),
       ...(mode === "Output" ? { "470": { $ref: "#/components/responses/unfinished" } } : {}),
-      default: ERROR,
+      default: ERROR_REFERENCE,
     },
   };
 }
@@ -166,47 +166,29 @@ function schemaOf(schema: Schema): Schema {
 
 const ERROR_RESPONSE = {
   description: "The request was rejected, or the handler failed.",
-  content: { [JSON_TYPE]: { schema: { $ref: "#/components/schemas/Error" } } },
+  content: jsonContent("Error"),
 };
+
+function parameter(name: string, location: "path" | "header" | "query", description: string): object {
+  return { name, in: location, required: location === "path", description, schema: { type: "string" } };
+}
 
 const COMPONENTS = {
   parameters: {
     key: { name: "key", in: "path", required: true, schema: { type: "string" } },
-    idempotencyKey: {
-      name: "idempotency-key",
-      in: "header",
-      required: false,
-      description: "The call runs once per key. A repeated request returns the result of the first.",
-      schema: { type: "string" },
-    },
-    idempotencyKeyInPath: {
-      name: "idempotencyKey",
-      in: "path",
-      required: true,
-      description: "The idempotency key of the original call.",
-      schema: { type: "string" },
-    },
-    scope: {
-      name: "scope",
-      in: "path",
-      required: true,
-      description: "The scope of the call, to which concurrency limits apply.",
-      schema: { type: "string" },
-    },
-    limitKey: {
-      name: "x-restate-limit-key",
-      in: "header",
-      required: false,
-      description: "Subdivides the scope for limits. Has the form a or a/b.",
-      schema: { type: "string" },
-    },
-    delay: {
-      name: "delay",
-      in: "query",
-      required: false,
-      description: "The delay before the call starts, such as 90s, 1h30m or PT1H30M.",
-      schema: { type: "string" },
-    },
+    idempotencyKey: parameter(
+      "idempotency-key",
+      "header",
+      "The call runs once per key. A repeated request returns the result of the first.",
+    ),
+    idempotencyKeyInPath: parameter("idempotencyKey", "path", "The idempotency key of the original call."),
+    scope: parameter("scope", "path", "The scope of the call, to which concurrency limits apply."),
+    limitKey: parameter(
+      "x-restate-limit-key",
+      "header",
+      "Subdivides the scope for limits. Has the form a or a/b.",
+    ),
+    delay: parameter("delay", "query", "The delay before the call starts, such as 90s, 1h30m or PT1H30M."),
   },
   responses: {
     error: ERROR_RESPONSE,

@@ -63,10 +63,10 @@ function overridesOf(input: ParsedFields<typeof SERVICE_FIELDS>): ServiceOverrid
     inactivityTimeoutMs: input.inactivity_timeout,
     abortTimeoutMs: input.abort_timeout,
   };
-  const said = Object.entries(durations).filter(([, ms]) => ms !== undefined);
+  const overrides = Object.entries(durations).filter(([, ms]) => ms !== undefined);
   return {
     ...(input.public === undefined ? {} : { ingressPrivate: !input.public }),
-    ...Object.fromEntries(said),
+    ...Object.fromEntries(overrides),
   };
 }
 

@@ -1,11 +1,9 @@
 /** `POST /services/{service}/state` in Restate's admin API: replaces the whole state of an object or workflow. */
 
-import { HoldfastError } from "@holdfast/protocol";
-
 import { invalidRequest, type RestateStateChange } from "../../base/index.ts";
-import { findService, rejectionError, requireKey, requireScope } from "../../ingress/index.ts";
+import { rejectionError, requireKey, requireScope } from "../../ingress/index.ts";
 import { param } from "../routes/exchange.ts";
-import { editedEntries } from "../routes/state/state.ts";
+import { editedEntries, requireState } from "../routes/state/state.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
 import { asUnprocessable } from "./request.ts";
 
@@ -16,8 +14,7 @@ const ANY_VERSION = -1;
 export async function modifyState(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine, settings } = exchange;
   const service = param(exchange, "service");
-  if (findService(engine.tables, service).manifest.kind === "service")
-    throw new HoldfastError("state-not-allowed", { service, reason: "it is a plain service" });
+  requireState(exchange, service);
   const input = await readChange(exchange);
   const { key } = input;
   const scope = requireScope(input.scope);

@@ -1,6 +1,14 @@
 /** A request to the admin API, with the dependencies that its route needs to respond. */
 
-import { closestName, HoldfastError, roleCovers, type Identity, type Role } from "@holdfast/protocol";
+import type { DocumentChange } from "@holdfast/engine";
+import {
+  type AuditEntry,
+  closestName,
+  HoldfastError,
+  type Identity,
+  type Role,
+  roleCovers,
+} from "@holdfast/protocol";
 
 import {
   type HttpRequest,
@@ -15,7 +23,7 @@ import {
 import { auditDocument, type EngineAccess } from "../../runtime/index.ts";
 import { changeAction } from "../operations/access/operator-actions.ts";
 import type { Operator } from "../operations/access/operator-auth.ts";
-import type { AuditLog } from "../operations/audit/audit-log.ts";
+import type { AuditEntryText, AuditLog } from "../operations/audit/audit-log.ts";
 import type { BulkActions } from "../operations/bulk/bulk-actions.ts";
 import type { DeploymentChanges } from "../operations/deployments/deployment-changes.ts";
 import type { RollbackRunner } from "../operations/rollback/stored-rollback.ts";
@@ -118,6 +126,16 @@ export function queryBoolean(value: string | undefined, name: string): boolean {
   throw invalidRequest(`"${name}" must be true or false`, { field: name });
 }
 
+/** Reads one query parameter, and ignores all others. */
+export function queryText({ query }: AdminExchange, name: string): string | undefined {
+  return new URLSearchParams(query).get(name) ?? undefined;
+}
+
+/** Reads the query parameter `limit`. */
+export function pageSizeOf(limit: string | undefined, fallback = 100, max = 1_000): number {
+  return Math.max(1, queryCount(limit, "limit", fallback, max));
+}
+
 export function queryCount(value: string | undefined, name: string, fallback: number, max: number): number {
   if (value === undefined) return fallback;
   const count = /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN;
@@ -175,4 +193,19 @@ export function auditExport(
   const entry = audit.entryOf(operator, { action, target });
   engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]).catch(() => undefined);
   settings.onAction?.(changeAction(entry));
+}
+
+/** Runs a change that stores its own audit entry, if it changes anything. `audit` creates the documents of that entry. */
+export async function withAuditEntry<Result>(
+  scope: AdminScope,
+  operator: Operator,
+  change: (audit: (text: AuditEntryText) => DocumentChange[]) => Result | Promise<Result>,
+): Promise<Result> {
+  let entry: AuditEntry | undefined;
+  const result = await change((text) => {
+    entry = scope.audit.entryOf(operator, text);
+    return [auditDocument(entry)];
+  });
+  if (entry !== undefined) scope.settings.onAction?.(changeAction(entry));
+  return result;
 }

@@ -3,20 +3,14 @@
 import { invalidRequest } from "../../base/index.ts";
 import type { EngineAccess } from "../../runtime/index.ts";
 import type { PartitionPage } from "../operations/pagination/merge-pages.ts";
-import { queryCount } from "./exchange.ts";
+import { pageSizeOf } from "./exchange.ts";
 
-const PAGE_DEFAULT = 100;
-const PAGE_MAX = 1_000;
 const SCANNED_ROWS_MAX = 10_000;
 
 /** Sorts after the rest of every key. */
 export const LAST_KEY = "\uffff\uffff";
 
 export type ScanRange = { readonly from: string; readonly to: string; readonly limit: number };
-
-export function pageSizeOf(limit: string | undefined): number {
-  return Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
-}
 
 export function cursorOf(key: string): string {
   return Buffer.from(key).toString("base64url");

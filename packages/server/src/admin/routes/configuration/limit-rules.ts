@@ -14,13 +14,14 @@ import {
 } from "@holdfast/protocol";
 
 import {
+  anyValue,
   boolean,
   count,
+  type FieldParser,
   invalidRequest,
   readFields,
   required,
   text,
-  type FieldParser,
 } from "../../../base/index.ts";
 import { findHandler, findService } from "../../../ingress/index.ts";
 import {
@@ -57,25 +58,23 @@ export async function listLimitRules(exchange: AdminExchange): Promise<AdminResp
   return { body: { items } };
 }
 
-/** Accepts any value. `requireRule` validates these fields. */
-const anything: FieldParser<unknown> = (value) => value;
-
 export async function putLimitRule(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
+  // `requireRule` validates the fields that accept any value here.
   const input = readFields(jsonBody(exchange), {
     pattern: patternField,
     handler: text,
     concurrency: count,
-    rate: anything,
-    burst: anything,
-    weight: anything,
+    rate: anyValue,
+    burst: anyValue,
+    weight: anyValue,
     unlimited: boolean,
     refuse: boolean,
-    priority: anything,
-    expireAfter: anything,
-    debounce: anything,
-    debounceMax: anything,
-    singleton: anything,
+    priority: anyValue,
+    expireAfter: anyValue,
+    debounce: anyValue,
+    debounceMax: anyValue,
+    singleton: anyValue,
     description: descriptionField,
     disabled: boolean,
     expectedVersion: count,
@@ -143,7 +142,7 @@ export async function resumeLimitRule(exchange: AdminExchange): Promise<AdminRes
 }
 
 /**
- * Returns the rule's pattern from either `patternField` or `handler`. Both may be given if they agree, because a rule returned by
+ * Returns the rule's pattern from either `pattern` or `handler`. Both may be given if they agree, because a rule returned by
  * the API contains both.
  */
 function readPattern(input: {

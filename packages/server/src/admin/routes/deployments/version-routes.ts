@@ -14,17 +14,15 @@ import { descriptionField } from "../configuration/limit-rules.ts";
 import { readQuery, type AdminResponse, type AdminExchange, jsonBody, param } from "../exchange.ts";
 
 export function unservedJob(settings: AdminSettings): PartitionJob<undefined, CheckReport> {
-  return { job: "unserved", run: (engine) => ownUnserved(engine, settings) };
-}
-
-async function ownUnserved(engine: EngineAccess, settings: AdminSettings): Promise<CheckReport> {
-  return await (settings.versions?.unserved() ??
-    findUnserved(engine, {
-      places: await missingHandlers(engine),
-      unfit: new Map(),
-      away: new Set(engine.health().deploymentsUnreachable),
-      listsAway: true,
-    }));
+  const run = async (engine: EngineAccess): Promise<CheckReport> =>
+    await (settings.versions?.unserved() ??
+      findUnserved(engine, {
+        places: await missingHandlers(engine),
+        unfit: new Map(),
+        away: new Set(engine.health().deploymentsUnreachable),
+        listsAway: true,
+      }));
+  return { job: "unserved", run };
 }
 
 export async function getUnserved(exchange: AdminExchange): Promise<AdminResponse> {
@@ -32,11 +30,8 @@ export async function getUnserved(exchange: AdminExchange): Promise<AdminRespons
   readQuery(exchange);
   const report = mergeReports(await runJobOnAll(engine, unservedJob(settings), undefined));
   if (maySeePayloads(operator)) return { body: report };
-  const groups = report.groups.map((group) => {
-    // The detail may contain payload values from an invocation.
-    const { detail: _detail, ...shown } = group;
-    return shown;
-  });
+  // The detail may contain payload values from an invocation.
+  const groups = report.groups.map(({ detail: _detail, ...group }) => group);
   return { body: { ...report, groups } };
 }
 

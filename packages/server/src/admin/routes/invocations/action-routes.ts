@@ -40,7 +40,7 @@ const BULK_LIMIT_DEFAULT = 1_000_000;
 /** The fields that a bulk request has in addition to those of its action. */
 const BULK_FIELDS = {
   action: oneOf(...ACTION_NAMES.filter((action) => actionInfo(action).isBulk)),
-  filter: (filter: unknown, path: string) => readFilter(filter, path),
+  filter: readFilter,
   dryRun: boolean,
   limit: count,
   repeat: boolean,

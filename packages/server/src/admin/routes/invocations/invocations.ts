@@ -55,16 +55,16 @@ import { journalPage, PAGE_ENTRIES_MAX } from "../../operations/journal/journal-
 import { decodeEntry } from "../../operations/journal/journal-view.ts";
 import { mergeByText, type PartitionPage } from "../../operations/pagination/merge-pages.ts";
 import {
+  type AdminExchange,
+  type AdminResponse,
+  pageSizeOf,
   param,
+  queryBoolean,
   queryCount,
   readQuery,
-  type AdminResponse,
-  type AdminExchange,
-  queryBoolean,
 } from "../exchange.ts";
 
 const PAGE_DEFAULT = 50;
-const PAGE_MAX = 1_000;
 
 export async function listInvocations(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
@@ -77,7 +77,7 @@ export async function listInvocations(exchange: AdminExchange): Promise<AdminRes
     ...FILTER_NAMES,
   );
   const filter = await resolveFilter(engine, readQueryFilter(query));
-  const pageSize = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
+  const pageSize = pageSizeOf(limit, PAGE_DEFAULT);
   const by = oneOf(...INVOCATION_SORTS)(sort ?? "created", "sort");
   if (by === "start") {
     oneOf("asc")(order ?? "asc", "order");
@@ -142,7 +142,7 @@ export async function getJournal(exchange: AdminExchange): Promise<AdminResponse
     0,
     Number.MAX_SAFE_INTEGER,
   );
-  const most = Math.max(1, queryCount(limit, "limit", PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX));
+  const most = pageSizeOf(limit, PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX);
   const entries = await journalPage(engine, row, { from: first, limit: most });
   const end = first + entries.length;
   const body: Page<JournalEntryInfo> = {
@@ -214,7 +214,7 @@ export async function listDecisions(exchange: AdminExchange): Promise<AdminRespo
   const request: PageRequest = {
     filter: { reason: ["decision"], ...(service === undefined ? {} : { service }) },
     order: "oldest",
-    limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)),
+    limit: pageSizeOf(limit, PAGE_DEFAULT),
     cursor,
   };
   return { body: mergeInvocationPage(await callAllPartitions(engine, LIST_DECISIONS, request), request) };
@@ -250,13 +250,12 @@ export async function getStepOutput(exchange: AdminExchange): Promise<AdminRespo
 }
 
 const NODES_DEFAULT = 300;
-const NODES_MAX = 1_000;
 
 export async function getCallTree(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const query = readQuery(exchange, "root", "limit");
   const isRoot = queryBoolean(query.root, "root");
-  const limit = Math.max(1, queryCount(query.limit, "limit", NODES_DEFAULT, NODES_MAX));
+  const limit = pageSizeOf(query.limit, NODES_DEFAULT);
   const requested = await requireInvocationId(engine, param(exchange, "id"));
   return { body: await callTree(engine, requested, isRoot, limit) };
 }

@@ -11,7 +11,7 @@ import { ServerResponse } from "node:http";
 import type { Invocation } from "@holdfast/engine";
 import { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "@holdfast/protocol";
 
-import { type EngineAccess, type Procedure, SHORT_TIMEOUT } from "../../../runtime/index.ts";
+import { callPartition, type EngineAccess, type Procedure, SHORT_TIMEOUT } from "../../../runtime/index.ts";
 import { requireInvocationId } from "../../operations/invocations/invocation-lookup.ts";
 import { readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
 
@@ -78,7 +78,7 @@ function readFingerprints(engine: EngineAccess, id: string | undefined): Fingerp
 class Watch {
   readonly #engine: EngineAccess;
   readonly #id: string | undefined;
-  /** The latest pulse of each other partition, and the partitions that have not responded to the latest poll yet. */
+  /** The latest fingerprints of each other partition, and the partitions that have not responded to the latest poll yet. */
   readonly #others: Fingerprints[] = [];
   readonly #pending = new Set<number>();
   #state = "";
@@ -125,16 +125,14 @@ class Watch {
 
   /** A partition that stops responding counts as a change, so that clients refetch the health report. */
   async #pollOthers(): Promise<void> {
-    const { partitions, tables } = this.#engine;
+    const engine = this.#engine;
     const poll = async (other: number): Promise<void> => {
       this.#pending.add(other);
-      const pulse = await partitions
-        ?.call<string | undefined, Fingerprints>(other, READ_FINGERPRINTS, this.#id, SHORT_TIMEOUT)
-        .catch(() => undefined);
-      this.#others[other] = pulse ?? { state: "unavailable", row: "" };
+      const response = callPartition(engine, other, READ_FINGERPRINTS, this.#id, SHORT_TIMEOUT);
+      this.#others[other] = await response.catch(() => ({ state: "unavailable", row: "" }));
       this.#pending.delete(other);
     };
-    await Promise.all(tables.partitions.others.filter((other) => !this.#pending.has(other)).map(poll));
+    await Promise.all(engine.tables.partitions.others.filter((other) => !this.#pending.has(other)).map(poll));
   }
 }
 

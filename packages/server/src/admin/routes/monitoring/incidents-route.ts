@@ -1,19 +1,23 @@
 /** The routes that list and acknowledge incidents, and that send a test alert. */
 
 import {
-  HoldfastError,
-  REASON_LENGTH_MAX,
   type AcknowledgeRequest,
-  type AuditEntry,
+  HoldfastError,
   type IncidentDetail,
+  REASON_LENGTH_MAX,
 } from "@holdfast/protocol";
 
 import { count, invalidRequest, readFields, text } from "../../../base/index.ts";
-import { auditDocument } from "../../../runtime/index.ts";
-import { changeAction } from "../../operations/access/operator-actions.ts";
 import { incidentTimeline } from "../../operations/incidents/incident-timeline.ts";
 import type { AdminSettings } from "../admin-settings.ts";
-import { jsonBody, param, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import {
+  type AdminExchange,
+  type AdminResponse,
+  jsonBody,
+  param,
+  readQuery,
+  withAuditEntry,
+} from "../exchange.ts";
 
 export async function getIncidents(exchange: AdminExchange): Promise<AdminResponse> {
   return { body: await incidentsOf(exchange).report() };
@@ -42,21 +46,18 @@ async function change(
   exchange: AdminExchange,
   request: AcknowledgeRequest | undefined,
 ): Promise<AdminResponse> {
-  const { audit, operator, settings } = exchange;
+  const { operator } = exchange;
   const by = operator.name === undefined ? {} : { by: operator.name };
   const reason = request?.note === undefined ? {} : { reason: request.note };
   const action = request === undefined ? "unacknowledge incident" : "acknowledge incident";
-  let entry: AuditEntry | undefined;
-  const incident = await incidentsOf(exchange).setAcknowledgement(
-    param(exchange, "id"),
-    request && { ...request, ...by },
-    ({ id, title }) => {
-      entry = audit.entryOf({ ...operator, ...reason }, { action, target: id, detail: title });
-      return [auditDocument(entry)];
-    },
-    operator.name,
+  const incident = await withAuditEntry(exchange, { ...operator, ...reason }, (audit) =>
+    incidentsOf(exchange).setAcknowledgement(
+      param(exchange, "id"),
+      request && { ...request, ...by },
+      ({ id, title }) => audit({ action, target: id, detail: title }),
+      operator.name,
+    ),
   );
-  if (entry !== undefined) settings.onAction?.(changeAction(entry));
   return { body: incident };
 }
 
@@ -70,14 +71,14 @@ function incidentsOf(exchange: AdminExchange): NonNullable<AdminSettings["incide
 /** Responds with 200 even if a receiver fails. The body contains the result for each receiver. */
 export async function testAlerts(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const { engine, audit, operator, settings } = exchange;
+  const { engine, operator, settings } = exchange;
   const { receiver } = readFields(jsonBody(exchange), { receiver: text });
   const { alerts } = settings;
   if (alerts === undefined)
     throw new HoldfastError("not-found", {}, { message: "Alerts are not configured on this engine" });
   const names = alerts.select(receiver);
-  const entry = audit.entryOf(operator, { action: "test alerts", target: names.join(", ") });
-  await engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]);
-  settings.onAction?.(changeAction(entry));
+  await withAuditEntry(exchange, operator, (audit) =>
+    engine.propose({ kind: "keep-documents" }, audit({ action: "test alerts", target: names.join(", ") })),
+  );
   return { body: await alerts.test(names) };
 }

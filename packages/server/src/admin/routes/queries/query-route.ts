@@ -11,7 +11,7 @@ import {
   sendBytes,
   text,
 } from "../../../base/index.ts";
-import type { EngineAccess, PartitionCalls, Procedure } from "../../../runtime/index.ts";
+import { callPartition, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
 import {
   ARROW_STREAM_TYPE,
   type QueryFailure,
@@ -54,7 +54,7 @@ export async function handleQuery(exchange: AdminExchange): Promise<undefined> {
     partitions &&
     (async () => {
       const now = Date.now();
-      const rows = await fetchRemoteRows(partitions, { ...request, now }, queries.limits.timeMs);
+      const rows = await fetchRemoteRows(engine, { ...request, now }, queries.limits.timeMs);
       return { count: partitions.placement.count, now, rows };
     });
   try {
@@ -162,16 +162,16 @@ const AVAILABLE_MS = 3_000;
 
 /** Fails if any partition fails. */
 async function fetchRemoteRows(
-  partitions: PartitionCalls,
+  engine: EngineAccess,
   request: RowsRequest,
   timeMs: number,
 ): Promise<Uint8Array[]> {
-  const { count, partition: own } = partitions.placement;
-  const others = Array.from({ length: count }, (_, each) => each).filter((each) => each !== own);
-  const rows = others.map(async (partition) => {
-    await partitions.call(partition, QUERY_ROWS, undefined, { timeoutMs: AVAILABLE_MS });
+  const rows = engine.tables.partitions.others.map(async (partition) => {
+    await callPartition(engine, partition, QUERY_ROWS, undefined, { timeoutMs: AVAILABLE_MS });
     // The timeout applies once to the partition's checkpoint, and once to its query.
-    return await partitions.call(partition, QUERY_ROWS, request, { timeoutMs: 2 * timeMs + AVAILABLE_MS });
+    return await callPartition(engine, partition, QUERY_ROWS, request, {
+      timeoutMs: 2 * timeMs + AVAILABLE_MS,
+    });
   });
   return (await Promise.all(rows)).flat();
 }

@@ -2,10 +2,8 @@
 
 import { HoldfastError, type ClusterInfo, type ClusterServerInfo } from "@holdfast/protocol";
 
-import { auditDocument } from "../../../runtime/index.ts";
-import { changeAction } from "../../operations/access/operator-actions.ts";
 import type { ClusterAccess } from "../admin-settings.ts";
-import { readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { type AdminExchange, type AdminResponse, readQuery, withAuditEntry } from "../exchange.ts";
 
 export async function getCluster(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
@@ -22,7 +20,7 @@ async function infoOf(cluster: ClusterAccess): Promise<ClusterInfo> {
 /** Responds before handing over leadership, because the response could not be sent afterwards. */
 export async function handOver(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const { engine, audit, operator, settings } = exchange;
+  const { engine, operator } = exchange;
   const cluster = clusterOf(exchange);
   const info = await infoOf(cluster);
   const target = info.servers[0]?.name ?? "";
@@ -30,9 +28,9 @@ export async function handOver(exchange: AdminExchange): Promise<AdminResponse> 
     if (servers[0]?.name === target) requireSuccessor(servers.slice(1));
   const risk = await cluster.checkLog();
   if (risk !== undefined) throw new HoldfastError("handover-unsafe", {}, { message: risk.message });
-  const entry = audit.entryOf(operator, { action: "hand over", target });
-  await engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]);
-  settings.onAction?.(changeAction(entry));
+  await withAuditEntry(exchange, operator, (audit) =>
+    engine.propose({ kind: "keep-documents" }, audit({ action: "hand over", target })),
+  );
   setImmediate(() => cluster.handOver());
   return { status: 202, body: info };
 }

@@ -27,6 +27,8 @@ import { activePauses } from "../../operations/limits/limit-rule-usage.ts";
 import { sumBy } from "../../operations/pagination/merge-pages.ts";
 import { queryBoolean, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
 
+type Sources = Pick<AdminExchange, "engine" | "settings">;
+
 export async function getHealth(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const isCounted = queryBoolean(readQuery(exchange, "counts").counts, "counts");
@@ -38,10 +40,7 @@ export async function getHealth(exchange: AdminExchange): Promise<AdminResponse>
   return { status: health.status === "failed" ? 503 : 200, body };
 }
 
-export function localHealth({
-  engine,
-  settings,
-}: Pick<AdminExchange, "engine" | "settings">): PartitionHealth {
+export function localHealth({ engine, settings }: Sources): PartitionHealth {
   const health = engine.health();
   const disk = settings.disk?.();
   const unreachable = [...(settings.versions?.away() ?? health.deploymentsUnreachable)];
@@ -128,10 +127,7 @@ export async function getMetrics(exchange: AdminExchange): Promise<undefined> {
   );
 }
 
-export async function localMetrics({
-  engine,
-  settings,
-}: Pick<AdminExchange, "engine" | "settings">): Promise<readonly MetricSample[]> {
+export async function localMetrics({ engine, settings }: Sources): Promise<readonly MetricSample[]> {
   return [
     ...(await engine.measure()),
     ...measureProblems(settings.problems?.() ?? serverProblems(engine)),

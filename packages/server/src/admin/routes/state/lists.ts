@@ -1,6 +1,13 @@
 /** The routes that find, read and delete the lists of objects and workflows. */
 
-import { objectLists, objectKey, toObjectKey, splitObjectKey, type ListRow } from "@holdfast/engine";
+import {
+  type ListRow,
+  objectKey,
+  objectLists,
+  type ObjectName,
+  splitObjectKey,
+  toObjectKey,
+} from "@holdfast/engine";
 import { HoldfastError, type ListInfo, type ListItem, type Page } from "@holdfast/protocol";
 
 import { invalidRequest, PAGE_BYTES_MAX } from "../../../base/index.ts";
@@ -13,9 +20,9 @@ import {
   type PartitionPage,
 } from "../../operations/pagination/merge-pages.ts";
 import { previewValue } from "../../operations/values/value-preview.ts";
-import { queryCount, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
-import { cursorOf, LAST_KEY, pageSizeOf, scanRange, scanRows, type ScanRange } from "../row-scan.ts";
-import { changeState, requireAddress, versionInQuery, type StateAddress } from "./state.ts";
+import { type AdminExchange, type AdminResponse, pageSizeOf, queryCount, readQuery } from "../exchange.ts";
+import { cursorOf, LAST_KEY, scanRange, scanRows, type ScanRange } from "../row-scan.ts";
+import { changeState, requireAddress, versionInQuery } from "./state.ts";
 
 type Filter = { readonly prefix: string; readonly scope: string | undefined };
 
@@ -78,7 +85,7 @@ export function deleteList(exchange: AdminExchange): Promise<AdminResponse> {
 
 function requireList(
   { engine: { tables } }: AdminExchange,
-  address: StateAddress,
+  address: ObjectName,
   name: string | undefined,
 ): readonly [name: string, list: Readonly<ListRow>] {
   if (name === undefined) throw invalidRequest('the query parameter "name" is required', { field: "name" });

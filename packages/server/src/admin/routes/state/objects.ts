@@ -8,17 +8,14 @@ import { blockedByHolder } from "../../operations/invocations/blocking-chain.ts"
 import { invocationSummary, waitContextOf } from "../../operations/invocations/invocation-view.ts";
 import { compareStrings } from "../../operations/pagination/merge-pages.ts";
 import { FIND_OBJECTS, firstInQueue } from "../../operations/search/object-search.ts";
-import { queryCount, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { type AdminExchange, type AdminResponse, pageSizeOf, readQuery } from "../exchange.ts";
 import { requireAddress, requireState } from "./state.ts";
-
-const SHOWN_DEFAULT = 100;
-const SHOWN_MAX = 1_000;
 
 /** Lists the objects with the longest queues first, followed by the others in name order. */
 export async function listObjects(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const { service, prefix = "", limit } = readQuery(exchange, "service", "prefix", "limit");
-  const most = Math.max(1, queryCount(limit, "limit", SHOWN_DEFAULT, SHOWN_MAX));
+  const most = pageSizeOf(limit);
   if (service !== undefined) requireState(exchange, service);
   // Omit workflows by default. Every workflow run has its own key, and most have neither state nor a queue.
   const services =
@@ -41,7 +38,7 @@ export async function getQueue(exchange: AdminExchange): Promise<AdminResponse> 
   const { engine } = exchange;
   const { scope, limit } = readQuery(exchange, "scope", "limit");
   const address = requireAddress(exchange, { scope });
-  const most = Math.max(1, queryCount(limit, "limit", SHOWN_DEFAULT, SHOWN_MAX));
+  const most = pageSizeOf(limit);
   const key = toObjectKey(address);
   const holder = engine.tables.objects.get(key)?.holder;
   const blocked = holder === undefined ? undefined : await blockedByHolder(engine, holder);

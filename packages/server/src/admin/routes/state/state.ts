@@ -1,6 +1,13 @@
 /** The `/services/{service}/state` routes, which read and repair the state of objects and workflows. */
 
-import { objectLists, objectKey, toObjectKey, splitObjectKey, type ObjectRow } from "@holdfast/engine";
+import {
+  objectKey,
+  objectLists,
+  type ObjectName,
+  type ObjectRow,
+  splitObjectKey,
+  toObjectKey,
+} from "@holdfast/engine";
 import {
   HoldfastError,
   type Page,
@@ -22,15 +29,20 @@ import { hiddenValue, maySeePayloads } from "../../operations/access/payload-red
 import { mergePages } from "../../operations/pagination/merge-pages.ts";
 import { keyInfo } from "../../operations/search/object-search.ts";
 import { checkLargeNumbers } from "../../operations/values/large-numbers.ts";
-import { param, queryCount, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import {
+  type AdminExchange,
+  type AdminResponse,
+  pageSizeOf,
+  param,
+  queryCount,
+  readQuery,
+} from "../exchange.ts";
 
 type Entry = readonly [name: string, value: Uint8Array];
-export type StateAddress = { readonly service: string; readonly key: string; readonly scope?: string };
+
 /** "clear" deletes all lists of the key, and "patch" deletes those that it names. */
 type Mode = "patch" | "replace" | "clear";
 
-const PAGE_DEFAULT = 100;
-const PAGE_MAX = 1_000;
 /** The maximum number of attempts to apply a change if the state keeps changing concurrently. */
 const TRIES_MAX = 5;
 /** The number of entries that are processed between two pauses. */
@@ -41,7 +53,7 @@ export async function listState(exchange: AdminExchange): Promise<AdminResponse>
   const service = param(exchange, "service");
   const { limit, cursor, scope } = readQuery(exchange, "limit", "cursor", "scope");
   requireScope(scope);
-  const pageSize = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
+  const pageSize = pageSizeOf(limit);
   // Start right after the last key of the previous page. No string sorts between a key and that key with a NUL appended.
   const from =
     cursor === undefined ? objectKey(service, "", scope) : `${objectKey(service, cursor, scope)}\u0000`;
@@ -93,7 +105,7 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
   for (const [index, [name, value]] of Array.from(row?.state ?? []).entries()) {
     const json = maySeePayloads(exchange.operator)
       ? await formatValue(exchange.engine, value)
-      : hidden(value);
+      : Buffer.from(JSON.stringify(hiddenValue(value)));
     chunks.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), json);
     await exchange.engine.pause();
   }
@@ -169,7 +181,7 @@ export function versionInQuery(text: string | undefined): number | undefined {
 /** Computes the new state from the current state, and proposes it on the condition that the state version has not changed. */
 export async function changeState(
   exchange: AdminExchange,
-  address: StateAddress,
+  address: ObjectName,
   { expectedVersion, edits }: StateChange,
   mode: Mode,
   removedLists: readonly string[] = [],
@@ -201,7 +213,7 @@ export async function changeState(
 export function requireAddress(
   exchange: AdminExchange,
   { scope }: { readonly scope?: string | undefined },
-): StateAddress {
+): ObjectName {
   const service = param(exchange, "service");
   const key = param(exchange, "key");
   // State outlives its service, and must remain visible and erasable.
@@ -216,7 +228,7 @@ export function requireState(exchange: AdminExchange, service: string): void {
   throw new HoldfastError("state-not-allowed", { service, reason: "it is a plain service" });
 }
 
-function stateRow(exchange: AdminExchange, address: StateAddress): Readonly<ObjectRow> | undefined {
+function stateRow(exchange: AdminExchange, address: ObjectName): Readonly<ObjectRow> | undefined {
   return exchange.engine.tables.objects.get(toObjectKey(address));
 }
 
@@ -228,8 +240,4 @@ async function formatValue({ bodies }: EngineAccess, value: Uint8Array): Promise
   if (await bodies.runOrReject("isPlainStateValue", value, undefined)) return value;
   const base64 = Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");
   return Buffer.from(`{"${RAW_BYTES_FIELD}":"${base64}"}`);
-}
-
-function hidden(value: Uint8Array): Uint8Array {
-  return Buffer.from(JSON.stringify(hiddenValue(value)));
 }

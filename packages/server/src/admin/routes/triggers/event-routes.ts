@@ -38,16 +38,15 @@ import {
 } from "../../operations/events/find-events.ts";
 import { previewValue } from "../../operations/values/value-preview.ts";
 import {
-  jsonBody,
-  queryBoolean,
-  queryCount,
-  readQuery,
-  type AdminResponse,
   type AdminExchange,
+  type AdminResponse,
+  jsonBody,
+  pageSizeOf,
+  queryBoolean,
+  readQuery,
 } from "../exchange.ts";
 
 const PAGE_DEFAULT = 50;
-const PAGE_MAX = 1_000;
 /** The number of events, and the bytes of their payloads, that a request changes in one tick. */
 const CHUNK_EVENTS = 100;
 const CHUNK_BYTES = 4 * 1024 * 1024;
@@ -64,7 +63,7 @@ export async function listEvents(exchange: AdminExchange): Promise<AdminResponse
     "cursor",
   );
   const query = { ...withTimes(filter), missed: queryBoolean(filter.missed, "missed") };
-  const most = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
+  const most = pageSizeOf(limit, PAGE_DEFAULT);
   const items: EventInfo[] = [];
   let nextCursor: string | undefined;
   // A filter by ID selects few events, so their payloads are shown in full.

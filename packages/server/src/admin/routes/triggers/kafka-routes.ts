@@ -3,13 +3,19 @@
  * parameters are ignored.
  */
 
-import { HoldfastError, type AuditEntry, type KafkaProperties } from "@holdfast/protocol";
+import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
 import { record, required, text, known } from "../../../base/index.ts";
 import type { AuditChange, Kafka } from "../../../ingress/index.ts";
-import { auditDocument } from "../../../runtime/index.ts";
-import { changeAction } from "../../operations/access/operator-actions.ts";
-import { jsonBody, param, queryBoolean, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import {
+  type AdminExchange,
+  type AdminResponse,
+  jsonBody,
+  param,
+  queryBoolean,
+  queryText,
+  withAuditEntry,
+} from "../exchange.ts";
 
 function kafkaOf({ settings }: AdminExchange): Kafka {
   if (settings.kafka !== undefined) return settings.kafka;
@@ -18,10 +24,6 @@ function kafkaOf({ settings }: AdminExchange): Kafka {
 
 function properties(value: unknown, path: string): KafkaProperties {
   return Object.fromEntries(record(text)(value, path));
-}
-
-function queryOf({ query }: AdminExchange, name: string): string | undefined {
-  return new URLSearchParams(query).get(name) ?? undefined;
 }
 
 /** Responds once the state that the body describes is durable. */
@@ -35,17 +37,11 @@ async function audited<T>(
   exchange: AdminExchange,
   change: (kafka: Kafka, audit: AuditChange) => Promise<T>,
 ): Promise<T> {
-  let entry: AuditEntry | undefined;
-  const result = await change(kafkaOf(exchange), (entryText) => {
-    entry = exchange.audit.entryOf(exchange.operator, entryText);
-    return [auditDocument(entry)];
-  });
-  if (entry !== undefined) exchange.settings.onAction?.(changeAction(entry));
-  return result;
+  return await withAuditEntry(exchange, exchange.operator, (audit) => change(kafkaOf(exchange), audit));
 }
 
 export function listSubscriptions(exchange: AdminExchange): Promise<AdminResponse> {
-  const [source, sink] = [queryOf(exchange, "source"), queryOf(exchange, "sink")];
+  const [source, sink] = [queryText(exchange, "source"), queryText(exchange, "sink")];
   const subscriptions = kafkaOf(exchange)
     .subscriptions()
     .filter((each) => each.source === (source ?? each.source) && each.sink === (sink ?? each.sink));
@@ -87,7 +83,7 @@ export function listKafkaClusters(exchange: AdminExchange): Promise<AdminRespons
 
 export function getKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {
   const [kafka, name] = [kafkaOf(exchange), param(exchange, "name")];
-  const subscriptions = queryBoolean(queryOf(exchange, "include_subscriptions"), "include_subscriptions")
+  const subscriptions = queryBoolean(queryText(exchange, "include_subscriptions"), "include_subscriptions")
     ? kafka.subscriptions().filter(({ source }) => source.startsWith(`kafka://${name}/`))
     : [];
   return whenDurable(exchange, { ...kafka.cluster(name), subscriptions });
@@ -107,7 +103,7 @@ export async function updateKafkaCluster(exchange: AdminExchange): Promise<Admin
 }
 
 export async function deleteKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {
-  const [name, force] = [param(exchange, "name"), queryBoolean(queryOf(exchange, "force"), "force")];
+  const [name, force] = [param(exchange, "name"), queryBoolean(queryText(exchange, "force"), "force")];
   await audited(exchange, (kafka, audit) => kafka.deleteCluster(name, force, audit));
   return { status: 202, body: { name } };
 }

@@ -19,25 +19,19 @@ import {
   type AdminRoute,
 } from "../exchange.ts";
 
+type ScheduleAction = (
+  operations: ScheduleOperations,
+  name: string,
+  body: unknown,
+  exchange: AdminExchange,
+) => Promise<unknown>;
+
 /** Creates a route that acts on one schedule. */
-function scheduleRoute(
-  act: (
-    operations: ScheduleOperations,
-    name: string,
-    body: unknown,
-    exchange: AdminExchange,
-  ) => Promise<unknown>,
-): AdminRoute {
+function scheduleRoute(act: ScheduleAction): AdminRoute {
   return async (exchange) => {
     readQuery(exchange);
-    return {
-      body: await act(
-        new ScheduleOperations(exchange.engine),
-        param(exchange, "name"),
-        bodyOf(exchange),
-        exchange,
-      ),
-    };
+    const operations = new ScheduleOperations(exchange.engine);
+    return { body: await act(operations, param(exchange, "name"), bodyOf(exchange), exchange) };
   };
 }
 

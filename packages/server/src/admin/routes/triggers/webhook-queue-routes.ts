@@ -1,9 +1,8 @@
 /** The routes that list, retry and delete queued webhook deliveries. Each partition has its own queue. */
 
 import {
-  QUEUED_DELIVERY_STATUSES,
-  type AuditEntry,
   type Page,
+  QUEUED_DELIVERY_STATUSES,
   type QueuedDelivery,
   type WebhookQueueChange,
   type WebhookQueueFilter,
@@ -11,17 +10,17 @@ import {
 
 import { invalidRequest, toIso } from "../../../base/index.ts";
 import type { WebhookQueueEntry } from "../../../ingress/index.ts";
-import { auditDocument, callAllPartitions, type Procedure } from "../../../runtime/index.ts";
-import { changeAction } from "../../operations/access/operator-actions.ts";
+import { callAllPartitions, type Procedure } from "../../../runtime/index.ts";
 import type { Operator } from "../../operations/access/operator-auth.ts";
 import { sumBy } from "../../operations/pagination/merge-pages.ts";
 import {
+  type AdminExchange,
+  type AdminResponse,
+  type AdminScope,
   queryBoolean,
   queryCount,
   readQuery,
-  type AdminResponse,
-  type AdminExchange,
-  type AdminScope,
+  withAuditEntry,
 } from "../exchange.ts";
 
 type ListRequest = { readonly filter: WebhookQueueFilter; readonly cursor: string; readonly limit: number };
@@ -44,19 +43,14 @@ export const queueListProcedure = ({ settings }: AdminScope): Procedure<ListRequ
       .map(describe),
 });
 
-export const queueChangeProcedure = ({ settings, audit }: AdminScope): Procedure<ChangeRequest, number> => ({
+export const queueChangeProcedure = (scope: AdminScope): Procedure<ChangeRequest, number> => ({
   name: "admin.webhook-queue-change",
   async run(_, { verb, filter, operator }) {
     const target = FILTERS.flatMap((name) => (filter[name] === undefined ? [] : `${name}=${filter[name]}`));
-    let entry: AuditEntry | undefined;
-    const count = await settings.webhookQueue?.[verb](filter, () => {
-      entry = audit.entryOf(operator, {
-        action: `${verb} queued webhooks`,
-        target: target.join(" ") || "all",
-      });
-      return [auditDocument(entry)];
-    });
-    if (entry !== undefined) settings.onAction?.(changeAction(entry));
+    const text = { action: `${verb} queued webhooks`, target: target.join(" ") || "all" };
+    const count = await withAuditEntry(scope, operator, (audit) =>
+      scope.settings.webhookQueue?.[verb](filter, () => audit(text)),
+    );
     return count ?? 0;
   },
 });
@@ -112,16 +106,8 @@ function byId(a: { readonly id: string }, b: { readonly id: string }): number {
   return a.id < b.id ? -1 : 1;
 }
 
-function describe({
-  id,
-  service,
-  handler,
-  key,
-  receivedAt,
-  bytes,
-  rejection,
-  attempts,
-}: WebhookQueueEntry): QueuedDelivery {
+function describe(entry: WebhookQueueEntry): QueuedDelivery {
+  const { id, service, handler, key, receivedAt, bytes, rejection, attempts } = entry;
   const error = rejection?.message ?? attempts.lastError;
   const status = rejection === undefined ? "waiting" : "rejected";
   return {
