@@ -7,7 +7,6 @@ import { HoldfastError, isRestateEndpoint } from "@holdfast/protocol";
 
 import { param, queryText } from "../routes/exchange.ts";
 import type { RestateResponse, RestateExchange } from "./exchange.ts";
-import {} from "./request.ts";
 import { RestateRefusal, unsupportedError } from "./restate-errors.ts";
 
 const JSON_TYPE = "application/json";

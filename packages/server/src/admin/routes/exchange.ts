@@ -26,14 +26,14 @@ import type { Operator } from "../operations/access/operator-auth.ts";
 import type { AuditEntryText, AuditLog } from "../operations/audit/audit-log.ts";
 import type { BulkActions } from "../operations/bulk/bulk-actions.ts";
 import type { DeploymentChanges } from "../operations/deployments/deployment-changes.ts";
-import type { RollbackRunner } from "../operations/rollback/stored-rollback.ts";
+import type { RollbackExecutor } from "../operations/rollback/rollback-executor.ts";
 import type { AdminSettings } from "./admin-settings.ts";
 
 export type AdminScope = {
   readonly settings: AdminSettings;
   readonly audit: AuditLog;
   readonly bulk: BulkActions;
-  readonly rollBacks: RollbackRunner;
+  readonly rollBacks: RollbackExecutor;
   readonly deployments: DeploymentChanges;
   readonly onInternalError: (error: unknown) => void;
 };

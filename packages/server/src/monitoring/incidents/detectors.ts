@@ -69,11 +69,11 @@ export class Detectors implements FindingSource {
 
   async check(
     ledger: IncidentLedger,
-    surveyOf = (): InvocationScan => new InvocationScan(this.#engine, ledger.known()),
+    createScan = (): InvocationScan => new InvocationScan(this.#engine, ledger.known()),
   ): Promise<TakeFindings> {
     // On the first check after startup, the store does not yet contain the changes that were replayed from the log.
     if (!this.#hasChecked) await refreshStore(this.#engine);
-    const scan = surveyOf();
+    const scan = createScan();
     const findings = await this.#find(scan, ledger);
     return () => {
       this.#hasChecked = true;

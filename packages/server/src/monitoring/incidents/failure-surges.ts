@@ -50,12 +50,12 @@ export function detectSurge(
     if (compareFailureRates({ ended, failed }, baseline, tolerance) === "worse") {
       const since = Math.min(onsetOf(recent, from, pastOf) ?? at, known);
       const past = pastOf(since);
-      const baselineShare = past.ended < BASELINE_CALLS_MIN ? undefined : past.failed / past.ended;
+      const usualShare = past.ended < BASELINE_CALLS_MIN ? undefined : past.failed / past.ended;
       return {
         ...sumIntervals(recent.filter((one) => one.at >= since)),
         at: since,
         share: failed / ended,
-        usualShare: baselineShare,
+        usualShare,
       };
     }
     if (isConclusive({ ended, failed })) break;

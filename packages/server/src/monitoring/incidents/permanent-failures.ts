@@ -168,8 +168,8 @@ function surgeOnRelease(
   if (health?.verdict !== "failing" || now - health.outcomes.lastFailureAt > RECENT_MS) return undefined;
   const failed = Math.min(health.failingStreak, health.outcomes.failed);
   if (failed < SURGE_FAILURES_MIN || health.baseline === undefined) return undefined;
-  const baselineShare = health.baseline.failed / totalOutcomes(health.baseline);
-  return { at: health.outcomes.streakSince, ended: failed, failed, share: 1, usualShare: baselineShare };
+  const usualShare = health.baseline.failed / totalOutcomes(health.baseline);
+  return { at: health.outcomes.streakSince, ended: failed, failed, share: 1, usualShare };
 }
 
 /** Returns the newest failures of the surge, or undefined if nearly all of the calls were cancelled or killed. */
@@ -245,7 +245,7 @@ async function causeOf(
   const { words, rollBack, blamed } = await findFailureOnset(scan, of, isAfterUndo ? [] : deployments, began);
   // A history interval can mix the calls of two releases, so the per-release counts are more accurate.
   const failed = Math.max(surge.failed, blamed?.failed ?? 0);
-  const baselineShare = isAfterUndo ? undefined : (blamed?.usualShare ?? surge.usualShare);
+  const usualShare = isAfterUndo ? undefined : (blamed?.usualShare ?? surge.usualShare);
   const createdAfter = toIso(Math.min(surge.at, ...read.map(({ createdAt }) => createdAt - 1)));
   const list = { ...of, result: "failure", createdAfter };
   const tags = affectedTags(read, list);
@@ -277,7 +277,7 @@ async function causeOf(
     title: isExpiring
       ? `Calls to ${formatHandler(of)} have been expiring in the queue since ${formatIncidentTime(began)}`
       : `${formatHandler(of)} has been failing ${words}${after?.title ?? ""}`,
-    impact: `${countNoun(failed, "call")}${tenantPhrase(tags, read.length < failed)} failed permanently (recent failure rate ${formatSurgeRate({ ...surge, usualShare: baselineShare })})${isAfterUndo ? DELAYED_ADVICE : ""}`,
+    impact: `${countNoun(failed, "call")}${tenantPhrase(tags, read.length < failed)} failed permanently (recent failure rate ${formatSurgeRate({ ...surge, usualShare })})${isAfterUndo ? DELAYED_ADVICE : ""}`,
     ...(cause && { cause }),
     causes: [change ?? [], error ?? []].flat(),
     outlook: `The failed calls are not retried. ${errorRecipientsText(read)}${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,

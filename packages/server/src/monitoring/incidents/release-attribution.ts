@@ -90,13 +90,13 @@ export async function findFailureOnset(
   }
   const { label, reported, registeredAt } = first.stored;
   const name = label ?? reported;
-  const args = `since ${name === undefined ? "the release" : `release ${name}`} at ${formatIncidentTime(registeredAt)}`;
+  const words = `since ${name === undefined ? "the release" : `release ${name}`} at ${formatIncidentTime(registeredAt)}`;
   // If a hotfix works, the calls that remain on the broken release should be moved to it. No rollback is needed.
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
   const needsRollback = current === failingOn || !isSafeToMove(engine, service, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   return {
-    words: args,
+    words,
     // Use the release's counts only if the failures started soon after the release. Otherwise the counts may include an
     // earlier incident.
     ...(since - registeredAt <= SOON_MS && { blamed: countsOf(suspects, handler) }),
@@ -147,10 +147,10 @@ function onsetAtRollback(history: ServiceReleases, handler: string, since: numbe
   const at = changes.at(-1)?.at ?? 0;
   const lastFailureAt = healthOn(current, handler)?.outcomes.lastFailureAt ?? 0;
   if (!isRolledBack || lastFailureAt < at || since - at > SOON_MS) return undefined;
-  const args = `since ${formatIncidentTime(since)}, ${since < at ? "both before and " : ""}after the rollback to ${current.info.name}`;
+  const words = `since ${formatIncidentTime(since)}, ${since < at ? "both before and " : ""}after the rollback to ${current.info.name}`;
   const isServing = previous?.info.status === "standby" && previous.info.url !== undefined;
-  if (since < at || !isServing || healthOn(previous, handler)?.verdict !== "healthy") return { words: args };
-  return { words: args, rollBack: dryRunAction("Preview undoing the rollback", service, previous) };
+  if (since < at || !isServing || healthOn(previous, handler)?.verdict !== "healthy") return { words };
+  return { words, rollBack: dryRunAction("Preview undoing the rollback", service, previous) };
 }
 
 /**
@@ -166,9 +166,9 @@ export function contractChangeOf(
   const { current, previous, changes, isRolledBack } = releasesOf(engine, service) ?? {};
   const afterMs = since - (changes?.at(-1)?.at ?? 0);
   if (current === undefined || previous === undefined || afterMs < 0 || afterMs > BLAMED_MS) return undefined;
-  const args = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
+  const words = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
   // The manifest of overwritten or removed code is gone, so only the timing links the release to the rejections.
-  if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words: args } : undefined;
+  if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words } : undefined;
   const before = releaseHandler(engine.tables, previous, { service, handler });
   const change = findBreakingChange(engine.tables, previous, current, { service, handler });
   if (before?.isPublic !== true || change === undefined || change === "output") return undefined;
@@ -183,7 +183,7 @@ export function contractChangeOf(
   };
   if (before.inputRule === undefined && samples.length > 0 && !samples.some(wasAccepted)) return undefined;
   return {
-    words: args,
+    words,
     review: dryRunAction(`Preview switching back to ${previous.info.name}`, service, previous),
   };
 }

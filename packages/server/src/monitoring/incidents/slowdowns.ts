@@ -2,7 +2,7 @@
 
 import { countNoun, DAY, formatDuration, HOUR, MINUTE, type HistoryPoint } from "@holdfast/protocol";
 
-import { FINE_STEP_MS } from "../../admin/index.ts";
+import { FINE_STEP_MS, meanOf } from "../../admin/index.ts";
 import { type DurationSeries, OTHER_LABEL } from "../../base/index.ts";
 import { formatHandler, consolePath, shortenText, type Finding } from "./finding.ts";
 import { RECENT_MS, findSeries, type HistoryBaselines } from "./history-baselines.ts";
@@ -48,15 +48,15 @@ export class SlowdownDetector {
     const slow: Array<readonly [DurationSeries, Finding]> = [];
     // A known slowdown stays open until its series has enough new samples to show that it has ended. After a restart, for
     // example, there are none.
-    const unjudged = new Map([...known].filter(([, { finding }]) => finding.kind === "slowdown"));
+    const unevaluated = new Map([...known].filter(([, { finding }]) => finding.kind === "slowdown"));
     for (const series of all) {
       if (series.latest.length < LATEST_MIN || series.service === OTHER_LABEL) continue;
       await engine.pause();
-      unjudged.delete(identityOf(series));
+      unevaluated.delete(identityOf(series));
       const finding = await this.#evaluate(scan, usual, series);
       if (finding !== undefined) slow.push([series, finding]);
     }
-    const continued = [...unjudged.values()].filter(
+    const continued = [...unevaluated.values()].filter(
       ({ finding, acknowledgedAt }) => !isAccepted(acknowledgedAt, scan.now) && isServed(scan, finding),
     );
     return [...continued.map(({ finding }) => finding), ...(await withoutConsequences(scan, slow))];
@@ -125,8 +125,7 @@ async function storedMean(
     ...findSeries(await usual.week(now), kind, of).filter(endedBy(Math.min(until, now - RECENT_MS), HOUR)),
     ...findSeries(await usual.recent(now), kind, of).filter(endedBy(until, FINE_STEP_MS)),
   ];
-  const count = points.reduce((total, point) => total + point[1], 0);
-  return count < BASELINE_MIN ? undefined : points.reduce((total, point) => total + point[2], 0) / count;
+  return meanOf(points, BASELINE_MIN);
 }
 
 /** Omits each handler whose slowdown is explained by one of its steps or by a handler that it calls. */

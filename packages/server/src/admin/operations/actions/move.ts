@@ -94,11 +94,11 @@ export function cachedVerdict(
   deployment: string,
   verdicts: ReplayVerdicts | undefined,
 ): Verdict | undefined {
-  const judged = verdicts?.get(id);
+  const cached = verdicts?.get(id);
   const revision = tables.deployments.get(deployment)?.revisions[target.service];
   const holds =
-    judged?.deployment === deployment &&
-    judged.revision === revision &&
-    judged.journalLength === journalLength;
-  return holds ? judged.verdict : undefined;
+    cached?.deployment === deployment &&
+    cached.revision === revision &&
+    cached.journalLength === journalLength;
+  return holds ? cached.verdict : undefined;
 }

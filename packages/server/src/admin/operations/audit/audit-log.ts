@@ -77,7 +77,7 @@ export class AuditLog {
    */
   entryOf(
     operator: Operator,
-    { target, detail, value, ...told }: AuditEntryText,
+    { target, detail, value, ...rest }: AuditEntryText,
     outcome = "done",
   ): AuditEntry {
     const at = this.#engine.now();
@@ -94,7 +94,7 @@ export class AuditLog {
       id,
       at: toIso(at),
       ...operator,
-      ...told,
+      ...rest,
       target: truncateText(target, TEXT_LENGTH_MAX),
       ...(detail === undefined ? {} : { detail: truncateText(detail, TEXT_LENGTH_MAX) }),
       ...(value === undefined ? {} : { value: truncateText(value, TEXT_LENGTH_MAX) }),

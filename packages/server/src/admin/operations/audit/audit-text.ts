@@ -56,8 +56,8 @@ export function auditEntryText(tables: Tables, body: RecordBody): AuditEntryText
     }
     case "signal": {
       const which = body.index === undefined ? body.name : formatAwakeableId(body.id, body.index);
-      const told = invocationEntry(tables, `${verbOf(body.result)} awakeable`, body.id);
-      return { ...told, ...settled(body.result, which) };
+      const described = invocationEntry(tables, `${verbOf(body.result)} awakeable`, body.id);
+      return { ...described, ...settled(body.result, which) };
     }
     case "patch-state":
       return stateEntry(tables, body);
@@ -65,8 +65,8 @@ export function auditEntryText(tables: Tables, body: RecordBody): AuditEntryText
       return body.cause === "operator" ? streamsEntry(tables, body) : undefined;
     case "invoke": {
       const when = body.startAt > 0 && `starts at ${toIso(body.startAt)}`;
-      const told = { action: "send", target: targetText(body.target), invocationId: body.id };
-      return { ...told, ...detail(inScope(body.target), when) };
+      const described = { action: "send", target: targetText(body.target), invocationId: body.id };
+      return { ...described, ...detail(inScope(body.target), when) };
     }
     case "register-deployment":
     case "update-deployment":
@@ -267,10 +267,10 @@ function limitsEntry(
 ): AuditEntryText {
   const parts = changes.map(({ pattern, rule }) => {
     const before = limitRules.get(pattern);
-    const told = [rule && describeRule(rule), before && `was ${describeRule(before)}`].filter(
+    const described = [rule && describeRule(rule), before && `was ${describeRule(before)}`].filter(
       (text) => text !== undefined,
     );
-    return `${changes.length > 1 ? `${pattern}: ` : ""}${told.join(", ")}`;
+    return `${changes.length > 1 ? `${pattern}: ` : ""}${described.join(", ")}`;
   });
   const isPause = changes.every(({ rule }) => rule?.concurrency === 0);
   const isResume = changes.every(({ pattern }) => limitRules.get(pattern)?.concurrency === 0);
@@ -298,21 +298,21 @@ function describeRule(rule: LimitRuleContent): string {
 }
 
 function scheduleEntry({ name, change }: RecordOfKind<"change-schedule">): AuditEntryText {
-  const told = { action: `${change.op} schedule`, target: name };
+  const described = { action: `${change.op} schedule`, target: name };
   switch (change.op) {
     case "create":
     case "update": {
       const { input, ...rest } = change.op === "create" ? change.settings : change.set;
       const unset = change.op === "update" && change.unset.length > 0 && `unset ${change.unset.join(", ")}`;
       const value = input === undefined ? {} : { value: valuePrefix(Buffer.from(JSON.stringify(input))) };
-      return { ...told, ...detail(...pairs(rest), unset), ...value };
+      return { ...described, ...detail(...pairs(rest), unset), ...value };
     }
     case "pause":
-      return { ...told, ...detail(change.reason) };
+      return { ...described, ...detail(change.reason) };
     case "backfill": {
       const [first = 0, last = 0] = [change.times[0]?.due, change.times.at(-1)?.due];
       return {
-        ...told,
+        ...described,
         ...detail(
           `${change.times.length} ${change.times.length === 1 ? "occurrence" : "occurrences"} from ${toIso(first)} to ${toIso(last)}`,
         ),
@@ -321,7 +321,7 @@ function scheduleEntry({ name, change }: RecordOfKind<"change-schedule">): Audit
     case "run":
     case "resume":
     case "delete":
-      return told;
+      return described;
   }
 }
 

@@ -23,8 +23,8 @@ export function auditedEngine(
   onDone: (entry: AuditEntry) => void,
 ): EngineAccess {
   const entryFor = (body: RecordBody): AuditEntry | undefined => {
-    const told = auditEntryText(engine.tables, body);
-    return told === undefined ? undefined : audit.entryOf(operator, told);
+    const text = auditEntryText(engine.tables, body);
+    return text === undefined ? undefined : audit.entryOf(operator, text);
   };
   const withEntry = (
     entry: AuditEntry | undefined,
@@ -43,11 +43,11 @@ export function auditedEngine(
     },
     submit: (body, done, urgency, documents) => {
       const entry = entryFor(body);
-      const told = (outcome: ApplyOutcome): void => {
+      const onOutcome = (outcome: ApplyOutcome): void => {
         notify(entry, outcome);
         done(outcome);
       };
-      engine.submit(body, told, urgency, withEntry(entry, documents));
+      engine.submit(body, onOutcome, urgency, withEntry(entry, documents));
     },
   };
   const wrapped = new Proxy(engine, {

@@ -10,7 +10,6 @@ import { NodeDisk } from "@holdfast/storage/internals";
 import type { SharedFiles } from "@holdfast/storage/shared";
 
 import { invalidS3Config, openBucket, type S3Options } from "./s3-address.ts";
-import type { S3Bucket } from "./s3.ts";
 
 const NAME = /^holdfast-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar$/;
 const PARTIAL = ".partial";
@@ -114,37 +113,6 @@ async function removeAbandoned(directory: string): Promise<void> {
   }
 }
 
-class BackupBucket implements BackupLocation {
-  readonly #bucket: S3Bucket;
-  /** The key prefix. It is either empty or ends with a slash. */
-  readonly #prefix: string;
-
-  constructor(bucket: S3Bucket, prefix: string) {
-    this.#bucket = bucket;
-    this.#prefix = prefix;
-  }
-
-  async list(): Promise<readonly string[]> {
-    const keys = await this.#bucket.list(`${this.#prefix}holdfast-`);
-    return keys
-      .map((key) => key.slice(this.#prefix.length))
-      .filter((name) => parseBackupTime(name) !== undefined)
-      .toSorted();
-  }
-
-  write(name: string, { contents, bytes }: PackedBackup): Promise<void> {
-    return this.#bucket.put(this.#prefix + name, contents, bytes);
-  }
-
-  read(name: string): Promise<AsyncIterable<Uint8Array>> {
-    return this.#bucket.get(this.#prefix + name);
-  }
-
-  remove(name: string): Promise<void> {
-    return this.#bucket.remove(this.#prefix + name);
-  }
-}
-
 export function isS3Address(text: string): boolean {
   return text.startsWith("s3://");
 }
@@ -166,7 +134,15 @@ export function openBackupLocation(address: string, options: S3Options): BackupL
 /** Opens a backup location of the form "s3://bucket/prefix". Throws `config-invalid` if a required setting is missing. */
 export function openBackupBucket(address: string, options: S3Options): BackupLocation {
   const { bucket, prefix } = openBucket(address, options);
-  return new BackupBucket(bucket, prefix);
+  return {
+    async list() {
+      const names = (await bucket.list(`${prefix}holdfast-`)).map((key) => key.slice(prefix.length));
+      return names.filter((name) => parseBackupTime(name) !== undefined).toSorted();
+    },
+    write: (name, { contents, bytes }) => bucket.put(prefix + name, contents, bytes),
+    read: (name) => bucket.get(prefix + name),
+    remove: (name) => bucket.remove(prefix + name),
+  };
 }
 
 /** Opens an S3 location as the shared storage for a cluster's checkpoints. */

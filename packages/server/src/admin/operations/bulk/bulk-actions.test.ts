@@ -43,11 +43,11 @@ function bulkActions(engine: FakeEngine): BulkActions {
   const onInternalError = (error: unknown): void => {
     throw error;
   };
-  return new BulkActions({ engine, audit, onInternalError, onAction: () => {}, judgeMoves });
+  return new BulkActions({ engine, audit, onInternalError, onAction: () => {}, checkMoves });
 }
 
 /** Treats two thirds of the journals as compatible with the new code. Like real verdicts, these are lost in a crash. */
-const judgeMoves: BulkDeps["judgeMoves"] = async (engine, request, ids, verdicts) => {
+const checkMoves: BulkDeps["checkMoves"] = async (engine, request, ids, verdicts) => {
   for (const id of ids) {
     const row = engine.tables.invocations.get(id);
     if (row === undefined || engine.tables.service(row.target.service) === undefined) continue;

@@ -48,7 +48,7 @@ const REMEMBERED_MAX = 100;
 
 export type BulkDeps = {
   /** Replaces the replay checks of a move in this partition. */
-  readonly judgeMoves?: SliceOptions["checkMoves"];
+  readonly checkMoves?: SliceOptions["checkMoves"];
   readonly engine: EngineAccess;
   readonly audit: AuditLog;
   readonly onInternalError: (error: unknown) => void;
@@ -135,7 +135,7 @@ export class BulkActions {
     const orderedAt = this.#engine.now();
     // Reuse the deployment id generator to get a random id.
     const id = this.#engine.deploymentId().replace("dp_", "bulk_");
-    const told = {
+    const text = {
       action: `${request.action} many`,
       target: filterText(filter),
       jobId: id,
@@ -144,7 +144,7 @@ export class BulkActions {
     return {
       order: { ...order, request: this.#withFixedTime(order) },
       orderedAt,
-      audit: this.#deps.audit.entryOf(operator, told, "begun"),
+      audit: this.#deps.audit.entryOf(operator, text, "begun"),
       progress: {
         id,
         action: request.action,
@@ -180,8 +180,8 @@ export class BulkActions {
     if (job.progress.finished) return job.progress;
     job.progress.stopped = "stopped by an operator";
     if (job.order.dryRun) return job.progress;
-    const told = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
-    const entry = this.#deps.audit.entryOf(operator, told);
+    const text = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
+    const entry = this.#deps.audit.entryOf(operator, text);
     await this.#store([jobDocument(job), auditDocument(entry)]);
     this.#deps.onAction(changeAction(entry));
     return job.progress;
@@ -189,7 +189,7 @@ export class BulkActions {
 
   async #run(job: BulkJob): Promise<void> {
     const { progress, order } = job;
-    const executor = new PartitionedJob(this.#engine, job, this.#deps.judgeMoves);
+    const executor = new PartitionedJob(this.#engine, job, this.#deps.checkMoves);
     let steps: JobSteps = { alone: [], through: [] };
     try {
       steps = await this.#stepsOf(job, executor);
@@ -236,7 +236,7 @@ export class BulkActions {
     const reasons = new Map<string, number>();
     const tally = order.dryRun ? new StepTally() : undefined;
     const previews = { reasons, tally, unmatched: new Set(namedSteps(order.request)) };
-    let looked = 0;
+    let planned = 0;
     const ids = new Set(found.keys());
     const options = {
       engine: this.#engine,
@@ -254,7 +254,7 @@ export class BulkActions {
         return !(wasOpen && result.hasGoneOn === true) && recordPreview(job, id, result, previews);
       },
       pause: () => {
-        if (++looked % SLICE === 0) return this.#engine.pause();
+        if (++planned % SLICE === 0) return this.#engine.pause();
         return order.request.action === "restart" ? this.#engine.pause("urgent") : undefined;
       },
     });

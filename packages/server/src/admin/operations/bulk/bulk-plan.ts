@@ -7,12 +7,7 @@
  * attaches to the newest run, so the workflow must be restarted before the caller.
  */
 
-import {
-  latestRestartId as restartOfRow,
-  ROW_READ_COST,
-  type Tables,
-  type PausableWork,
-} from "@holdfast/engine";
+import { latestRestartId, ROW_READ_COST, type Tables, type PausableWork } from "@holdfast/engine";
 import type { InvocationAction } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
@@ -45,12 +40,7 @@ export type BulkPlanOptions = {
 /** Copies the graph that `planBulk` needs. With `needsNodes`, it has the nodes of `ids` for every action. */
 export async function loadPlanGraph(
   ids: ReadonlySet<string>,
-  {
-    engine,
-    action,
-    includeCancelled,
-    keepsSends,
-  }: Pick<BulkPlanOptions, "engine" | "action" | "includeCancelled" | "keepsSends">,
+  { engine, action, includeCancelled, keepsSends }: Omit<BulkPlanOptions, "isRefused" | "pause">,
   needsNodes = false,
 ): Promise<CallGraph> {
   const isRestart = action === "restart";
@@ -166,7 +156,7 @@ function isJoined(graph: CallGraph, ids: ReadonlySet<string>, id: string): boole
 /** Returns the newest invocation that replaced this one in a restart. */
 export function newestRestart(tables: Tables, id: string): string | undefined {
   const row = tables.invocations.get(id);
-  return row === undefined ? undefined : restartOfRow(row);
+  return row === undefined ? undefined : latestRestartId(row);
 }
 
 // -- cancelling and killing ------------------------------------------------------------------------------------------

@@ -68,13 +68,13 @@ export class PartitionedJob {
   async preview(id: string): Promise<BulkStepResult> {
     const request = { ...this.#job.order.request, dryRun: this.#job.order.dryRun };
     // A batch includes matches that the plan leaves out, and previewing a restart costs more than a request.
-    if (request.action === "restart") return (await this.#callOwners([id], { request })).get(id) ?? {};
+    if (request.action === "restart") return (await this.#runAtOwner([id], { request })).get(id) ?? {};
     if (!this.#previews.has(id)) {
       const ids = [id];
       for (let next = this.#ahead.next(); next.done !== true; next = this.#ahead.next())
         if (next.value !== id && ids.push(next.value) === PREVIEWS) break;
-      const asked = groupByOwner(this.#engine, ids).map((own) => this.#callOwners(own, { request }));
-      this.#previews = new Map((await Promise.all(asked)).flatMap((results) => [...results]));
+      const responses = groupByOwner(this.#engine, ids).map((own) => this.#runAtOwner(own, { request }));
+      this.#previews = new Map((await Promise.all(responses)).flatMap((results) => [...results]));
     }
     return this.#previews.get(id) ?? {};
   }
@@ -83,16 +83,13 @@ export class PartitionedJob {
   async perform(
     ids: readonly string[],
   ): Promise<{ readonly results: ReadonlyMap<string, BulkStepResult>; readonly errors: readonly unknown[] }> {
-    const {
-      order: { request },
-      audit: entry,
-      progress,
-    } = this.#job;
+    const { order, audit: entry, progress } = this.#job;
+    const { request } = order;
     const results = new Map<string, BulkStepResult>();
     const errors: unknown[] = [];
     const run = async (own: readonly string[]): Promise<void> => {
       try {
-        for (const [id, result] of await this.#callOwners(own, { request, entry })) results.set(id, result);
+        for (const [id, result] of await this.#runAtOwner(own, { request, entry })) results.set(id, result);
       } catch (error) {
         errors.push(error);
       }
@@ -114,7 +111,7 @@ export class PartitionedJob {
     return batches.filter((batch) => batch.length > 0);
   }
 
-  #callOwners(
+  #runAtOwner(
     ids: readonly string[],
     steps: Omit<BulkSlice, "ids">,
   ): Promise<ReadonlyMap<string, BulkStepResult>> {

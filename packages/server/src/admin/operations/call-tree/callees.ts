@@ -3,7 +3,7 @@
 import type { JournalEntry } from "@holdfast/engine";
 import { readCancelReason, MessageType } from "@holdfast/protocol";
 
-import { callOwner, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
 import { decodeEntry } from "../journal/journal-view.ts";
 
 /** The limits for one request. A journal is read in chunks, so the last chunk can exceed them. */
@@ -36,6 +36,10 @@ export type Callees = {
 
 /** What remains of the limits of a request. */
 export type CalleeReadBudget = { entriesLeft: number; bytesLeft: number };
+export function newCalleeBudget(): CalleeReadBudget {
+  return { entriesLeft: ENTRIES_MAX, bytesLeft: BYTES_MAX };
+}
+
 type CalleeRequest = { readonly id: string; readonly openMax: number; readonly budget: CalleeReadBudget };
 
 export const READ_CALLEES: Procedure<
@@ -43,79 +47,51 @@ export const READ_CALLEES: Procedure<
   { readonly callees: Callees; readonly budget: CalleeReadBudget }
 > = {
   name: "admin.callees",
-  run: async (engine, { id, openMax, budget }) => ({
-    callees: await new JournalReader(engine, budget).read(id, openMax),
-    budget,
-  }),
+  run: async (engine, request) => ({ callees: await readCallees(engine, request), budget: request.budget }),
 };
 
-/** Reads each journal in the partition of its invocation. */
-export class CalleeReader {
-  readonly #engine: EngineAccess;
-  #budget: CalleeReadBudget = { entriesLeft: ENTRIES_MAX, bytesLeft: BYTES_MAX };
-
-  constructor(engine: EngineAccess) {
-    this.#engine = engine;
+/** Returns the callees in the first part of the journal, and up to `openMax` calls that are still open. */
+async function readCallees(engine: EngineAccess, { id, openMax, budget }: CalleeRequest): Promise<Callees> {
+  const calls = new JournalCalls();
+  const isComplete = await readJournal(engine, budget, id, calls);
+  const { byId } = calls;
+  const open = engine.tables.invocations.get(id)?.open ?? new Map<never, never>();
+  let seen = 0;
+  for (const [order, { kind, detail }] of open) {
+    if (kind !== "call") continue;
+    if (seen++ >= openMax) continue;
+    const known = byId.get(detail);
+    if (known === undefined)
+      byId.set(detail, { id: detail, order, via: "call", priority: CALLEE_PRIORITY.inFlight });
+    else known.priority = CALLEE_PRIORITY.inFlight;
   }
-
-  async read(id: string, openMax: number): Promise<Callees> {
-    const { callees, budget } = await callOwner(this.#engine, id, READ_CALLEES, {
-      id,
-      openMax,
-      budget: this.#budget,
-    });
-    this.#budget = budget;
-    return callees;
-  }
+  return { byId, count: isComplete ? byId.size : Math.max(byId.size, seen), isComplete };
 }
 
-class JournalReader {
-  readonly #engine: EngineAccess;
-  readonly #budget: CalleeReadBudget;
-
-  constructor(engine: EngineAccess, budget: CalleeReadBudget) {
-    this.#engine = engine;
-    this.#budget = budget;
-  }
-
-  /** Returns the callees in the first part of the journal, and up to `openMax` calls that are still open. */
-  async read(id: string, openMax: number): Promise<Callees> {
-    const calls = new JournalCalls();
-    const isComplete = await this.#readJournal(id, calls);
-    const { byId } = calls;
-    const open = this.#engine.tables.invocations.get(id)?.open ?? new Map<never, never>();
-    let seen = 0;
-    for (const [order, { kind, detail }] of open) {
-      if (kind !== "call") continue;
-      if (seen++ >= openMax) continue;
-      const known = byId.get(detail);
-      if (known === undefined)
-        byId.set(detail, { id: detail, order, via: "call", priority: CALLEE_PRIORITY.inFlight });
-      else known.priority = CALLEE_PRIORITY.inFlight;
+/** Returns true if it has reached the end of the journal. */
+async function readJournal(
+  engine: EngineAccess,
+  budget: CalleeReadBudget,
+  id: string,
+  calls: JournalCalls,
+): Promise<boolean> {
+  const { tables } = engine;
+  const entriesMin = Math.max(0, budget.entriesLeft * (1 - JOURNAL_SHARE));
+  const bytesMin = Math.max(0, budget.bytesLeft * (1 - JOURNAL_SHARE));
+  for (let index = 0; ;) {
+    // Read the row for each chunk. During a pause, a checkpoint can move the entries, and retention can remove them.
+    const row = tables.invocations.get(id);
+    if (row === undefined || row.journalLength < CALLER_ENTRIES_MIN || index >= row.journalLength)
+      return true;
+    if (budget.entriesLeft <= entriesMin || budget.bytesLeft <= bytesMin) return false;
+    const { first, entries } = tables.journalPart(row, index);
+    for (const entry of entries.slice(index - first)) {
+      calls.see(entry);
+      budget.entriesLeft -= 1;
+      budget.bytesLeft -= entry.body.length;
+      if (++index % STEP_ENTRIES === 0) await engine.pause();
     }
-    return { byId, count: isComplete ? byId.size : Math.max(byId.size, seen), isComplete };
-  }
-
-  /** Returns true if it has reached the end of the journal. */
-  async #readJournal(id: string, calls: JournalCalls): Promise<boolean> {
-    const { tables } = this.#engine;
-    const entriesMin = Math.max(0, this.#budget.entriesLeft * (1 - JOURNAL_SHARE));
-    const bytesMin = Math.max(0, this.#budget.bytesLeft * (1 - JOURNAL_SHARE));
-    for (let index = 0; ;) {
-      // Read the row for each chunk. During a pause, a checkpoint can move the entries, and retention can remove them.
-      const row = tables.invocations.get(id);
-      if (row === undefined || row.journalLength < CALLER_ENTRIES_MIN || index >= row.journalLength)
-        return true;
-      if (this.#budget.entriesLeft <= entriesMin || this.#budget.bytesLeft <= bytesMin) return false;
-      const { first, entries } = tables.journalPart(row, index);
-      for (const entry of entries.slice(index - first)) {
-        calls.see(entry);
-        this.#budget.entriesLeft -= 1;
-        this.#budget.bytesLeft -= entry.body.length;
-        if (++index % STEP_ENTRIES === 0) await this.#engine.pause();
-      }
-      await this.#engine.pause();
-    }
+    await engine.pause();
   }
 }
 

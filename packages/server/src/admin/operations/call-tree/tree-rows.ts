@@ -54,13 +54,8 @@ async function readRow(engine: EngineAccess, id: string): Promise<TreeRow | unde
   await engine.pause();
   const row = engine.tables.invocations.get(id);
   if (row === undefined) return undefined;
-  const {
-    createdAt,
-    modifiedAt,
-    journalLength,
-    source,
-    target: { service, handler },
-  } = row;
+  const { createdAt, modifiedAt, journalLength, source } = row;
+  const { service, handler } = row.target;
   const caller = source.kind === "invocation" ? source.id : undefined;
   return { id, createdAt, modifiedAt, journalLength, service, handler, caller, priority: priorityOf(row) };
 }

@@ -9,9 +9,9 @@
  * invocation gets its turn. Distant callers therefore join the queue only when it is empty, nearest first.
  */
 
-import type { EngineAccess } from "../../../runtime/index.ts";
+import { callOwner, type EngineAccess } from "../../../runtime/index.ts";
 import { CalleeRanker } from "./callee-ranker.ts";
-import { CalleeReader, type Callee, type Callees } from "./callees.ts";
+import { type Callee, type Callees, newCalleeBudget, READ_CALLEES } from "./callees.ts";
 import type { TreeRow, TreeRows } from "./tree-rows.ts";
 
 /** The largest share of the limit that one caller can take in one round. */
@@ -37,17 +37,16 @@ export class TreeSelection {
   readonly #engine: EngineAccess;
   readonly #rows: TreeRows;
   readonly #limit: number;
-  readonly #reader: CalleeReader;
   readonly #ranker: CalleeRanker;
   readonly #selected = new Set<string>();
   readonly #queue: CallTreeBranch[] = [];
   #missingLeft = MISSING_MAX;
+  #budget = newCalleeBudget();
 
   constructor(engine: EngineAccess, rows: TreeRows, limit: number) {
     this.#engine = engine;
     this.#rows = rows;
     this.#limit = limit;
-    this.#reader = new CalleeReader(engine);
     this.#ranker = new CalleeRanker(engine, rows);
   }
 
@@ -79,7 +78,9 @@ export class TreeSelection {
 
   async #open(branch: CallTreeBranch, share: number): Promise<void> {
     await this.#engine.pause();
-    const callees = await this.#reader.read(branch.id, this.#limit);
+    const request = { id: branch.id, openMax: this.#limit, budget: this.#budget };
+    const { callees, budget } = await callOwner(this.#engine, branch.id, READ_CALLEES, request);
+    this.#budget = budget;
     const { byId, isComplete } = callees;
     if (share > 0 && (byId.size > share || !isComplete)) await this.#ranker.rank(branch.id, byId, isComplete);
     const onPath = branch.children[0]?.id;

@@ -44,7 +44,7 @@ export type CheckOptions = {
    * Receives every verdict. A verdict applies to the first `journalLength` entries, and the invocation may have continued
    * since.
    */
-  readonly onVerdict?: (judged: { id: string; journalLength: number; verdict: Verdict }) => void;
+  readonly onVerdict?: (result: { id: string; journalLength: number; verdict: Verdict }) => void;
   /** Returns true for an invocation that should be neither checked nor counted. */
   readonly isLeftOut?: (row: Readonly<Invocation>) => boolean;
   /** Returning true ends the check early. The report then covers the invocations checked so far. */
@@ -123,7 +123,7 @@ class Check {
   readonly #checker: ReplayChecker;
   readonly #baselines: ReplayBaselines;
   readonly #inFlight = { count: 0, bytes: 0, onEnd: (): void => {} };
-  readonly #defects: unknown[] = [];
+  readonly #errors: unknown[] = [];
   #countMax = REPLAYS_MAX;
 
   constructor(engine: EngineAccess, code: DeployedCode, options: CheckOptions) {
@@ -152,7 +152,7 @@ class Check {
     inFlight.bytes += bytes;
     void this.#evaluate(replayCase, input)
       .then(count)
-      .catch((error: unknown) => this.#defects.push(error))
+      .catch((error: unknown) => this.#errors.push(error))
       .finally(() => {
         inFlight.count -= 1;
         inFlight.bytes -= bytes;
@@ -177,7 +177,7 @@ class Check {
 
   async #until(isDone: () => boolean): Promise<void> {
     while (!isDone()) await new Promise<void>((resolve) => (this.#inFlight.onEnd = resolve));
-    if (this.#defects.length > 0) throw this.#defects[0];
+    if (this.#errors.length > 0) throw this.#errors[0];
   }
 
   async report(): Promise<CheckReport> {

@@ -28,9 +28,9 @@ export class DeploymentChanges {
       url = row?.url ?? url;
       const propose = await prepare(row);
       const made = await this.#alone(async () =>
-        isSame(row, read()) ? { answer: await propose() } : undefined,
+        isSame(row, read()) ? { result: await propose() } : undefined,
       );
-      if (made !== undefined) return made.answer;
+      if (made !== undefined) return made.result;
     }
     throw new HoldfastError("deployment-contended", { url });
   }

@@ -44,16 +44,9 @@ export function serverProblems(
  * Returns a key that identifies a problem. Most messages are excluded from the key, because they contain changing numbers.
  * The message of a "degraded" problem is included, because it identifies the cause.
  */
-export function problemKey({
-  code,
-  message,
-  deployment = "",
-  certificate = "",
-  receiver = "",
-  subscription,
-  partition,
-  webhook,
-}: ServerProblem): string {
+export function problemKey(problem: ServerProblem): string {
+  const { code, message, subscription, partition, webhook } = problem;
+  const { deployment = "", certificate = "", receiver = "" } = problem;
   if (webhook !== undefined) return `${code} ${webhook.service}/${webhook.handler}`;
   return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : (subscription ?? partition ?? receiver)}`;
 }
@@ -99,7 +92,7 @@ function unreachable(
   const names = manifest.services.map(({ name }) => name);
   const shown = names.slice(0, SERVICES_SHOWN).join(", ");
   const services = names.length > SERVICES_SHOWN ? `${shown}, …` : shown;
-  const [where, wayOut] = url.startsWith(IN_PROCESS_SCHEME)
+  const [where, advice] = url.startsWith(IN_PROCESS_SCHEME)
     ? ["that ran in the engine's process", "Resume the invocations on another deployment"]
     : [`at ${url}`, "Start their process, or change the deployment's address"];
   const waiting = `${live} ${live === 1 ? "invocation needs" : "invocations need"} them`;
@@ -107,7 +100,7 @@ function unreachable(
     code: "deployment-unavailable",
     message:
       rejection === undefined
-        ? `The handlers ${where} (${services}) are unreachable; ${waiting}. ${wayOut}`
+        ? `The handlers ${where} (${services}) are unreachable; ${waiting}. ${advice}`
         : `The handlers ${where} (${services}) are running but reject requests from this server; ${waiting}. ${rejection}`,
     deployment: id,
   };

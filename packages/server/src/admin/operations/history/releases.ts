@@ -69,8 +69,8 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
       stored.reconstructed === true &&
       next?.reconstructed === true &&
       next.registeredAt < stored.registeredAt;
-    const judged = healthOf(stored, handlers, rolledBack.has(stored.number), mayBeRolledBack);
-    if (judged.health === "healthy")
+    const rating = healthOf(stored, handlers, rolledBack.has(stored.number), mayBeRolledBack);
+    if (rating.health === "healthy")
       for (const { outcomes, baseline, nextBaseline } of handlers)
         if (nextBaseline && (baseline === undefined || totalOutcomes(nextBaseline) >= BASELINE_CALLS_MIN))
           baselines.set(outcomes.handler, nextBaseline);
@@ -80,7 +80,7 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
       name,
       ...deploymentFields(engine, service, history, stored),
       registeredAt: toIso(stored.registeredAt),
-      ...judged,
+      ...rating,
       calls: sumOf(handlers.map(({ outcomes }) => outcomes)),
       ...(stored.reconstructed && { reconstructed: true }),
     };

@@ -55,7 +55,7 @@ export type ActionRequest = {
   readonly action: InvocationAction;
   /** If true, restarts from the failed step even if the invocation was restarted before. */
   readonly repeat?: boolean;
-  /** For a move, the verdicts from `judgeMoves`. Never stored. */
+  /** For a move, the verdicts from `addMoveVerdicts`. Never stored. */
   readonly verdicts?: ReplayVerdicts;
   /** For a large step result, the JSON that replaces `value`. Never stored. */
   readonly encodedValue?: EncodedValue | undefined;

@@ -55,7 +55,7 @@ export async function failureReport(
   const [own, other] = all;
   const found =
     own !== undefined && other === undefined ? own.found : mergeFailures(all.map((each) => each.found));
-  const beginning = new FailureOrigins(
+  const origins = new FailureOrigins(
     engine.tables,
     found,
     all.flatMap(({ counts }) => counts),
@@ -67,7 +67,7 @@ export async function failureReport(
     // Do not attribute a failure to a release when filtering by tag. A subset, such as one customer's failures, does not
     // show when the failure began.
     items: found.groups.map((group) =>
-      groupInfo(group, query.tags === undefined ? beginning.of(group) : undefined),
+      groupInfo(group, query.tags === undefined ? origins.of(group) : undefined),
     ),
     ...(last === undefined ? {} : { lastDeployment: { id: last.deployment, at: toIso(last.registeredAt) } }),
     ...(found.completeFrom > after ? { completeSince: toIso(found.completeFrom) } : {}),
@@ -108,8 +108,8 @@ function groupInfo(group: FailureGroup, began: StoredRelease | undefined): Failu
 class FailureOrigins {
   readonly #tables: Tables;
   readonly #completeFrom: number;
-  /** For each handler, the deployments on which it has completed invocations that are still retained. */
-  readonly #ran = new Map<string, Set<string>>();
+  /** Has `service/handler/deployment` for the completed invocations that are still retained. */
+  readonly #ran = new Set<string>();
   /**
    * Failure groups by handler and message. The command is ignored, because it is no longer known once the journal has been
    * removed.
@@ -120,7 +120,7 @@ class FailureOrigins {
     this.#tables = tables;
     this.#completeFrom = completeFrom;
     for (const { service, handler, status, deployment } of counts)
-      if (status === "completed") add(this.#ran, `${service}/${handler}`, deployment);
+      if (status === "completed") this.#ran.add(`${service}/${handler}/${deployment}`);
     this.#alike = Map.groupBy(groups, messageOf);
   }
 
@@ -141,12 +141,11 @@ class FailureOrigins {
     if (began === undefined || first < began.registeredAt || this.#completeFrom > began.registeredAt)
       return undefined;
     const before = history.releases.slice(0, index);
-    const ran = this.#ran.get(`${service}/${handler}`);
+    const hasRun = (deployment: string): boolean => this.#ran.has(`${service}/${handler}/${deployment}`);
     const wasCalled = ({ handlers }: StoredRelease): boolean =>
       handlers.some((own) => own.handler === handler);
-    const wasFine = before.some(
-      (release) =>
-        ran?.has(release.deployment) === true && (release.reconstructed === true || wasCalled(release)),
+    const hasWorked = before.some(
+      (release) => hasRun(release.deployment) && (release.reconstructed === true || wasCalled(release)),
     );
     const manifests = before.flatMap((release) =>
       deployedRelease(history, release.deployment) === release
@@ -157,7 +156,7 @@ class FailureOrigins {
       manifests.length > 0 &&
       !before.some(wasCalled) &&
       manifests.every((manifest) => !hasHandler(manifest, service, handler));
-    return isNewHandler || wasFine ? began : undefined;
+    return isNewHandler || hasWorked ? began : undefined;
   }
 }
 
@@ -169,10 +168,4 @@ function hasHandler({ services }: EndpointManifest, service: string, handler: st
   return services.some(
     ({ name, handlers }) => name === service && handlers.some((own) => own.name === handler),
   );
-}
-
-function add(map: Map<string, Set<string>>, name: string, value: string): void {
-  const known = map.get(name);
-  if (known === undefined) map.set(name, new Set([value]));
-  else known.add(value);
 }

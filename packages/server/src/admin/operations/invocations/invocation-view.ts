@@ -162,7 +162,6 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
     case "ingress":
       return { kind: "ingress" };
     case "invocation":
-      return { kind: "invocation", id: source.id };
     case "restart":
     case "failure":
       return { kind: source.kind, id: source.id };

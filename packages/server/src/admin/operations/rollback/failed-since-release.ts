@@ -10,7 +10,7 @@ import {
   type Tables,
   type PausableWork,
 } from "@holdfast/engine";
-import { truncateText, TagCounter, maskMessageValues, type RollBack } from "@holdfast/protocol";
+import { maskMessageValues, type RollBack, TagCounter, type Tags, truncateText } from "@holdfast/protocol";
 
 import { type EngineAccess, type PartitionJob, runJob, runJobOnAll } from "../../../runtime/index.ts";
 import { checkedInvocation } from "../check/compatibility-check.ts";
@@ -118,7 +118,6 @@ function* toRunAgain(
 /** The maximum number of searches in one request to a partition. */
 const BATCH_MAX = 500;
 
-type Tags = Readonly<Record<string, string>>;
 /** The search for a failure's outermost caller, which is `id` so far. `caller` is set if the search continues elsewhere. */
 type CallerSearch = {
   readonly message: string;
@@ -193,23 +192,19 @@ export async function failedSinceRelease(
 ): Promise<RollBack["failed"]> {
   const periods = rollbacks.flatMap(periodsOf);
   const tops = new Map<string, CallerSearch>();
-  for (
-    let searches = (await runJobOnAll(engine, RELEASE_FAILURES_JOB, periods)).flat();
-    searches.length > 0;
-  ) {
+  let callers = (await runJobOnAll(engine, RELEASE_FAILURES_JOB, periods)).flat();
+  while (callers.length > 0) {
     const open: CallerSearch[] = [];
-    for (const search of searches) {
+    for (const search of callers) {
       await engine.pause();
       if (search.caller !== undefined) open.push(search);
       else if (!tops.has(search.id)) tops.set(search.id, search);
     }
-    searches = await runAtOwners(engine, FAILURE_CALLERS_JOB, open, ({ caller }) => caller?.id ?? "");
+    callers = await runAtOwners(engine, FAILURE_CALLERS_JOB, open, ({ caller }) => caller?.id ?? "");
   }
   const seen = new Set<string>();
-  for (
-    let searches = Array.from(tops.keys(), (id): CalleeSearch => ({ top: id, id }));
-    searches.length > 0;
-  ) {
+  let searches = Array.from(tops.keys(), (id): CalleeSearch => ({ top: id, id }));
+  while (searches.length > 0) {
     const found = await runAtOwners(engine, FAILURE_CALLEES_JOB, searches, ({ id }) => id);
     for (const { top, isCalledOff } of found) if (isCalledOff === true) tops.delete(top);
     searches = found.filter(({ top, id }) => tops.has(top) && !seen.has(top + id) && seen.add(top + id));

@@ -46,10 +46,9 @@ import { moveInvocations } from "../versions/move-invocations.ts";
 import { isPausedByOperator } from "../versions/unserved-invocations.ts";
 import {
   rollbackDocument,
+  type RollbackSpec,
   type RollbackVerdicts,
   type StoredRollback,
-  type RollbackRunner,
-  type RollbackSpec,
 } from "./stored-rollback.ts";
 
 const ORDERS = "roll-back/";
@@ -92,10 +91,10 @@ export class RollbackTally {
     const row = this.#engine.tables.invocations.get(id);
     if (row === undefined || row.status === "completed" || this.#seen.has(id)) return;
     this.#seen.add(id);
-    const objection = verdict.kind === "goes-on" ? undefined : this.#incompatibility(row, verdict);
-    if (objection !== undefined) {
-      if (objection.cause === "unreachable") this.unanswered.push(id);
-      this.#staying.add(row.target, checkedInvocation(row), objection);
+    const finding = verdict.kind === "goes-on" ? undefined : this.#incompatibility(row, verdict);
+    if (finding !== undefined) {
+      if (finding.cause === "unreachable") this.unanswered.push(id);
+      this.#staying.add(row.target, checkedInvocation(row), finding);
       return;
     }
     const going = this.#going;
@@ -109,15 +108,15 @@ export class RollbackTally {
 
   #incompatibility(row: Readonly<Invocation>, verdict: ReplayFinding & Verdict): ReplayFinding | undefined {
     // Drop the suggested code edit. It is only useful for code that is still in development.
-    const { edit: _edit, ...objection } = verdict;
-    if (!isUncheckable(verdict)) return objection;
+    const { edit: _edit, ...finding } = verdict;
+    if (!isUncheckable(verdict)) return finding;
     const rejection = checkDeployment(this.#engine.tables, this.#to, row);
     if (rejection?.ok === false) return { kind: "stops", cause: "handler-gone", reason: rejection.message };
     if (verdict.replays === true && row.status !== "suspended") this.#active.add(row.id);
     // SDK 0.1.0 cannot give a full verdict, so move an active invocation if its journal replays. Otherwise every failing
     // invocation would stay on the broken code.
     const isActive = verdict.replays === true && this.#active.has(row.id);
-    return this.#isUnchecked || isActive ? undefined : objection;
+    return this.#isUnchecked || isActive ? undefined : finding;
   }
 
   result(): RollbackVerdicts {
@@ -205,7 +204,7 @@ function formatDeployment(tables: Tables, service: string, deployment: string): 
   return name === undefined ? deployment : `${name} (${deployment})`;
 }
 
-export class RollbackExecutor implements RollbackRunner {
+export class RollbackExecutor {
   readonly #deps: BulkDeps;
   readonly #closing: AbortSignal | undefined;
 
@@ -220,6 +219,7 @@ export class RollbackExecutor implements RollbackRunner {
     }
   }
 
+  /** Resolves when the order is durable. `registration` is absent if new calls already go to the deployment. */
   async begin(
     spec: RollbackSpec,
     operator: Operator,
@@ -257,6 +257,7 @@ export class RollbackExecutor implements RollbackRunner {
     return order;
   }
 
+  /** Moves the invocations that can move now, and continues with the rest in the background. */
   async execute(order: StoredRollback): Promise<RollbackVerdicts> {
     let left: readonly string[] | undefined;
     try {

@@ -22,7 +22,7 @@ import { compareTriggers } from "../triggers/compare.ts";
 import { renamedRuleWarnings, triggerRenames } from "../triggers/renamed-rules.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
 import { remainingWorkWarnings } from "./remaining-work.ts";
-import { previewRollback } from "./rollback-executor.ts";
+import { previewRollback, type RollbackExecutor } from "./rollback-executor.ts";
 import { chooseRollbackTarget, verifyServed } from "./rollback-target.ts";
 import { rollbackWarnings } from "./rollback-warnings.ts";
 import {
@@ -32,12 +32,12 @@ import {
   rollbackUndoSteps,
   type ServiceRollback,
 } from "./service-rollbacks.ts";
-import type { RollbackSpec, RollbackRunner } from "./stored-rollback.ts";
+import type { RollbackSpec } from "./stored-rollback.ts";
 
 type Dependencies = {
   readonly engine: EngineAccess;
   readonly deployments: DeploymentChanges;
-  readonly rollBacks: RollbackRunner;
+  readonly rollBacks: RollbackExecutor;
 };
 
 type RollbackOptions = {
@@ -53,12 +53,12 @@ export async function rollBack(
   options: RollbackOptions,
   isStopped: () => boolean,
 ): Promise<RollBack> {
-  const begun = await begin(deps, options);
+  const started = await begin(deps, options);
   try {
-    return await finish(deps, begun, isStopped);
+    return await finish(deps, started, isStopped);
   } catch (error) {
     if (
-      begun.order === undefined ||
+      started.order === undefined ||
       !(error instanceof HoldfastError) ||
       error.code !== "partition-unavailable"
     )
@@ -71,25 +71,25 @@ export async function rollBack(
 
 async function finish(
   { engine, rollBacks }: Dependencies,
-  { planned, legs, code, wanted, order }: Awaited<ReturnType<typeof begin>>,
+  { planned, rollbacks, code, spec, order }: Awaited<ReturnType<typeof begin>>,
   isStopped: () => boolean,
 ): Promise<RollBack> {
-  const services = legs.map(({ history }) => history.service);
-  const counting = countUnstarted(engine, legs, code.manifest);
-  const [judged, notStarted] = await Promise.all([
-    order === undefined ? previewRollback(engine, code, wanted, isStopped) : rollBacks.execute(order),
+  const services = rollbacks.map(({ history }) => history.service);
+  const counting = countUnstarted(engine, rollbacks, code.manifest);
+  const [verdicts, notStarted] = await Promise.all([
+    order === undefined ? previewRollback(engine, code, spec, isStopped) : rollBacks.execute(order),
     counting,
   ]);
   return {
     ...planned,
-    ...judged,
+    ...verdicts,
     ...notStarted,
     warnings: [
       ...planned.warnings,
-      ...(await remainingWorkWarnings(engine, legs, code.manifest)),
+      ...(await remainingWorkWarnings(engine, rollbacks, code.manifest)),
       ...renamedRuleWarnings(engine.tables, triggerRenames(planned.triggers ?? [])),
     ],
-    failed: await failedSinceRelease(engine, legs),
+    failed: await failedSinceRelease(engine, rollbacks),
     pauses: services.flatMap(
       (service) => activePauses(engine.tables, `${HANDLER_RULE_PREFIX}${service}/`).pauses ?? [],
     ),
@@ -103,8 +103,8 @@ async function finish(
 async function begin({ engine, deployments, rollBacks }: Dependencies, input: RollbackOptions) {
   const { tables } = engine;
   const { dryRun = false, breaking = false, unchecked = false } = input;
-  const use = (await deploymentUsage(engine, true)).whole();
-  const asked = requireReleases(use, input.service);
+  const usage = (await deploymentUsage(engine, true)).whole();
+  const asked = requireReleases(usage, input.service);
   const chosen = chooseRollbackTarget(tables, asked, input.to).target;
   requireUnchanged(engine, asked, chosen.info.id, input.from);
   return await deployments.change(
@@ -113,11 +113,11 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
       const found = await verifyServed(engine, asked, chosen);
       return async () => {
         // Check again, because the history may have changed during discovery. No other deployment change can start now.
-        const history = requireReleases(use, asked.service);
+        const history = requireReleases(usage, asked.service);
         requireUnchanged(engine, history, chosen.info.id, asked.current.info.id);
         const { target, why, skipped } = chooseRollbackTarget(tables, history, input.to);
         if (target.info.id !== chosen.info.id) throw contended(history);
-        const rollbacks = serviceRollbacks(use, history, target, to);
+        const rollbacks = serviceRollbacks(usage, history, target, to);
         const code = { ...to, manifest: found };
         const record = registrationOf(code, rollbacks);
         const tried =
@@ -146,7 +146,7 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
           breaks: tried?.detail?.notes ?? [],
           ...(triggers.length > 0 && { triggers }),
           warnings: [
-            ...rollbackWarnings(use, rollbacks, found),
+            ...rollbackWarnings(usage, rollbacks, found),
             ...triggers.flatMap(({ warning }) => warning ?? []),
           ],
           undo: rollbackUndoSteps(rollbacks),
@@ -155,7 +155,7 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
         const order = dryRun
           ? undefined
           : await rollBacks.begin(spec, input.operator, record && { ...record, breaking });
-        return { planned, legs: rollbacks, code, wanted: spec, order };
+        return { planned, rollbacks, code, spec, order };
       };
     },
   );

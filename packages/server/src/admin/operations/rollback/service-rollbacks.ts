@@ -19,7 +19,7 @@ export type ServiceRollback = {
 };
 
 /**
- * Returns one leg per affected service, starting with the requested service. Another service that the target deployment
+ * Returns one rollback per affected service, starting with the requested service. Another service that the target deployment
  * contains is included if it currently runs on a deployment that the requested service is leaving. A service that has moved
  * to an unrelated deployment stays there.
  */
@@ -47,7 +47,7 @@ export function serviceRollbacks(
 }
 
 /**
- * Returns the leg for one service. Invocations are pinned to a deployment, not to a release, so each deployment's newest
+ * Returns the rollback for one service. Invocations are pinned to a deployment, not to a release, so each deployment's newest
  * release determines whether its invocations move.
  */
 export function serviceRollback(history: ServiceReleases, target: RatedRelease): ServiceRollback {

@@ -1,10 +1,8 @@
-/** The stored form of a rollback request (an order), and the interface of the component that executes it. */
+/** The stored form of a rollback request (an order). */
 
-import type { RecordBody } from "@holdfast/engine";
 import type { AuditEntry, RollBack } from "@holdfast/protocol";
 
 import { shape, StoredDocument } from "../../../base/index.ts";
-import type { Operator } from "../access/operator-auth.ts";
 
 /** The in-flight invocations of `service` on the deployment `from`. */
 export type RollbackSource = { readonly service: string; readonly from: string };
@@ -46,14 +44,3 @@ export const rollbackDocument: StoredDocument<StoredRollback> = new StoredDocume
     }),
   ],
 });
-
-export interface RollbackRunner {
-  /** Resolves when the order is durable. `registration` is absent if new calls already go to the deployment. */
-  begin(
-    spec: RollbackSpec,
-    operator: Operator,
-    registration: RecordBody | undefined,
-  ): Promise<StoredRollback>;
-  /** Moves the invocations that can move now, and continues with the rest in the background. */
-  execute(order: StoredRollback): Promise<RollbackVerdicts>;
-}

@@ -82,17 +82,8 @@ function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
   return times;
 }
 
-function timeInfo({
-  due,
-  at,
-  outcome,
-  why,
-  detail,
-  by,
-  id,
-  result,
-  several,
-}: Readonly<ScheduleEntryRow>): ScheduleTime {
+function timeInfo(entry: Readonly<ScheduleEntryRow>): ScheduleTime {
+  const { due, at, outcome, why, detail, by, id, result, several } = entry;
   return {
     due: toIso(due),
     ...(several === undefined ? {} : { lastDue: toIso(several.last), count: several.count }),
