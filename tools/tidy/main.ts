@@ -16,7 +16,7 @@ import { fileNames } from "./rules/file-names.ts";
 import { folderLevels } from "./rules/folder-levels.ts";
 import { forms } from "./rules/forms.ts";
 import { declaredImports, importArrows } from "./rules/import-arrows.ts";
-import { importCycles } from "./rules/import-cycles.ts";
+import { folderCycles, importCycles } from "./rules/import-cycles.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
 import { serverParts } from "./rules/server-parts.ts";
@@ -39,6 +39,7 @@ const rules: readonly Rule[] = [
   folderLevels,
   serverParts,
   importCycles,
+  folderCycles,
   testFiles,
   contracts,
   sharedHooks,

@@ -12,7 +12,7 @@ import { fileNames } from "./rules/file-names.ts";
 import { folderLevels } from "./rules/folder-levels.ts";
 import { forms } from "./rules/forms.ts";
 import { declaredImports, importArrows } from "./rules/import-arrows.ts";
-import { importCycles } from "./rules/import-cycles.ts";
+import { folderCycles, importCycles } from "./rules/import-cycles.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
 import { partsDocument, serverParts } from "./rules/server-parts.ts";
@@ -281,6 +281,19 @@ describe("import-cycles", () => {
       "tools/deep/b.ts": 'import type { A } from "../a.ts";',
     };
     rejects(importCycles, sources, "tools/deep/b.ts:1");
+  });
+});
+
+describe("folder-cycles", () => {
+  const admin = "packages/server/src/admin";
+  const oneWay = { [`${admin}/routes/deep/a.ts`]: 'import "../../operations/b.ts";' };
+
+  it("accepts imports in one direction, and any import in tests", () =>
+    accepts(folderCycles, { ...oneWay, [`${admin}/operations/c.test.ts`]: 'import "../routes/d.ts";' }));
+
+  it("rejects subfolders that import each other, although no files do", () => {
+    const path = `${admin}/operations/c.ts`;
+    rejects(folderCycles, { ...oneWay, [path]: 'import "../routes/d.ts";' }, `${path}:1`);
   });
 });
 
