@@ -178,7 +178,11 @@ export async function unpackBackup(
 /** Reads only the manifest, without verifying its hash, and closes the stream. */
 export async function readManifest(stream: AsyncIterable<Uint8Array>): Promise<BackupManifest> {
   const reader = new Reader(stream);
-  return takeManifest(reader, new Map()).finally(() => reader.close());
+  try {
+    return await takeManifest(reader, new Map());
+  } finally {
+    await reader.close();
+  }
 }
 
 async function takeManifest(reader: Reader, hashes: Map<string, string>): Promise<BackupManifest> {
