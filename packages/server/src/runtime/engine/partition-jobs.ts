@@ -123,8 +123,9 @@ export async function* streamJob<Input, Output>(
   input: Input,
   isStopped?: IsStopped,
 ): Outputs<Output> {
-  const [id, partitions] = [randomUUID(), engine.partitions];
+  const { partitions } = engine;
   if (partitions === undefined) return yield* runLocally(engine, job, input, () => isStopped?.() === true);
+  const id = randomUUID();
   const poll = (request: Poll<Input>) =>
     partitions.call(partition, procedureOf(job), request, { timeoutMs: POLL_MS });
   let start: Start<Input> | undefined = { input, configVersion: engine.tables.partitions.configVersion };

@@ -85,9 +85,8 @@ export class DeploymentUsage implements ReleaseSource {
 }
 
 export async function deploymentUsage(engine: EngineAccess, withReleases = false): Promise<DeploymentUsage> {
-  const responses = engine.tables.partitions.others.map((each) =>
-    tryJob(engine, each, READ_DEPLOYMENT_USAGE, withReleases),
-  );
+  const others = engine.partitions === undefined ? [] : engine.tables.partitions.others;
+  const responses = others.map((each) => tryJob(engine, each, READ_DEPLOYMENT_USAGE, withReleases));
   return new DeploymentUsage(engine, await Promise.all(responses));
 }
 
