@@ -17,6 +17,7 @@ const HELP = `Runs the checks and tests. The last line of output shows the total
 
   npm test                              the quick tests: unit, process
   npm run check                         the static checks: types, lint, format, tidy
+  npm run test:slow                     the slow unit and process tests: slow
   npm run test:long                     the long tests: build, long
   npm run test:all                      all of these
   npm run test:long -- --changed        only the areas that CI selects for this commit
@@ -24,7 +25,7 @@ const HELP = `Runs the checks and tests. The last line of output shows the total
   npm run test:long -- --list           list the areas without running them
   npm run test:long -- --shard 2/5      only this shard of the simulator's seeds
   npm test -- --phase unit              one phase (repeatable)
-  npm test -- --only journal            test files whose path contains the text (repeatable)
+  npm test -- --only journal            quick and slow files whose path contains the text (repeatable)
   npm test -- --results FILE            also print timings, and write one JSON line per test to FILE
 
 --only and --results also work with the long tests.`;
@@ -43,6 +44,7 @@ const PHASES: Readonly<Record<string, (choice: Choice) => Promise<PhaseReport>>>
   tidy: checkTidy,
   unit: (choice) => runTestFiles("unit", (path) => isNamed(path, choice)),
   process: (choice) => runTestFiles("process", (path) => isNamed(path, choice)),
+  slow: (choice) => runTestFiles("slow", (path) => isNamed(path, choice)),
   build: (choice) => runTestFiles("build", (path) => isDue(path, choice)),
   long: (choice) => runTestFiles("long", (path) => isDue(path, choice)),
 };
@@ -75,7 +77,7 @@ async function main(): Promise<number> {
     console.log(HELP);
     return 0;
   }
-  const names = values.phase ?? ["unit", "process"];
+  const names = values.phase ?? ["unit", "process", ...(values.only.length > 0 ? ["slow"] : [])];
   const unknown = names.find((name) => !Object.hasOwn(PHASES, name));
   if (unknown !== undefined) {
     console.error(`Unknown phase "${unknown}". Use one of: ${Object.keys(PHASES).join(", ")}.`);

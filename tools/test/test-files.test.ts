@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { groupUnitFiles } from "./test-files.ts";
+import { groupUnitFiles, phaseOf } from "./test-files.ts";
 
 const filesOf = (workspace: string, count: number): string[] =>
   Array.from({ length: count }, (_, index) => `${workspace}/src/${index}.test.ts`);
@@ -14,4 +14,16 @@ test("every unit test file runs once, and a large workspace is split evenly", ()
     groups.map(({ length }) => length),
     [54, 54, 53, 3],
   );
+});
+
+test("the suffix of a file selects its phase", () => {
+  const names = [
+    "slow.test.ts",
+    "a.process.test.ts",
+    "a.slow.test.ts",
+    "a.slow.process.test.ts",
+    "a.long.test.ts",
+    "a.slow.ts",
+  ];
+  assert.deepEqual(names.map(phaseOf), ["unit", "process", "slow", "slow", "long", undefined]);
 });

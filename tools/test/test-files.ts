@@ -3,7 +3,8 @@
 // determines when it runs:
 //
 //   *.process.test.ts   with `npm test`
-//   *.long.test.ts      with `npm run test:long`: tests that take over about five seconds or need a program in another language
+//   *.slow.*test.ts     with `npm run test:slow`: unit and process tests that take several seconds
+//   *.long.test.ts      with `npm run test:long`: tests that are too slow for every CI run or need a program in another language
 //   *.build.test.ts     before the long tests: builds such a program
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
@@ -35,9 +36,10 @@ const OPEN_MS_MAX = 300_000;
  * The number of concurrent test processes, tuned for two cores. Quick tests often wait for a disk or a child process, so a
  * third process keeps both cores busy. A build uses all cores, and Maven does not support concurrent downloads.
  */
-const CONCURRENCY: Readonly<Record<TestFileKind, number>> = { unit: 3, process: 3, long: 2, build: 1 };
+const CONCURRENCY: Readonly<Record<TestPhase, number>> = { unit: 3, process: 3, slow: 3, long: 2, build: 1 };
 /** A workspace with more unit test files than this is split, so that no single process determines the duration of the phase. */
 const UNIT_FILES_MAX = 80;
+const SLOW_FILES_MAX = 20;
 /**
  * A larger young generation needs fewer collections, and helper threads only add overhead while all cores are busy. The memory
  * reducer would run full collections while tests wait. Unlike most V8 flags, these do not invalidate the compile cache.
@@ -48,14 +50,21 @@ const NOT_TRIED = "NOT TRIED: ";
 
 const OWN_PROCESS = ["process", "long", "build"] as const;
 
-export type TestFileKind = "unit" | (typeof OWN_PROCESS)[number];
+type TestFileKind = "unit" | (typeof OWN_PROCESS)[number];
+type TestPhase = TestFileKind | "slow";
 
 export async function runTestFiles(
-  kind: TestFileKind,
+  phase: TestPhase,
   isChosen: (path: string) => boolean,
 ): Promise<PhaseReport> {
-  const files = listSourceFiles().filter((path) => kindOf(path) === kind && isChosen(path));
-  const runs = kind === "unit" ? groupUnitFiles(files) : files.map((path) => [path]);
+  const files = listSourceFiles().filter((path) => phaseOf(path) === phase && isChosen(path));
+  const { shared = [], own = [] } = Object.groupBy(files, (path) =>
+    kindOf(path) === "unit" ? "shared" : "own",
+  );
+  const runs = [
+    ...groupUnitFiles(shared, phase === "slow" ? SLOW_FILES_MAX : UNIT_FILES_MAX),
+    ...own.map((path) => [path]),
+  ];
   const results: RunResult[] = [];
   if (files.some(isQuick)) await buildWorkerBundles();
 
@@ -64,7 +73,7 @@ export async function runTestFiles(
     for (let run = queue.shift(); run !== undefined; run = queue.shift())
       results.push(await runTogether(run));
   };
-  await Promise.all(Array.from({ length: CONCURRENCY[kind] }, work));
+  await Promise.all(Array.from({ length: CONCURRENCY[phase] }, work));
 
   // Deduplicate, because several files may report the same missing requirement.
   const notTried = [...new Set(results.flatMap((result) => result.notTried))];
@@ -85,21 +94,27 @@ function kindOf(path: string): TestFileKind | undefined {
   return OWN_PROCESS.find((kind) => path.endsWith(`.${kind}.test.ts`)) ?? "unit";
 }
 
+export function phaseOf(path: string): TestPhase | undefined {
+  return isQuick(path) && path.includes(".slow.") ? "slow" : kindOf(path);
+}
+
 function isQuick(path: string): boolean {
   return kindOf(path) === "unit" || kindOf(path) === "process";
 }
 
 /** Returns the files of each process. The largest workspace comes first, so that it does not run alone at the end. */
-export function groupUnitFiles(files: readonly string[]): string[][] {
+export function groupUnitFiles(files: readonly string[], filesMax: number = UNIT_FILES_MAX): string[][] {
   const workspaces = Map.groupBy(files, (path) => {
     const [top, second] = path.split("/");
     return top === "packages" || top === "apps" ? `${top}/${second}` : (top ?? path);
   });
-  return [...workspaces.values()].toSorted((a, b) => b.length - a.length).flatMap(splitEvenly);
+  return [...workspaces.values()]
+    .toSorted((a, b) => b.length - a.length)
+    .flatMap((paths) => splitEvenly(paths, filesMax));
 }
 
-function splitEvenly(files: readonly string[]): string[][] {
-  const count = Math.ceil(files.length / UNIT_FILES_MAX);
+function splitEvenly(files: readonly string[], filesMax: number): string[][] {
+  const count = Math.ceil(files.length / filesMax);
   const size = Math.ceil(files.length / count);
   return Array.from({ length: count }, (_, index) => files.slice(index * size, (index + 1) * size));
 }

@@ -1,5 +1,5 @@
 /**
- * The services for `upgrade.process.test.ts`, and a program that creates the data directory that the test opens. The program
+ * The services for `upgrade.slow.process.test.ts`, and a program that creates the data directory that the test opens. The program
  * kills a server while invocations are running, sleeping, queued and scheduled.
  *
  *     node_modules/.bin/node packages/cli/src/testing/work-under-way.ts DIR

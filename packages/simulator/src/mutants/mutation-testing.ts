@@ -71,7 +71,7 @@ export function isRare({ name }: Mutant): boolean {
   return (firstSeeds()[name] ?? 0) > SEEDS_OF_COMMON_MAX;
 }
 
-/** Tries to detect a bug with its regression plan. `simulator.process.test.ts` checks that the plans pass without their bugs. */
+/** Tries to detect a bug with its regression plan. `simulator.slow.process.test.ts` checks that the plans pass without their bugs. */
 async function byPlan({ name }: Mutant): Promise<Detection | undefined> {
   const file = fileURLToPath(new URL(`${name}.json`, REGRESSIONS));
   if (!existsSync(file)) return undefined;

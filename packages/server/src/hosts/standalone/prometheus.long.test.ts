@@ -68,7 +68,7 @@ describe("Prometheus", { skip: needs }, () => {
     t.after(() => broker?.stop());
     if (broker === undefined) t.diagnostic(`NOT TRIED: ${lacksKafka()}`);
     const isTried = (text: string): boolean =>
-      // This server has one partition. src/admin/merged-routes.test.ts covers the metrics of several.
+      // This server has one partition. src/admin/merged-routes.slow.test.ts covers the metrics of several.
       !text.includes("holdfast_partition_") &&
       (isShared || !text.includes("holdfast_cluster_")) &&
       (broker !== undefined || !text.includes("holdfast_kafka_"));

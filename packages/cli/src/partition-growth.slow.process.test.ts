@@ -1,4 +1,4 @@
-/** Grows the directories of `upgrade.process.test.ts`, which a server of each released format left with work in flight. */
+/** Grows the directories of `upgrade.slow.process.test.ts`, which a server of each released format left with work in flight. */
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test } from "node:test";

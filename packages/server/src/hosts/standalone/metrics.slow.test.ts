@@ -192,7 +192,7 @@ test("every defined metric is reported", async (t) => {
   assert.equal(await call(server, "/shop/pay"), 200);
   const text = await (await fetch(`${server.adminUrl}/metrics`)).text();
   // These need a shared log, a backup or an incident. `prometheus.long.test.ts` covers them.
-  // `merged-routes.test.ts` covers the metrics of partitions.
+  // `merged-routes.slow.test.ts` covers the metrics of partitions.
   const elsewhere = /^holdfast_(cluster_|partition_|kafka_|outbox_|backup_|incident$)/;
   const expected = Object.keys(metricFamilies).filter((name) => !elsewhere.test(name));
   const missing = expected.filter((name) => !text.includes(`# TYPE ${name} `));
