@@ -4,13 +4,11 @@
  * An invocation that is killed, or cancelled while its code fails, cannot store its answer. It therefore appends each tool call
  * and result to the list `CALLS_KEY` immediately. The next exclusive handler builds the answer from that list.
  */
-import type { ObjectContext } from "@holdfast/sdk";
-import type { UIMessage, UIMessageChunk } from "ai";
+import { type ListView, type ObjectContext, TerminalError } from "@holdfast/sdk";
+import { readUIMessageStream, type UIMessage, type UIMessageChunk } from "ai";
 
-import { applyChunks } from "./apply-chunks.ts";
 import { failOpenToolCalls, isOpenToolCall } from "./history.ts";
 import { shrinkToFit } from "./message-size.ts";
-import { readHistory } from "./read-history.ts";
 import type { UnfinishedResponse } from "./response-retry.ts";
 
 export const HISTORY_KEY = "messages";
@@ -62,4 +60,46 @@ export function closeResponse(
 export function appendMessages(ctx: ObjectContext, entries: UIMessage[], added: readonly UIMessage[]): void {
   for (const message of added) ctx.state.list<UIMessage>(HISTORY_KEY).append(message);
   entries.push(...added);
+}
+
+/** Inline files can make a history, or even a page of it, exceed the limit of one list read. */
+const PAGE_ENTRIES = 100;
+
+/** Attempts a single read first, because the list cache holds only one range of a list. */
+async function readHistory<Entry>(history: ListView<Entry>): Promise<Entry[]> {
+  const all = await history.read().catch(unlessTooLarge);
+  if (all !== undefined) return all;
+  const entries: Entry[] = [];
+  for (;;) {
+    const page = await readHistoryPage(history, entries.length);
+    if (page.length === 0) return entries;
+    entries.push(...page);
+  }
+}
+
+/** Returns at least one entry, unless `from` is the end of the history. */
+export async function readHistoryPage<Entry>(history: ListView<Entry>, from: number): Promise<Entry[]> {
+  for (let limit = PAGE_ENTRIES; limit > 1; limit = Math.ceil(limit / 2)) {
+    const page = await history.read({ from, limit }).catch(unlessTooLarge);
+    if (page !== undefined) return page;
+  }
+  return history.read({ from, limit: 1 });
+}
+
+function unlessTooLarge(error: unknown): undefined {
+  if (error instanceof TerminalError && error.code === "limit-exceeded") return undefined;
+  throw error;
+}
+
+/** Builds a message from chunks, as `useChat` does. */
+export async function applyChunks(base: UIMessage, chunks: readonly UIMessageChunk[]): Promise<UIMessage> {
+  const start = (controller: ReadableStreamDefaultController<UIMessageChunk>): void => {
+    for (const chunk of chunks) controller.enqueue(chunk);
+    controller.close();
+  };
+  let message = structuredClone(base);
+  const stream = new ReadableStream({ start });
+  for await (message of readUIMessageStream({ message, stream, terminateOnError: true }));
+  // The browser receives JSON, and the list cache shares only plain values.
+  return JSON.parse(JSON.stringify(message)) as UIMessage;
 }

@@ -19,16 +19,16 @@ import {
   closeResponse,
   HISTORY_KEY,
   OPEN_RESPONSE_KEY,
+  type OpenResponse,
+  readHistoryPage,
   recoverHistory,
   UNFINISHED_KEY,
-  type OpenResponse,
 } from "./chat-state.ts";
 import { DurableCall, type StreamTextSettings, type StepsOptions } from "./durable-call.ts";
 import { newHistoryEntries, toMessages, findStoredResponse, warnOfDifferences } from "./history.ts";
 import { messageToChunks } from "./message-chunks.ts";
 import { checkMessageSize, TOO_LARGE_CODE } from "./message-size.ts";
 import { toAiSdkError } from "./provider-error.ts";
-import { readHistoryPage } from "./read-history.ts";
 import {
   isUnfinished,
   prepareRetry,

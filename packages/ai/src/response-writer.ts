@@ -17,9 +17,8 @@ import {
   type UIMessageChunk,
 } from "ai";
 
-import { applyChunks } from "./apply-chunks.ts";
 import type { ChatStreamItem } from "./chat-protocol.ts";
-import { CALLS_KEY } from "./chat-state.ts";
+import { applyChunks, CALLS_KEY } from "./chat-state.ts";
 import type { CallObserver, ToolCall } from "./durable-call.ts";
 import { failOpenToolCalls } from "./history.ts";
 import { shrinkToFit } from "./message-size.ts";

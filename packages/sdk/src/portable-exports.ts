@@ -16,15 +16,16 @@ export {
 } from "./services/service.ts";
 export { workflow, type WorkflowDefinition, type WorkflowOptions } from "./services/workflow.ts";
 export {
-  handler,
-  shared,
   type AnyHandler,
   type AnySharedHandler,
   type BatchHandlerSpec,
+  handler,
   type Handler,
   type HandlerFunction,
   type HandlerSchedule,
   type HandlerSpec,
+  type References,
+  shared,
   type SharedHandler,
 } from "./definition/handler.ts";
 export { event, type BatchOptions, type EventDefinition, type EventOptions } from "./definition/event.ts";
@@ -56,7 +57,6 @@ export {
   type VerifierOptions,
   type WebhookSecrets,
 } from "./webhooks/providers.ts";
-export type { References } from "./definition/handler-references.ts";
 export type {
   Awakeable,
   CallOptions,

@@ -1,3 +1,5 @@
+import { formatValue } from "./errors.ts";
+
 /**
  * The subset of Standard Schema (version 1) that this package uses. zod, valibot, arktype and others implement it, so the
  * SDK does not depend on any schema library.
@@ -58,4 +60,14 @@ function pathText(path: NonNullable<StandardIssue["path"]>): string {
     else text += text === "" ? String(key) : `.${String(key)}`;
   }
   return text;
+}
+
+/** Throws a TypeError if `schema` does not implement Standard Schema. */
+export function requireSchema(schema: StandardSchema | undefined, what: string): StandardSchema | undefined {
+  if (schema === undefined || schema === null) return undefined;
+  if (typeof schema["~standard"]?.validate === "function") return schema;
+  throw new TypeError(
+    `The ${what} is ${formatValue(schema)}, which is not a schema. Pass a schema from a library that implements Standard Schema, ` +
+      "such as zod 3.24 or later, valibot or arktype.",
+  );
 }

@@ -64,7 +64,8 @@ export {
 export { LocalPromise } from "./hosts/embedded/local-promise.ts";
 export type { ConsoleOptions } from "./hosts/embedded/embedded-console.ts";
 export type { LimitRules } from "./hosts/embedded/limit-rules.ts";
-export { Engine, type EngineLimits, type EngineOptions } from "./runtime/engine/engine.ts";
+export type { EngineLimits, EngineOptions } from "./runtime/engine/engine-options.ts";
+export { Engine } from "./runtime/engine/engine.ts";
 export { logTo } from "./base/logging/line-writer.ts";
 export type { LogFields, LogLevel, LogLine } from "./base/logging/log-line.ts";
 export { superviseQueries } from "./sql/query-supervisor.ts";

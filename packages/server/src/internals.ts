@@ -19,11 +19,11 @@ export { createStandby } from "./cluster/standby.ts";
 export { LocalClient } from "./hosts/embedded/local-client.ts";
 export {
   defaultEngineLimits,
-  Engine,
   type EngineLimits,
   type EngineOptions,
-} from "./runtime/engine/engine.ts";
-export { eventRecord } from "./runtime/engine/event-record.ts";
+} from "./runtime/engine/engine-options.ts";
+export { Engine } from "./runtime/engine/engine.ts";
+export { eventRecord } from "./runtime/engine/send-events.ts";
 export { StreamFeed } from "./runtime/engine/stream-feed.ts";
 export type { HttpHandler } from "./base/http/exchange.ts";
 export { ReceiveBudget } from "./base/http/receive-budget.ts";

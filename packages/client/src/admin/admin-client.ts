@@ -56,7 +56,7 @@ import { InvocationAdmin } from "./invocation-admin.ts";
 import { KafkaClusterAdmin, SubscriptionAdmin } from "./kafka-admin.ts";
 import { handOver } from "./leader-handover.ts";
 import { LimitRuleAdmin } from "./limit-rule-admin.ts";
-import { listItems, type ListResponse } from "./list-response.ts";
+import { listItems } from "./list-response.ts";
 import { toBodyStream } from "./response-body.ts";
 import { StateAdmin } from "./state-admin.ts";
 import { ListAdmin, StreamAdmin } from "./stream-admin.ts";
@@ -210,7 +210,7 @@ export class AdminClient {
 
   /** Returns all of the server's limits, such as the maximum input size, and the setting that controls each one. */
   async limits(): Promise<readonly LimitInfo[]> {
-    return listItems(await this.#transport.json<ListResponse<LimitInfo>>(["limits"]));
+    return listItems(await this.#transport.json(["limits"]));
   }
 
   /**
@@ -265,7 +265,7 @@ export class AdminClient {
 
   /** Returns all settings, with the value and source of each. */
   async config(): Promise<readonly ConfigEntryInfo[]> {
-    return listItems(await this.#transport.json<ListResponse<ConfigEntryInfo>>(["config"]));
+    return listItems(await this.#transport.json(["config"]));
   }
 
   /**
@@ -305,7 +305,7 @@ export class AdminClient {
     { scope }: Pick<FlowControl, "scope"> = {},
   ): Promise<readonly PromiseInfo[]> {
     const path = ["services", workflow, "promises", key];
-    return listItems(await this.#transport.json<ListResponse<PromiseInfo>>(path, { query: { scope } }));
+    return listItems(await this.#transport.json(path, { query: { scope } }));
   }
 
   /** Returns one promise of a workflow run. */
@@ -367,7 +367,7 @@ class DeploymentAdmin {
   }
 
   async list(): Promise<readonly DeploymentInfo[]> {
-    return listItems(await this.#transport.json<ListResponse<DeploymentInfo>>(["deployments"]));
+    return listItems(await this.#transport.json(["deployments"]));
   }
 
   get(id: string): Promise<DeploymentInfo> {
@@ -409,7 +409,7 @@ class DeploymentAdmin {
    * This replays their journals.
    */
   async since(): Promise<readonly SinceName[]> {
-    return listItems(await this.#transport.json<ListResponse<SinceName>>(["deployments", "since"]));
+    return listItems(await this.#transport.json(["deployments", "since"]));
   }
 
   /**
@@ -475,7 +475,7 @@ class ServiceAdmin {
   }
 
   async list(): Promise<readonly ServiceInfo[]> {
-    return listItems(await this.#transport.json<ListResponse<ServiceInfo>>(["services"]));
+    return listItems(await this.#transport.json(["services"]));
   }
 
   get(name: string): Promise<ServiceInfo> {

@@ -26,7 +26,7 @@ import {
 
 import { sleep } from "../overload-retry.ts";
 import { jsonBody, type RequestOptions, type Transport } from "../transport.ts";
-import { allItems, listItems, type ListResponse } from "./list-response.ts";
+import { allItems, listItems } from "./list-response.ts";
 import { toBodyStream } from "./response-body.ts";
 
 const POLL_MS_MIN = 50;
@@ -293,7 +293,7 @@ export class InvocationAdmin implements ActionMethods {
 
   /** Lists the bulk actions that have been submitted since the server started. */
   async bulkActions(): Promise<readonly BulkProgress[]> {
-    return listItems(await this.#transport.json<ListResponse<BulkProgress>>(["invocations", "bulk"]));
+    return listItems(await this.#transport.json(["invocations", "bulk"]));
   }
 
   /** Stops a bulk action. Invocations that the action has not yet processed are left unchanged. */

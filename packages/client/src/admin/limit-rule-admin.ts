@@ -8,7 +8,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
-import { listItems, type ListResponse } from "./list-response.ts";
+import { listItems } from "./list-response.ts";
 
 /** Manages limit rules, which control how many invocations may run concurrently and how fast they start. */
 export class LimitRuleAdmin {
@@ -20,7 +20,7 @@ export class LimitRuleAdmin {
 
   /** Returns all rules, with the number of running and waiting invocations for each. */
   async list(): Promise<readonly LimitRuleUse[]> {
-    return listItems(await this.#transport.json<ListResponse<LimitRuleUse>>(["limits", "rules"]));
+    return listItems(await this.#transport.json(["limits", "rules"]));
   }
 
   /**

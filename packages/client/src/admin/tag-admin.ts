@@ -1,7 +1,7 @@
 import type { TagInfo } from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
-import { listItems, type ListResponse } from "./list-response.ts";
+import { listItems } from "./list-response.ts";
 
 /** A service, or one of its handlers. */
 export type TagTarget = { readonly service: string; readonly handler?: string };
@@ -16,7 +16,7 @@ export class TagAdmin {
 
   /** Returns the tags that new invocations receive, whether defined by handlers or by operators. */
   async list(service?: string): Promise<readonly TagInfo[]> {
-    return listItems(await this.#transport.json<ListResponse<TagInfo>>(["tags"], { query: { service } }));
+    return listItems(await this.#transport.json(["tags"], { query: { service } }));
   }
 
   /**
@@ -26,9 +26,7 @@ export class TagAdmin {
    * @example await admin.tags.set({ service: "billing" }, { customer: "$.customer.id" });
    */
   async set(target: TagTarget, paths: Readonly<Record<string, string>>): Promise<readonly TagInfo[]> {
-    return listItems(
-      await this.#transport.exchange<ListResponse<TagInfo>>("PUT", ["tags"], { ...target, paths }),
-    );
+    return listItems(await this.#transport.exchange("PUT", ["tags"], { ...target, paths }));
   }
 
   /**
@@ -37,8 +35,6 @@ export class TagAdmin {
    */
   async delete(target: TagTarget, name: string): Promise<readonly TagInfo[]> {
     const query = { ...target, name };
-    return listItems(
-      await this.#transport.json<ListResponse<TagInfo>>(["tags"], { method: "DELETE", query }),
-    );
+    return listItems(await this.#transport.json(["tags"], { method: "DELETE", query }));
   }
 }

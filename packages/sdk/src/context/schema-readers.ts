@@ -25,9 +25,9 @@ import {
 import { shapeIssues } from "./schema-change.ts";
 import {
   toSchemaMismatch,
-  validateStoredValue,
+  validateStored,
   pauseForMismatch,
-  type ValueToValidate,
+  type StoredValue,
 } from "./validate-stored-value.ts";
 
 interface Source {
@@ -80,7 +80,7 @@ export class SchemaReaders {
     return (result) => {
       const decode = (): unknown => session.values.reader(place)(result);
       if (result.kind === "failure") return decode();
-      const refused: ValueToValidate["refused"] = (issues) => {
+      const refused: StoredValue["refused"] = (issues) => {
         // The cleanup must be able to continue with the recorded value.
         if (session.isCancelAhead || session.isCancelDelivered) return { value: decode() };
         const detail = describeIssues(issues);
@@ -91,7 +91,7 @@ export class SchemaReaders {
       };
       const bytes = result.kind === "value" ? result.value : new Uint8Array(0);
       const subject = noteSubject(`result of step ${completionId}`, bytes);
-      return validateStoredValue(session, {
+      return validateStored(session, {
         schema,
         what,
         place,
@@ -157,8 +157,8 @@ export class SchemaReaders {
     if (result.kind !== "value" && result.kind !== "void") return readWithoutValue(result);
     const bytes = result.kind === "value" ? result.value : new Uint8Array(0);
     const decode = (): unknown => this.#session.values.reader(place)(result);
-    const refused: ValueToValidate["refused"] = (issues) => this.#reject(source, issues, decode());
-    return validateStoredValue(this.#session, {
+    const refused: StoredValue["refused"] = (issues) => this.#reject(source, issues, decode());
+    return validateStored(this.#session, {
       schema,
       what,
       place,

@@ -1,13 +1,16 @@
-/** Reads the stored input of raw handlers and of handlers that have a verifier. */
+/** Reads the stored input of scheduled runs, of raw handlers and of handlers that have a verifier. */
 import {
   decodeValue,
+  type InputCommand,
   isStoredBytes,
   requireRawBytes,
+  SCHEDULE_HEADER,
+  scheduleJson,
   VERIFIED_HEADER,
-  type InputCommand,
 } from "@holdfast/protocol";
 
 import type { DefinedHandler } from "../definition/definition.ts";
+import { UnencryptedValueError } from "../errors.ts";
 import { inputLocation } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
 
@@ -37,4 +40,33 @@ export function readRawInput(session: Session, handler: DefinedHandler, input: I
   if (input.value.length === 0 || bypassesCodec(session, handler, input))
     return requireRawBytes(decodeValue(input.value));
   return requireRawBytes(session.values.decode(input.value, inputLocation(session.start, session.start)));
+}
+
+/**
+ * Decodes the input of a scheduled run. The engine has no codec, so this input is never encrypted. Two kinds of input are
+ * safe to accept unencrypted, because the sender cannot control their content: an empty input, and an input that is declared
+ * in the handler's own schedule. `decode` reads the input with the codec.
+ */
+export function decodeScheduledInput(
+  handler: DefinedHandler,
+  input: InputCommand,
+  decode: () => unknown,
+): unknown {
+  // Callers cannot forge this header, because the ingress strips it from their requests.
+  if (!input.headers.some(([name]) => name === SCHEDULE_HEADER)) return decode();
+  if (input.value.length === 0) return undefined;
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof UnencryptedValueError && isDeclared(handler, input.value))
+      return decodeValue(input.value);
+    throw error;
+  }
+}
+
+function isDeclared({ options }: DefinedHandler, bytes: Uint8Array): boolean {
+  const text = new TextDecoder().decode(bytes);
+  return [options.schedule ?? []]
+    .flat()
+    .some((schedule) => JSON.stringify(scheduleJson(schedule).input) === text);
 }

@@ -27,7 +27,7 @@ import {
 } from "../standard-schema.ts";
 import { addNewFields, shapeIssues } from "./schema-change.ts";
 
-export interface ValueToValidate {
+export interface StoredValue {
   readonly schema: StandardSchema;
   /** The name of the value's note. It is the same in every attempt. */
   readonly subject: string;
@@ -59,7 +59,7 @@ const GAVE_WAY = "Cancelled before a schema had answered";
 const warnedOf = new WeakSet<StandardSchema>();
 
 /** Returns the value for the handler, or a promise of the value if the schema is asynchronous. */
-export function validateStoredValue(session: Session, stored: ValueToValidate): unknown {
+export function validateStored(session: Session, stored: StoredValue): unknown {
   const noted = session.notes.get(stored.subject);
   return new Validation(session, stored).read(noted);
 }
@@ -96,7 +96,7 @@ function remediationHint(id: string): string {
 
 class Validation {
   readonly #session: Session;
-  readonly #stored: ValueToValidate;
+  readonly #stored: StoredValue;
   readonly #traits: SchemaTraits;
   /**
    * The schema's fingerprint. If the schema's structure is unknown, the fingerprint includes the process identity, because
@@ -105,7 +105,7 @@ class Validation {
   readonly #fingerprint: string;
   #isAsync = false;
 
-  constructor(session: Session, stored: ValueToValidate) {
+  constructor(session: Session, stored: StoredValue) {
     this.#session = session;
     this.#stored = stored;
     this.#traits = schemaTraits(stored.schema);

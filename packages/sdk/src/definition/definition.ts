@@ -17,7 +17,7 @@ import {
 } from "@holdfast/protocol";
 
 import { formatValue } from "../errors.ts";
-import type { SchemaRecord, StandardSchema } from "../standard-schema.ts";
+import { requireSchema, type SchemaRecord, type StandardSchema } from "../standard-schema.ts";
 import { parseEvents, parseSubscription, type BatchOptions, type EventSubscription } from "./event.ts";
 import { type ExecutionOptions, manifestOptions, withoutUndefined } from "./execution-options.ts";
 import { failureManifest } from "./failure-options.ts";
@@ -26,7 +26,6 @@ import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts
 import { toJsonSchema } from "./json-schema.ts";
 import { HANDLER_OPTIONS } from "./option-names.ts";
 import { isRawSchema } from "./raw-input.ts";
-import { requireSchema } from "./require-schema.ts";
 import { fnv1aHash, schemaTraits } from "./schema-traits.ts";
 import { toServerSchema } from "./server-schema.ts";
 import { inferTagPaths, type TagsFunction } from "./tag-paths.ts";
@@ -222,7 +221,7 @@ export function toDefinitions(servables: readonly Servable[]): readonly Definiti
 }
 
 /** Adds the former names to definitions. */
-export function definitionsWithFormerNames(definitions: readonly Definition[]): readonly Definition[] {
+export function withFormerNames(definitions: readonly Definition[]): readonly Definition[] {
   const all = new Map(definitions.map((each) => [each.name, { ...each, handlers: new Map(each.handlers) }]));
   for (const definition of definitions) {
     for (const handler of definition.handlers.values()) {

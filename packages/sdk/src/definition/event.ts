@@ -11,9 +11,8 @@ import {
 } from "@holdfast/protocol";
 
 import { formatValue, UsageError } from "../errors.ts";
-import type { StandardSchema } from "../standard-schema.ts";
+import { requireSchema, type StandardSchema } from "../standard-schema.ts";
 import { toMilliseconds } from "./durations.ts";
-import { requireSchema } from "./require-schema.ts";
 
 /** The return type of `event`. Senders pass an `Input`, and recipients get the `Value` that the schema makes of it. */
 export interface EventDefinition<Input = unknown, Value = Input> extends EventRef<Input, Value> {

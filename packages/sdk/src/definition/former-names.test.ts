@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { rejectOlderServer } from "../endpoint/required-options.ts";
+import { rejectOlderServer } from "../endpoint/manifest.ts";
 import { event, handler, inProcessEndpoint, object, service, workflow } from "../index.ts";
 
 const idle = async () => {};

@@ -13,14 +13,13 @@ import {
 } from "@holdfast/protocol";
 
 import { decodeEvents, triggerEvents, isEventBatch } from "../context/event-input.ts";
-import { bypassesCodec } from "../context/stored-input.ts";
+import { bypassesCodec, decodeScheduledInput } from "../context/stored-input.ts";
 import type { DefinedHandler, Definition } from "../definition/definition.ts";
 import type { FailedInvocation } from "../definition/failure-options.ts";
 import { PauseError, UnencryptedValueError } from "../errors.ts";
 import { failureToError, errorText } from "../replay/error-conversion.ts";
 import { inputLocation } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
-import { decodeScheduledInput } from "./scheduled-input.ts";
 
 export function readFailureHeader({ headers }: InputCommand): FailureHeader | undefined {
   const header = headers.find(([name]) => name === FAILURE_HEADER);

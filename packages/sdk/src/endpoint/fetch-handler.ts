@@ -35,10 +35,9 @@ import {
 } from "../replay/environment.ts";
 import { createDrainTracker, systemDefer } from "../replay/microtask-drain.ts";
 import { HandlerTable } from "./handler-table.ts";
-import { endpointManifest } from "./manifest.ts";
+import { endpointManifest, rejectOlderServer } from "./manifest.ts";
 import { discoveryManifest, withReleaseName } from "./release-name.ts";
 import { matchesSignedBody, RequestVerifier } from "./request-verifier.ts";
-import { rejectOlderServer } from "./required-options.ts";
 import { streamAttempt } from "./response-stream.ts";
 import { unauthorizedBody } from "./signature-rules.ts";
 

@@ -18,13 +18,9 @@ import {
 import type { Log } from "../context.ts";
 import { decodeEvents, triggerEvents, isEventBatch, eventInputSchema } from "../context/event-input.ts";
 import { HandlerContext } from "../context/handler-context.ts";
-import { bypassesCodec } from "../context/stored-input.ts";
-import { validateStoredValue, pauseForMismatch } from "../context/validate-stored-value.ts";
-import {
-  definitionsWithFormerNames,
-  type DefinedHandler,
-  type Definition,
-} from "../definition/definition.ts";
+import { bypassesCodec, decodeScheduledInput } from "../context/stored-input.ts";
+import { validateStored, pauseForMismatch } from "../context/validate-stored-value.ts";
+import { withFormerNames, type DefinedHandler, type Definition } from "../definition/definition.ts";
 import { schemaTraits } from "../definition/schema-traits.ts";
 import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError } from "../errors.ts";
@@ -32,7 +28,7 @@ import { guardRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/command-tracker.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
 import { markIncompatible } from "../replay/error-conversion.ts";
-import { collectHooks, type InterceptorHooks } from "../replay/interceptors/interceptor-options.ts";
+import { collectHooks, type InterceptorHooks } from "../replay/interceptors/chain.ts";
 import { inputLocation } from "../replay/session-codec.ts";
 import { type HandlerProgram, Session } from "../replay/session.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
@@ -42,7 +38,6 @@ import { failInvalidEvents, undecodableBatchError } from "./invalid-batch.ts";
 import { NonDurableWaitMonitor } from "./non-durable-waits.ts";
 import { openReplayCheck, runReplayCheck, type ReplayCheck } from "./replay-check.ts";
 import { reportTags } from "./report-tags.ts";
-import { decodeScheduledInput } from "./scheduled-input.ts";
 import { openVerification, requireVerified } from "./webhook-verification.ts";
 
 // Warns when a handler's input contains an integer that was rounded. The call still proceeds, because many inputs have a
@@ -72,7 +67,7 @@ export class HandlerTable {
   readonly #outsideWaits = new NonDurableWaitMonitor();
 
   constructor(served: readonly Definition[], interceptors?: readonly Interceptor[]) {
-    const definitions = definitionsWithFormerNames(served);
+    const definitions = withFormerNames(served);
     this.#hooks = collectHooks(interceptors);
     guardRejections();
     for (const { name, handlers, options: defaults } of definitions) {
@@ -164,7 +159,7 @@ function toProgram(
         handler.input ?? (events && handler.subscription && eventInputSchema(handler.subscription, events));
       if (schema === undefined) return callHandler(session, handler, input, decode());
       const what = `the input of ${service}/${name}`;
-      const value = validateStoredValue(session, {
+      const value = validateStored(session, {
         schema,
         subject: "input",
         isAwaited: false,

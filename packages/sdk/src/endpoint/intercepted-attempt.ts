@@ -34,8 +34,7 @@ import {
   logUnhandled,
   logWarning,
 } from "../replay/error-conversion.ts";
-import { InterceptorChain } from "../replay/interceptors/chain.ts";
-import type { InterceptorHooks } from "../replay/interceptors/interceptor-options.ts";
+import { InterceptorChain, type InterceptorHooks } from "../replay/interceptors/chain.ts";
 import { StepInterceptors } from "../replay/interceptors/step-interceptors.ts";
 import { queueMicrotask } from "../replay/microtask-drain.ts";
 import { Session, type HandlerProgram } from "../replay/session.ts";

@@ -35,10 +35,9 @@ import {
 import { toDefinitions } from "../definition/definition.ts";
 import { toMilliseconds } from "../definition/durations.ts";
 import { HandlerTable } from "../endpoint/handler-table.ts";
-import { endpointManifest } from "../endpoint/manifest.ts";
+import { endpointManifest, rejectOlderServer } from "../endpoint/manifest.ts";
 import { NativeConnection } from "../endpoint/native-connection.ts";
 import { discoveryManifest, withReleaseName } from "../endpoint/release-name.ts";
-import { rejectOlderServer } from "../endpoint/required-options.ts";
 import { unauthorizedBody } from "../endpoint/signature-rules.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
 import { systemEnvironment, SESSION_OPTIONS } from "../replay/environment.ts";
@@ -204,15 +203,10 @@ class NodeEndpoint implements ServedEndpoint {
     else if (this.#terms.isOver(request.headers[LEADER_TERM_HEADER]))
       rejectUpgrade(socket, 409, "another server is now the leader of this cluster");
     else if (this.#identity === undefined) this.#connect(request, socket, head, {});
-    else this.#connectIfTrusted(this.#identity, request, socket, head);
+    else this.#authenticate(this.#identity, request, socket, head);
   }
 
-  #connectIfTrusted(
-    identity: EngineVerifier,
-    request: IncomingMessage,
-    socket: Duplex,
-    head: Uint8Array,
-  ): void {
+  #authenticate(identity: EngineVerifier, request: IncomingMessage, socket: Duplex, head: Uint8Array): void {
     const verdict = identity.verify(toSignedRequest(request), readSignature(request));
     const channel = verdict.ok ? openChannel(verdict) : undefined;
     if (!verdict.ok) rejectUpgrade(socket, 401, unauthorizedBody(verdict.reason).message);

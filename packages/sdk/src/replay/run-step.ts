@@ -1,10 +1,10 @@
 /** Implements one step (`ctx.run`): when its function starts, how it is retried, and how its result is proposed. */
 import {
   ErrorBehavior,
-  formatDuration,
-  MessageType,
   type ErrorMessage,
+  formatDuration,
   type InheritedCommand,
+  MessageType,
   type NotificationResult,
   type Result,
   type SdkMessage,
@@ -13,7 +13,7 @@ import {
   type StreamWrite,
 } from "@holdfast/protocol";
 
-import type { StepContext } from "../context.ts";
+import type { RunOptions, StepContext } from "../context.ts";
 import { intervalMs, waitMs } from "../definition/durations.ts";
 import {
   retryAfterMs,
@@ -50,7 +50,7 @@ import {
 } from "./error-conversion.ts";
 import type { InterruptedAttempts } from "./interrupted-attempts.ts";
 import { keptResult } from "./kept-commands.ts";
-import type { Operation } from "./operations.ts";
+import type { Operation, ResultReader } from "./operations.ts";
 import type { SessionCodec } from "./session-codec.ts";
 import {
   defaultStopTimeoutMs,
@@ -62,7 +62,24 @@ import {
   whenAllFinished,
   type ExecutionResult,
 } from "./step-executions.ts";
-import { ENDS_ATTEMPT, type StepOptions } from "./step-options.ts";
+import type { StepUndo } from "./undo.ts";
+
+/** Defines how the code that starts a step can control its retries, timeouts and undo. */
+export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout" | "undoIfUnknown"> & {
+  readonly undo?: StepUndo;
+  /** Default: "step". */
+  readonly role?: StepRole;
+  /**
+   * The function throws a final error only if it has verified that no execution took effect. If the last of the `attempts` times
+   * out, it is called once more, without a timeout, to determine the outcome.
+   */
+  readonly verifiesOutcome?: boolean;
+  /** Replaces the reader of the step's result. */
+  readonly readerOf?: (place: ValuePlace, completionId: number) => ResultReader<unknown>;
+};
+
+/** Marks an error that ends the attempt regardless of the step's `retry`, because the step must not fail permanently yet. */
+export const ENDS_ATTEMPT = Symbol.for("holdfast.ends-attempt");
 
 // Looks up the values of individual steps in the lists of a Start message.
 

@@ -83,11 +83,10 @@ import {
   type ResultReader,
 } from "./operations.ts";
 import { PendingSteps } from "./pending-steps.ts";
-import { RunStep } from "./run-step.ts";
+import { RunStep, type StepOptions } from "./run-step.ts";
 import { isSchemaNote, SchemaNotes } from "./schema-notes.ts";
 import { SessionCodec } from "./session-codec.ts";
 import { executionGroup } from "./step-executions.ts";
-import type { StepOptions } from "./step-options.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideAttemptEnd, type AttemptEndDecision } from "./suspension.ts";
 import type { RunUndoStep } from "./undo.ts";

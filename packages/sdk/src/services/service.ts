@@ -10,8 +10,7 @@ import {
   type Definition,
 } from "../definition/definition.ts";
 import type { ExecutionOptions } from "../definition/execution-options.ts";
-import type { References } from "../definition/handler-references.ts";
-import type { AnyHandler, AnySharedHandler, HandlerFunction } from "../definition/handler.ts";
+import type { AnyHandler, AnySharedHandler, HandlerFunction, References } from "../definition/handler.ts";
 import { SERVICE_OPTIONS } from "../definition/option-names.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
 import { toServable } from "./servable.ts";

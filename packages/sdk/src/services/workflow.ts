@@ -10,10 +10,14 @@ import {
   type Definition,
 } from "../definition/definition.ts";
 import { withoutUndefined } from "../definition/execution-options.ts";
-import type { InputArgs, References } from "../definition/handler-references.ts";
-import type { AnyHandler, HandlerFunction, HandlerSpec } from "../definition/handler.ts";
-import { requireSchema } from "../definition/require-schema.ts";
-import type { SchemaRecord } from "../standard-schema.ts";
+import type {
+  AnyHandler,
+  HandlerFunction,
+  HandlerSpec,
+  InputArgs,
+  References,
+} from "../definition/handler.ts";
+import { requireSchema, type SchemaRecord } from "../standard-schema.ts";
 import { toServable } from "./servable.ts";
 
 /** The name of a workflow's main handler in addresses: `POST /{workflow}/{key}/run`. */

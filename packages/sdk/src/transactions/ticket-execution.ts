@@ -8,7 +8,7 @@ import type { StepContext } from "../context.ts";
 import { asTerminalError, isPauseError, StepExhaustedError, TerminalError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { errorText } from "../replay/error-conversion.ts";
-import { ENDS_ATTEMPT } from "../replay/step-options.ts";
+import { ENDS_ATTEMPT } from "../replay/run-step.ts";
 import type { CommitRecord, CommitState } from "./commit-records.ts";
 import { cachedDefaults } from "./session-settings.ts";
 import type { TicketTable, TicketState } from "./ticket-table.ts";
@@ -70,7 +70,7 @@ export async function executeWithTicket(use: TicketExecution, step: StepContext)
   } catch (error) {
     if (step.signal.aborted || isPauseError(error) || isTicketUsed(error)) throw error;
     const state = await stateAfter(use, error, step);
-    if (state?.kind === "committed") return decodeTicketResult(use, state.result);
+    if (state?.kind === "committed") return decodeResult(use, state.result);
     const earlier = isLastError(use, error, step) ? await earlierCommit(use, error) : undefined;
     if (earlier?.kind === "committed") return earlier.value;
     throw error;
@@ -108,7 +108,7 @@ async function workOnce(
   const { session, tickets, name, ticket } = use;
   const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx);
-  if (state.kind === "committed") return decodeTicketResult(use, state.result);
+  if (state.kind === "committed") return decodeResult(use, state.result);
   // The ticket no longer exists. If this attempt has been superseded, the error never reaches the journal. If this is the
   // newest attempt, it records the error and issues a new ticket.
   if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410, code: TICKET_USED_CODE });
@@ -173,7 +173,7 @@ function unverifiedError(error: unknown, cause: unknown): Error {
   return Object.assign(new Error(message, { cause }), { [ENDS_ATTEMPT]: true });
 }
 
-export function decodeTicketResult(
+export function decodeResult(
   { session, ticket }: Pick<TicketExecution, "session" | "ticket">,
   bytes: Uint8Array,
 ): unknown {

@@ -28,12 +28,7 @@ import { CommitRecord, type CommitState, type Deduplication } from "./commit-rec
 import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
 import { selectDriver } from "./drivers/select-driver.ts";
 import { cachedDefaults } from "./session-settings.ts";
-import {
-  isTicketUsed,
-  decodeTicketResult,
-  executeWithTicket,
-  type TicketExecution,
-} from "./ticket-execution.ts";
+import { isTicketUsed, decodeResult, executeWithTicket, type TicketExecution } from "./ticket-execution.ts";
 import { ignoreDeleteError, requireTicket, TicketTable } from "./ticket-table.ts";
 import { runTransactionBody, type TransactionPlan } from "./transaction-body.ts";
 
@@ -289,7 +284,7 @@ function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["
       if (earlier?.kind === "committed") await undo(handle, earlier.value, step);
       else if (one.recorded !== undefined) await undo(handle, one.recorded.value, step);
       else if (state.kind === "committed")
-        await undo(handle, decodeTicketResult({ session, ticket }, state.result), step);
+        await undo(handle, decodeResult({ session, ticket }, state.result), step);
     };
   };
   const steps = async (runStep: RunUndoStep): Promise<void> => {

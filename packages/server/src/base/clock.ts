@@ -72,3 +72,8 @@ export const systemClock: Clock = {
     setImmediate(run);
   },
 };
+
+/** Formats a time as ISO 8601. Times beyond the range of `Date` become its maximum. */
+export function toIso(at: number): string {
+  return new Date(Math.min(at, TIME_MAX)).toISOString();
+}

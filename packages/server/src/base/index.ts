@@ -33,7 +33,7 @@ export {
 } from "./bodies/state-change.ts";
 export { BUILD_ID } from "./build-id.ts";
 export type { ByteSocket } from "./byte-socket.ts";
-export { type Clock, systemClock, TIME_MAX } from "./clock.ts";
+export { type Clock, systemClock, TIME_MAX, toIso } from "./clock.ts";
 export { configError } from "./config-error.ts";
 export { diskSpace, type DiskSpace, type DiskUsage, readDiskUsage, usedBytesSync } from "./disk-usage.ts";
 export { isConnectionHeader, normalizeHeaders, trimHeaderValue, withAuthority } from "./header-names.ts";
@@ -54,7 +54,13 @@ export {
   type HttpResponse,
   newRequestId,
 } from "./http/exchange.ts";
-export { HttpServer, type HttpServerOptions, listenerUrl } from "./http/http-server.ts";
+export {
+  HttpServer,
+  type HttpServerOptions,
+  listenerUrl,
+  OVERFLOW_CONNECTIONS_MAX,
+  overflowConnections,
+} from "./http/http-server.ts";
 export {
   anyValue,
   boolean,
@@ -75,7 +81,6 @@ export {
   text,
 } from "./http/json-request.ts";
 export { OpenSockets } from "./http/open-sockets.ts";
-export { OVERFLOW_CONNECTIONS_MAX, overflowConnections } from "./http/overflow-connections.ts";
 export { PlainResponse } from "./http/plain-response.ts";
 export { ReadinessGate, type ServerState } from "./http/readiness-gate.ts";
 export { ReceiveBudget } from "./http/receive-budget.ts";
@@ -101,7 +106,6 @@ export {
   SECRET_HEADER_PATTERNS,
 } from "./http/stored-headers.ts";
 export type { TlsOptions } from "./http/tls-terminator.ts";
-export { toIso } from "./iso-time.ts";
 export { isCertainlyJson } from "./json-scan.ts";
 export { logTo, standardError } from "./logging/line-writer.ts";
 export { LOG_LEVELS, type LogLevel, type LogLine, truncateForLog } from "./logging/log-line.ts";
@@ -139,7 +143,7 @@ export {
 export { ProcessMeter } from "./metrics/process-meter.ts";
 export { ALL_HANDLERS, type RejectedBody } from "./metrics/rejected-requests.ts";
 export { RequestMeter } from "./metrics/request-meter.ts";
-export { type MetricSample, sample } from "./metrics/sample.ts";
+export { type MetricSample, sample } from "./metrics/metric-families.ts";
 export { WebhookRejections } from "./metrics/webhook-rejections.ts";
 export { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "./process-lifecycle.ts";
 export type { ServerProblem } from "./server-problem.ts";

@@ -54,14 +54,17 @@ export function resolveRestatePath(
 export function findService(tables: Tables, service: string, hidesPrivate = false): ServiceRow {
   const row = tables.service(service);
   if (row !== undefined && !(hidesPrivate && !hasPublicHandler(row))) return row;
-  const known = [...tables.services.keys()].filter(
-    (name) => !hidesPrivate || hasPublicHandler(tables.service(name)),
-  );
-  const meant = closestName(service, known);
+  const meant = closestName(service, visibleServiceNames(tables, hidesPrivate));
   throw new HoldfastError(
     "service-not-found",
     { service },
     meant === undefined ? {} : { hint: `Did you mean "${meant}"?` },
+  );
+}
+
+export function visibleServiceNames(tables: Tables, hidesPrivate: boolean): string[] {
+  return [...tables.services.keys()].filter(
+    (name) => !hidesPrivate || hasPublicHandler(tables.service(name)),
   );
 }
 
@@ -83,7 +86,7 @@ export function isPublic(row: Pick<ServiceRow, "manifest">, handler: HandlerMani
 }
 
 /** Returns true if the service has a public handler. This runs for every call, so it avoids allocating a list. */
-export function hasPublicHandler(row: ServiceRow | undefined): boolean {
+function hasPublicHandler(row: ServiceRow | undefined): boolean {
   if (row === undefined) return false;
   for (const handler of row.handlers.values()) if (isPublic(row, handler)) return true;
   return false;

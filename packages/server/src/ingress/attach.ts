@@ -5,7 +5,7 @@ import { HoldfastError, IngressHeader } from "@holdfast/protocol";
 
 import { type HttpResponse, sendError, sendJson } from "../base/index.ts";
 import { isPublic } from "./addressing.ts";
-import { expiryHeader, type IngressContext } from "./call.ts";
+import { errorSender, expiryHeader, type IngressContext } from "./call.ts";
 import type { LookupTarget } from "./lookup-targets.ts";
 import { publicFailure, sendResult } from "./outcome-response.ts";
 import { outputTypeOf, type OutputType } from "./restate-content-types.ts";
@@ -32,13 +32,13 @@ function mayReadResult(tables: Tables, row: Readonly<Invocation>, principal: str
 
 /** Returns the principal who started the chain of calls, or undefined if there was none or it is no longer known. */
 function ownerOf(tables: Tables, row: Readonly<Invocation>): string | undefined {
-  let present: Readonly<Invocation> | undefined = row;
-  for (let depth = 0; present !== undefined && depth < DEPTH_MAX; depth++) {
+  let current: Readonly<Invocation> | undefined = row;
+  for (let depth = 0; current !== undefined && depth < DEPTH_MAX; depth++) {
     // With several partitions, the caller's row may not be here.
-    if (present.extras?.principal !== undefined) return present.extras.principal;
-    const { kind, id }: Invocation["source"] = present.source;
+    if (current.extras?.principal !== undefined) return current.extras.principal;
+    const { kind, id }: Invocation["source"] = current.source;
     if (kind === "ingress") return id === "" ? undefined : id;
-    present = tables.invocations.get(id);
+    current = tables.invocations.get(id);
   }
   return undefined;
 }
@@ -79,7 +79,7 @@ export function handleStatus(context: IngressContext, res: HttpResponse, lookup:
   const body = { stage, ...(result?.kind === "failure" ? { error: publicFailure(result.failure) } : {}) };
   context.engine.whenDurable(
     () => sendJson(res, 200, body, [IngressHeader.invocationId, id]),
-    (error) => sendError(res, error, "ingress", context.onInternalError),
+    errorSender(context, res),
   );
 }
 
@@ -104,17 +104,12 @@ function sendStored(
 ): void {
   const { engine } = context;
   const { result } = row;
-  const failed = (error: HoldfastError): void => {
-    sendError(res, error, "ingress", context.onInternalError);
-  };
   // Send the expiry header only for calls that can be repeated to get the same result: idempotent calls and workflow runs.
   const isRepeatable = row.idempotencyKey !== undefined || row.target.kind === "run";
   const headers = isRepeatable ? expiryHeader(engine, id) : [];
   const type = outputOf(context, row);
   if (result === undefined) throw missing();
-  engine.whenDurable(() => {
-    sendResult(context, res, id, result, type, headers);
-  }, failed);
+  engine.whenDurable(() => sendResult(context, res, id, result, type, headers), errorSender(context, res));
 }
 
 function outputOf({ engine }: IngressContext, { target }: Readonly<Invocation>): OutputType {
@@ -134,13 +129,7 @@ function findReadable({ engine, principal }: IngressContext, id: string): Readon
  * Responds with "not found" once the current state is durable. The wait is needed because an invocation without retention is
  * removed when it completes, and a crash could still undo that completion.
  */
-function sendNotFound(
-  { engine, onInternalError }: IngressContext,
-  res: HttpResponse,
-  { missing }: LookupTarget,
-): void {
-  const reject = (error: HoldfastError): void => {
-    sendError(res, error, "ingress", onInternalError);
-  };
-  engine.whenDurable(() => reject(missing()), reject);
+function sendNotFound(context: IngressContext, res: HttpResponse, { missing }: LookupTarget): void {
+  const reject = errorSender(context, res);
+  context.engine.whenDurable(() => reject(missing()), reject);
 }

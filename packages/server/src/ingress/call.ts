@@ -407,3 +407,7 @@ function idempotencyKeyOf(req: HttpRequest, address: CallAddress): string | unde
     throw new HoldfastError("idempotency-key-invalid", { reason: "it is not valid UTF-8" });
   return key;
 }
+
+export function errorSender(context: IngressContext, res: HttpResponse): (error: unknown) => void {
+  return (error) => sendError(res, error, "ingress", context.onInternalError);
+}

@@ -3,16 +3,9 @@
 import { COORDINATOR, type NewEvent } from "@holdfast/engine";
 import { EVENT_BYTES_MAX, HoldfastError, IngressHeader, requireValidEvent } from "@holdfast/protocol";
 
-import {
-  decodeUtf8,
-  type HttpRequest,
-  type HttpResponse,
-  readBody,
-  sendError,
-  sendJson,
-} from "../base/index.ts";
+import { decodeUtf8, type HttpRequest, type HttpResponse, readBody, sendJson } from "../base/index.ts";
 import { confirmEvents, confirmSubscribers, sendEvent, sendEvents } from "../runtime/index.ts";
-import { type IngressContext, requireBackend } from "./call.ts";
+import { errorSender, type IngressContext, requireBackend } from "./call.ts";
 import { bodyLimit } from "./ingress-settings.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { parseQueryString } from "./query-parameters.ts";
@@ -38,7 +31,7 @@ export function handleEvents(
   if (req.forwarded !== undefined) recordRetention(engine, eventRetention(engine.tables));
   const { bodyBytesMax, budget, jsonDepthMax: depthMax } = settings;
   const contentType = req.headers["content-type"];
-  const reject = (error: unknown): void => sendError(res, error, "ingress", context.onInternalError);
+  const reject = errorSender(context, res);
   const limit = bodyLimit(settings);
   if (path.length === 0) {
     parseQueryString(query, {});

@@ -2,14 +2,11 @@
 
 export { findHandler, findService, isPublic, requireKey } from "./addressing.ts";
 export { AdmissionControl } from "./admission-control.ts";
-export { type Authenticate, createAuthenticator } from "./auth/authenticator.ts";
-export { callerAddress } from "./auth/caller-address.ts";
-export { fetchJson } from "./auth/fetch-keys.ts";
-export { JwtVerifier } from "./auth/jwt-verifier.ts";
+export { type Authenticate, callerAddress, createAuthenticator } from "./auth/authenticator.ts";
+export { fetchJson, KeySet } from "./auth/key-set.ts";
+export { createRejectionLog, JwtVerifier } from "./auth/jwt-verifier.ts";
 export { jwtAlgorithm, type JwtAlgorithm, jwtAlgorithms, type JwtRules } from "./auth/jwt.ts";
-export { KeySet } from "./auth/key-set.ts";
 export type { TokenVerifier } from "./auth/principal.ts";
-export { createRejectionLog } from "./auth/rejection-log.ts";
 export { findToken, readTokenLine, type StaticToken, StaticTokens } from "./auth/static-tokens.ts";
 export { awakeableInput, completeAwakeable, requireAwakeable } from "./awakeables.ts";
 export { defaultCallLimits } from "./ingress-settings.ts";
@@ -26,7 +23,7 @@ export { CLUSTERS, sinkUri, sourceUri, storedOffsets, SUBSCRIPTIONS } from "./ka
 export { requireKafkaClient } from "./kafka/topic-client.ts";
 export { workflowNotStarted } from "./lookup-targets.ts";
 export { operatorSend, type OperatorSend } from "./operator-send.ts";
-export { OUTBOX_DEFAULTS } from "./outbox/outbox-address.ts";
+export { OUTBOX_DEFAULTS } from "./outbox/outbox-connection.ts";
 export { checkOutbox, Outbox } from "./outbox/outbox.ts";
 export { followOutbox } from "./outbox/remote-rows.ts";
 export { rejectionError } from "./outcome-response.ts";

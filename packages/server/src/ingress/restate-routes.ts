@@ -12,13 +12,12 @@ import {
   pathNotFound,
   readBody,
   REQUEST_VALUES_MAX,
-  sendError,
   sendJson,
 } from "../base/index.ts";
-import { resolveRestatePath, hasPublicHandler } from "./addressing.ts";
+import { resolveRestatePath, visibleServiceNames } from "./addressing.ts";
 import { handleAttach, handleOutput, handleStatus } from "./attach.ts";
 import { completeAwakeable, requireAwakeable } from "./awakeables.ts";
-import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
+import { errorSender, handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import { handleEvents } from "./event-routes.ts";
 import { bodyLimit } from "./ingress-settings.ts";
 import {
@@ -65,16 +64,12 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
   const [area, ...rest] = path;
   switch (area) {
     case "call":
-    case "send":
+    case "send": {
       requireMethod(req, "GET", "POST");
-      handleCall(
-        context,
-        req,
-        res,
-        { ...resolveRestatePath(context.engine.tables, rest, area, hidesPrivate(context)), ...flow },
-        query,
-      );
+      const address = resolveRestatePath(context.engine.tables, rest, area, hidesPrivate(context));
+      handleCall(context, req, res, { ...address, ...flow }, query);
       return;
+    }
     case "scope":
       if (flow.scope !== undefined || !SCOPED.has(rest[1] ?? "")) break;
       handleRestatePath(
@@ -107,8 +102,8 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
       handlePromise(exchange, path);
       return;
     case "streams":
-      handleStream(context, req, res, { path: rest, scope: flow.scope, query }).catch((error: unknown) =>
-        sendError(res, error, "ingress", context.onInternalError),
+      handleStream(context, req, res, { path: rest, scope: flow.scope, query }).catch(
+        errorSender(context, res),
       );
       return;
     case "events":
@@ -162,10 +157,7 @@ function handleResult(
       sendJson(res, 200, response, [IngressHeader.invocationId, id]);
     };
     if (lookup.reserve === undefined) respond(lookup.id);
-    else
-      lookup
-        .reserve()
-        .then(respond, (error: unknown) => sendError(res, error, "ingress", context.onInternalError));
+    else lookup.reserve().then(respond, errorSender(context, res));
   });
 }
 
@@ -238,16 +230,10 @@ function handlePromise(exchange: Exchange, path: readonly string[]): void {
 function handleHealth(context: IngressContext, res: HttpResponse): void {
   const { status, reason } = context.engine.health();
   if (status === "failed") {
-    throw new HoldfastError(
-      "shutting-down",
-      {},
-      { message: `The server has failed: ${reason ?? "no reason given"}` },
-    );
+    const message = `The server has failed: ${reason ?? "no reason given"}`;
+    throw new HoldfastError("shutting-down", {}, { message });
   }
-  const { tables } = context.engine;
-  const services = [...tables.services.keys()].filter(
-    (name) => !hidesPrivate(context) || hasPublicHandler(tables.service(name)),
-  );
+  const services = visibleServiceNames(context.engine.tables, hidesPrivate(context));
   const response: IngressHealth = { services: services.toSorted() };
   sendJson(res, 200, response);
 }
@@ -267,9 +253,7 @@ function withJson(exchange: Exchange, then: (value: unknown, body: Uint8Array) =
 
 /** Reads the body and calls `then`. Errors that `then` throws are sent as the response. */
 function withBody({ context, req, res }: Exchange, then: (body: Uint8Array) => MaybePromise<void>): void {
-  const reject = (error: unknown): void => {
-    sendError(res, error, "ingress", context.onInternalError);
-  };
+  const reject = errorSender(context, res);
   readBody(req, bodyLimit(context.settings), (body) => catchErrors(() => then(body), reject), reject);
 }
 

@@ -8,12 +8,7 @@ import type { ServerResponse } from "node:http";
 import { HoldfastError, STREAM_HEARTBEAT_MS } from "@holdfast/protocol";
 
 import { type Clock, isCertainlyJson, type MetricSample, sample, sendEmpty } from "../base/index.ts";
-import {
-  type EngineAccess,
-  type StoredStreamEvent,
-  StreamFeed,
-  type StreamRequest,
-} from "../runtime/index.ts";
+import { type EngineAccess, type FeedEvent, StreamFeed, type StreamRequest } from "../runtime/index.ts";
 
 export const STREAM_READERS_MAX = 5_000;
 /** The work that each of the two queues may do in one tick, in bytes. */
@@ -198,7 +193,7 @@ export class StreamReaders {
 }
 
 /** Returns the bytes of an event as Latin-1 text, which avoids decoding the value. Clients rely on `value` being last. */
-function eventText(event: StoredStreamEvent): string {
+function eventText(event: FeedEvent): string {
   const { id } = event;
   if (event.type !== "item") return `id: ${id}\ndata: ${JSON.stringify(event)}\n\n`;
   const execution = event.execution === undefined ? "" : `,"execution":${event.execution}`;

@@ -11,7 +11,7 @@ export {
   isAuditId,
 } from "./engine/audit-entry.ts";
 export { cancelWriters } from "./engine/cancel-stream-writers.ts";
-export { confirmEvents, confirmMessages } from "./engine/confirm-events.ts";
+export { confirmEvents, confirmMessages, sendEvent, sendEvents } from "./engine/send-events.ts";
 export { CopiedTables } from "./engine/copied-tables.ts";
 export { documentText, listDocuments, storeDocuments } from "./engine/documents.ts";
 export type {
@@ -32,13 +32,8 @@ export {
   type SettingOverrides,
   warnOfMissingUnits,
 } from "./engine/engine-settings.ts";
-export {
-  defaultEngineLimits,
-  Engine,
-  type EngineLimits,
-  type EngineOptions,
-  outcomeError,
-} from "./engine/engine.ts";
+export { defaultEngineLimits, type EngineLimits, type EngineOptions } from "./engine/engine-options.ts";
+export { Engine, outcomeError } from "./engine/engine.ts";
 export { forgetExpiredEvents } from "./engine/expired-events.ts";
 export { attemptFailure, failureInfo } from "./engine/failure-view.ts";
 export { releaseName, targetText } from "./engine/invocation-names.ts";
@@ -80,14 +75,8 @@ export {
 } from "./engine/partition-jobs.ts";
 export { assignPartition, readRemoteInvocations, serveRemoteReads } from "./engine/remote-invocations.ts";
 export { confirmSubscribers } from "./engine/remote-subscribers.ts";
-export { sendEvent, sendEvents } from "./engine/send-events.ts";
 export { acceptedAt, earlierDeployments, type StartRejection } from "./engine/start-gate.ts";
-export {
-  type StoredStreamEvent,
-  StreamFeed,
-  streamPosition,
-  type StreamRequest,
-} from "./engine/stream-feed.ts";
+export { type FeedEvent, StreamFeed, streamPosition, type StreamRequest } from "./engine/stream-feed.ts";
 export { serveStreamProcedures } from "./engine/stream-procedures.ts";
 export {
   createStreamToken,
@@ -99,15 +88,14 @@ export {
   verifyStreamToken,
 } from "./engine/stream-tokens.ts";
 export { type WaitContext, waitingFor, waitReason } from "./engine/wait-reasons.ts";
-export type { AttemptFailure, FailureListener } from "./invoker/attempt-failure.ts";
-export { logForInvocation } from "./invoker/failure-log.ts";
+export { type AttemptFailure, type FailureListener, logForInvocation } from "./invoker/failure-log.ts";
 export { identityKeyPath, loadIdentityKey } from "./invoker/identity-key.ts";
 export { createEndpoints, embeddedLogOptions } from "./invoker/in-process-endpoints.ts";
 export { LEGACY_INCOMPATIBLE_MESSAGE, type WasCodeReplaced } from "./invoker/incompatible-code.ts";
 export { checkManifest } from "./invoker/manifest-check.ts";
 export { networkCheck } from "./invoker/network-rules.ts";
 export type { ReplayChecker } from "./invoker/replay-checker.ts";
-export { CLUSTER_NAME } from "./invoker/restate/cluster-name.ts";
+export { CLUSTER_NAME } from "./invoker/restate/http-exchange.ts";
 export {
   PROTOCOL_VERSION_DEFAULT,
   PROTOCOL_VERSION_MAX,
@@ -120,24 +108,22 @@ export {
   VERIFICATION_WAIT_MS,
   type VerificationLimits,
 } from "./invoker/webhook-verifications.ts";
-export {
-  type CheckpointThresholds,
-  defaultCheckpointThresholds,
-  LOG_MARK_KEY,
-} from "./processor/checkpointer.ts";
+export { type CheckpointThresholds, defaultCheckpoints, LOG_MARK_KEY } from "./processor/checkpointer.ts";
 export { CompletionWaiters } from "./processor/completion-waiters.ts";
 export { removedUpTo } from "./processor/early-removals.ts";
 export { IdSecret } from "./processor/id-secret.ts";
-export type {
-  LinkOutboxState,
-  LinkProgress,
-  MessageBatch,
-  PartitionLinks,
-} from "./processor/partition-links.ts";
+export type { LinkState, LinkProgress, MessageBatch, PartitionLinks } from "./processor/partition-links.ts";
 export type { Recovery } from "./processor/processor.ts";
 export { Calendar } from "./schedules/calendar.ts";
 export { dateWarnings, dayBounds, isDate } from "./schedules/date-bounds.ts";
-export { earlyRunWarning } from "./schedules/early-run.ts";
+export {
+  declaredWarnings,
+  describeSchedule,
+  earlyRunWarning,
+  namedWarning,
+  scheduleWarnings,
+  warnOfStoredSchedules,
+} from "./schedules/schedule-review.ts";
 export {
   checkInputSize,
   checkScheduleOptions,
@@ -149,13 +135,6 @@ export {
   shortField,
 } from "./schedules/schedule-check.ts";
 export { calendarId, coveredPeriod, SchedulePlan } from "./schedules/schedule-plan.ts";
-export {
-  declaredWarnings,
-  describeSchedule,
-  namedWarning,
-  scheduleWarnings,
-} from "./schedules/schedule-review.ts";
-export { warnOfStoredSchedules } from "./schedules/stored-warnings.ts";
 export { dueTime } from "./schedules/ticks.ts";
 export { GrpcSender } from "./tracing/grpc-sender.ts";
 export { HttpSender } from "./tracing/http-sender.ts";

@@ -2,9 +2,10 @@
  * Runs one piece of work inside nested interceptors. Whatever the interceptors do, the work starts at most once, and every
  * `next()` settles within `RETURN_MS_MAX` of its end.
  */
-import { toReadableError, UsageError } from "../../errors.ts";
+import type { AttemptInfo, AttemptOutcome, Interceptor, StepInfo } from "@holdfast/protocol";
+
+import { formatValue, toReadableError, UsageError } from "../../errors.ts";
 import { logWarning, errorText, type LogContext } from "../error-conversion.ts";
-import type { InterceptorHook } from "./interceptor-options.ts";
 
 /** How long interceptors may take to return after their work has ended, in milliseconds. */
 const RETURN_MS_MAX = 5_000;
@@ -103,4 +104,38 @@ export async function runSettled(run: () => unknown): Promise<SettledResult<unkn
 export function unwrapSettled<Value>(result: SettledResult<Value>): Value {
   if ("error" in result) throw result.error;
   return result.value;
+}
+
+type InterceptorHook<Info, Value> = (info: Info, next: () => Promise<Value>) => unknown;
+
+/** The functions of all interceptors, outermost first. */
+export interface InterceptorHooks {
+  readonly attempt: ReadonlyArray<InterceptorHook<AttemptInfo, AttemptOutcome>>;
+  readonly step: ReadonlyArray<InterceptorHook<StepInfo, unknown>>;
+}
+
+/** Validates the `interceptors` option. Returns undefined if there are no interceptors. */
+export function collectHooks(interceptors: readonly Interceptor[] | undefined): InterceptorHooks | undefined {
+  if (interceptors === undefined) return undefined;
+  requireInterceptors(interceptors);
+  if (interceptors.length === 0) return undefined;
+  return {
+    attempt: interceptors.flatMap((each) => each.attempt?.bind(each) ?? []),
+    step: interceptors.flatMap((each) => each.step?.bind(each) ?? []),
+  };
+}
+
+function requireInterceptors(list: unknown): void {
+  if (!Array.isArray(list))
+    throw new UsageError(
+      `interceptors must be an array, such as [{ attempt, step }], but got ${formatValue(list)}.`,
+    );
+  for (const [index, each] of list.entries()) {
+    const { attempt, step } = (each ?? {}) as Readonly<Record<string, unknown>>;
+    const hooks = [attempt, step].filter((hook) => hook !== undefined);
+    if (hooks.length === 0 || hooks.some((hook) => typeof hook !== "function"))
+      throw new UsageError(
+        `interceptors[${index}] must be an object with the function attempt(info, next), step(info, next), or both.`,
+      );
+  }
 }

@@ -3,8 +3,13 @@ import { UNDO_PREFIX, type AttemptInfo } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../../context.ts";
 import type { LogContext } from "../error-conversion.ts";
-import { InterceptorChain, runSettled, unwrapSettled, type SettledResult } from "./chain.ts";
-import type { InterceptorHooks } from "./interceptor-options.ts";
+import {
+  InterceptorChain,
+  type InterceptorHooks,
+  runSettled,
+  type SettledResult,
+  unwrapSettled,
+} from "./chain.ts";
 
 type StepFunction = (step: StepContext) => unknown;
 

@@ -3,16 +3,17 @@ import type { MysqlPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
 import {
   deepCopy,
-  withOverrides,
-  invokeMethod,
+  type Driver,
   forwardToCallback,
+  invokeMethod,
+  keepConnection,
+  type Method,
+  pooledDriver,
   querySql,
   withCallback,
-  type Driver,
-  type Method,
+  withOverrides,
 } from "./driver.ts";
 import { StatementCacheKeys } from "./mysql-statement-cache.ts";
-import { keepConnection, pooledDriver } from "./pooled.ts";
 
 export type MysqlConnection = {
   /** The underlying connection, which has the callback and stream API. */

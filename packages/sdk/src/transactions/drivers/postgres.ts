@@ -3,15 +3,16 @@ import type { PgPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
 import {
   deepCopy,
-  withOverrides,
-  invokeMethod,
+  type Driver,
   forwardToCallback,
+  invokeMethod,
+  keepConnection,
+  type Method,
+  pooledDriver,
   querySql,
   withCallback,
-  type Driver,
-  type Method,
+  withOverrides,
 } from "./driver.ts";
-import { keepConnection, pooledDriver } from "./pooled.ts";
 
 type PgResult = { readonly command?: string; readonly rows: readonly unknown[] };
 

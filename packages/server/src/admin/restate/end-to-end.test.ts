@@ -11,7 +11,8 @@ import { object, serve, service, shared, type ServedEndpoint } from "@holdfast/s
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig } from "../../hosts/standalone/config.ts";
-import { startServer, type RunningServer } from "../../hosts/standalone/server.ts";
+import type { RunningServer } from "../../hosts/standalone/running-server.ts";
+import { startServer } from "../../hosts/standalone/server.ts";
 import { send, type HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
 
 const counter = object("Counter", {

@@ -8,7 +8,8 @@ import { after, before, beforeEach, describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { loadConfig } from "../../hosts/standalone/config.ts";
-import { startServer, type RunningServer } from "../../hosts/standalone/server.ts";
+import type { RunningServer } from "../../hosts/standalone/running-server.ts";
+import { startServer } from "../../hosts/standalone/server.ts";
 import { send, type HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
 import {
   MANIFEST_V4,

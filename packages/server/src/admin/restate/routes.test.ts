@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 
-import { CLUSTER_NAME } from "../../runtime/invoker/restate/cluster-name.ts";
+import { CLUSTER_NAME } from "../../runtime/invoker/restate/http-exchange.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 import { restateRoutes } from "./routes.ts";
 

@@ -16,7 +16,6 @@ import type { HttpHandler, HttpRequest, HttpResponse } from "./exchange.ts";
 import { watchHalfClosed } from "./half-closed.ts";
 import { Http2Adapter, isHttp2 } from "./http2-adapter.ts";
 import { OpenSockets } from "./open-sockets.ts";
-import { overflowConnections } from "./overflow-connections.ts";
 import { PlainConnection } from "./plain-connection.ts";
 import type { ReceiveBudget } from "./receive-budget.ts";
 import { malformedRequest, rawProblemResponse, RETRY_AFTER_S, sendError } from "./response.ts";
@@ -406,4 +405,15 @@ function clientErrorProblem(error: NodeJS.ErrnoException, options: HttpServerOpt
 function parserReason(error: NodeJS.ErrnoException): string {
   const reason = error.message.replace(/^Parse Error:?\s*/, "");
   return reason === "" ? "it cannot be parsed" : reason;
+}
+
+/**
+ * A listener that is at its connection limit accepts some extra connections just to send them an error, so that they do not
+ * wait in the kernel's queue. The number of extra connections is a third of the limit, up to this maximum.
+ */
+export const OVERFLOW_CONNECTIONS_MAX = 64;
+
+/** Returns the number of connections that a listener accepts only to send them an error. */
+export function overflowConnections(connectionsMax: number): number {
+  return Math.min(OVERFLOW_CONNECTIONS_MAX, Math.ceil(connectionsMax / 3));
 }

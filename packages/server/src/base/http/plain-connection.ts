@@ -8,18 +8,13 @@
  */
 
 import type { ByteSocket } from "../byte-socket.ts";
-import {
-  PlainRequestReader,
-  type PlainHead,
-  type PlainRequest,
-  type PlainRequestLimits,
-} from "./plain-request.ts";
+import { PlainRequestReader, type PlainHead, type PlainRequest, type PlainLimits } from "./plain-request.ts";
 import { PlainResponse, type PlainResponseSink } from "./plain-response.ts";
 import { chunkMemoryBytes, type ReceiveBudget } from "./receive-budget.ts";
 
 export type PlainConnectionOptions = {
   readonly socket: ByteSocket;
-  readonly limits: PlainRequestLimits;
+  readonly limits: PlainLimits;
   readonly keepAliveS: number;
   /** Returns the time for the `date` header, in epoch milliseconds. */
   readonly now: () => number;

@@ -30,7 +30,7 @@ export type PlainHead = Omit<PlainRequest, "body" | "socket"> & {
   readonly bodyBytes: number;
 };
 
-export type PlainRequestLimits = {
+export type PlainLimits = {
   /** The maximum combined size of the request line and the headers. */
   readonly headBytesMax: number;
   /** Requests with a larger body go to Node's parser, which streams them. */
@@ -71,11 +71,11 @@ const FRAMING = new Set([
 
 /** Parses the requests of one connection. If a request has the same headers as the previous one, they are not parsed again. */
 export class PlainRequestReader {
-  readonly #limits: PlainRequestLimits;
+  readonly #limits: PlainLimits;
   #blockText = "";
   #block: HeaderBlock | undefined;
 
-  constructor(limits: PlainRequestLimits) {
+  constructor(limits: PlainLimits) {
     this.#limits = limits;
   }
 

@@ -4,23 +4,52 @@
  */
 
 import {
-  hasTimedOut,
   type ApplyObserver,
+  callGroupKey,
+  type HandlerTarget,
+  hasTimedOut,
   type Invocation,
   type InvocationStatus,
   type NewEvent,
-  type HandlerTarget,
 } from "@holdfast/engine";
 import { ABORT_KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
-import { DroppedCalls } from "./dropped-calls.ts";
 import { DurationBuckets } from "./duration-buckets.ts";
 import { FailedUndos } from "./failed-undos.ts";
 import { Histogram, WAIT_BOUNDS_MS } from "./histogram.ts";
 import { addDuration } from "./latest-durations.ts";
+import { sample, type MetricSample } from "./metric-families.ts";
 import { ALL_HANDLERS, RejectedRequests } from "./rejected-requests.ts";
-import { sample, type MetricSample } from "./sample.ts";
+
+/** The maximum number of groups that are counted. */
+const GROUPS_MAX = 10_000;
+
+/** Counts the calls that were dropped because of each running singleton. A restart resets the counts. */
+class DroppedCalls {
+  readonly #byGroup = new Map<string, number>();
+
+  /** Call for each invocation that completes. */
+  noteEnd(row: Readonly<Invocation>): void {
+    const group = dropGroupOf(row);
+    if (group === undefined) return;
+    const failure = row.attempt === 0 && row.result?.kind === "failure" ? row.result.failure : undefined;
+    const code = failure?.metadata?.find(([key]) => key === "holdfast.code")?.[1];
+    const count = this.#byGroup.get(group);
+    if (code === "dropped") {
+      if (count !== undefined || this.#byGroup.size < GROUPS_MAX) this.#byGroup.set(group, (count ?? 0) + 1);
+    } else if (code !== "superseded") this.#byGroup.delete(group);
+  }
+
+  /** Returns the number of calls dropped because of `row`, which must be the in-flight call of its group. */
+  causedBy(row: Readonly<Invocation>): number {
+    return this.#byGroup.get(dropGroupOf(row) ?? "") ?? 0;
+  }
+}
+
+function dropGroupOf(row: Readonly<Invocation>): string | undefined {
+  return row.extras?.queueing?.singleton === "drop" ? callGroupKey(row) : undefined;
+}
 
 // Tells the history that a meter is about to change, so that the history needs no timer while the server is idle.
 

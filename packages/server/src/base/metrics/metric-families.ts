@@ -3,6 +3,8 @@
  * this table. Names and labels are part of the public API, because users' dashboards depend on them.
  */
 
+import type { HistogramReading } from "./histogram.ts";
+
 export type MetricKind = "counter" | "gauge" | "histogram";
 
 export type MetricFamily = {
@@ -515,3 +517,20 @@ const all = {
 export type MetricName = keyof typeof all;
 
 export const metricFamilies: Readonly<Record<MetricName, MetricFamily>> = all;
+
+/** One measured value. `labels` holds the label values in the order that the family declares. */
+export type MetricSample = {
+  readonly name: MetricName;
+  readonly labels: readonly string[];
+  readonly value: number | HistogramReading;
+  /** The value of the label `partition`, which every sample has if there are several partitions. */
+  readonly partition?: number;
+};
+
+export function sample(
+  name: MetricName,
+  value: number | HistogramReading,
+  ...labels: readonly string[]
+): MetricSample {
+  return { name, labels, value };
+}

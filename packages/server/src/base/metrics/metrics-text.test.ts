@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Histogram } from "./histogram.ts";
+import { sample } from "./metric-families.ts";
 import { negotiateMetricsFormat, writeMetrics } from "./metrics-text.ts";
-import { sample } from "./sample.ts";
 
 test("clients get OpenMetrics if they explicitly accept it, and the Prometheus format otherwise", () => {
   const prometheus =

@@ -1,8 +1,7 @@
 /** Writes samples in the OpenMetrics and Prometheus text formats. */
 
 import type { HistogramReading } from "./histogram.ts";
-import { metricFamilies, type MetricName } from "./metric-families.ts";
-import type { MetricSample } from "./sample.ts";
+import { metricFamilies, type MetricName, type MetricSample } from "./metric-families.ts";
 
 export type MetricsFormat = "openmetrics" | "prometheus";
 

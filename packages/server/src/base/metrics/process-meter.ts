@@ -4,7 +4,7 @@ import { getHeapStatistics } from "node:v8";
 
 import packageJson from "../../../package.json" with { type: "json" };
 import { DELAY_BOUNDS_MS, Histogram } from "./histogram.ts";
-import { sample, type MetricSample } from "./sample.ts";
+import { sample, type MetricSample } from "./metric-families.ts";
 
 /** The interval between measurements of the event-loop delay. */
 const INTERVAL_MS = 100;

@@ -1,6 +1,6 @@
 import { errorCatalogue } from "@holdfast/protocol";
 
-import { sample, type MetricSample } from "./sample.ts";
+import { sample, type MetricSample } from "./metric-families.ts";
 
 /** The rejection counters, initialized to zero because Prometheus misses the first increase of a new counter. */
 const REJECTIONS = Object.entries(errorCatalogue)

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { event, handler, object, raw, service, workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { eventRecord } from "../../runtime/engine/event-record.ts";
+import { eventRecord } from "../../runtime/engine/send-events.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { request, rowOf, start, statusOf } from "./testing/semantics-harness.ts";
 import { emit, leftovers } from "./testing/stream-harness.ts";

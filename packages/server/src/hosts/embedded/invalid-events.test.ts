@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { partitionedAdmin } from "../../admin/testing/partitioned-admin.ts";
-import { eventRecord } from "../../runtime/engine/event-record.ts";
+import { eventRecord } from "../../runtime/engine/send-events.ts";
 import { createTestEngine, type TestEngine } from "./test-engine.ts";
 import { restart } from "./testing/bank.ts";
 import { request } from "./testing/semantics-harness.ts";

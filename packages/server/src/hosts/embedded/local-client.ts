@@ -89,12 +89,7 @@ import {
 } from "../../runtime/index.ts";
 import { InvocationFailedError } from "./invocation-failed-error.ts";
 import { toRuleChanges, type LimitRules } from "./limit-rules.ts";
-import {
-  prepareLocalEvent,
-  prepareLocalEvents,
-  prepareLocalInput,
-  warnOfServerHeaders,
-} from "./local-input.ts";
+import { prepareEvent, prepareEvents, prepareLocalInput, warnOfServerHeaders } from "./local-input.ts";
 import { LocalPromise } from "./local-promise.ts";
 import { localSchedules } from "./local-schedules.ts";
 import { localStreamName, LocalStreams } from "./local-streams.ts";
@@ -171,28 +166,18 @@ function requireRef(ref: unknown): void {
   if (typeof service === "string" && typeof handler === "string" && KINDS.has(kind)) return;
   const reason =
     "the argument is not a handler. Pass a handler from a service definition, such as greeter.greet";
-  throw new HoldfastError(
-    "request-invalid",
-    { reason },
-    {
-      hint: "The first argument is the handler to call. A workflow's other handlers are under `handlers`, as in signup.handlers.confirm.",
-    },
-  );
+  const hint =
+    "The first argument is the handler to call. A workflow's other handlers are under `handlers`, as in signup.handlers.confirm.";
+  throw new HoldfastError("request-invalid", { reason }, { hint });
 }
 
 /** Parses the arguments that follow the handler reference: `[key], input, options`. */
 function parseArguments(ref: AnyHandlerRef, args: readonly unknown[]): CallArguments {
   requireRef(ref);
-  if (ref.kind === "plain") return { key: "", input: args[0], options: (args[1] ?? {}) as LocalSendOptions };
-  if (ref.keyOf !== undefined) {
-    const keyOf = ref.keyOf as (input: unknown) => unknown;
-    return {
-      key: requireKey(ref, keyOf(args[0])),
-      input: args[0],
-      options: (args[1] ?? {}) as LocalSendOptions,
-    };
-  }
-  return { key: requireKey(ref, args[0]), input: args[1], options: (args[2] ?? {}) as LocalSendOptions };
+  const keyOf = ref.keyOf as ((input: unknown) => unknown) | undefined;
+  const key = ref.kind === "plain" ? "" : requireKey(ref, keyOf === undefined ? args[0] : keyOf(args[0]));
+  const inputAt = ref.kind === "plain" || keyOf !== undefined ? 0 : 1;
+  return { key, input: args[inputAt], options: (args[inputAt + 1] ?? {}) as LocalSendOptions };
 }
 
 function requireKey({ service }: AnyHandlerRef, key: unknown): string {
@@ -258,11 +243,8 @@ export class LocalClient {
     requireRef(workflow);
     if (workflow.kind !== "run") {
       const reason = `"${workflow.service}" is not a workflow`;
-      throw new HoldfastError(
-        "request-invalid",
-        { reason },
-        { hint: "Pass the definition that `workflow` returned." },
-      );
+      const hint = "Pass the definition that `workflow` returned.";
+      throw new HoldfastError("request-invalid", { reason }, { hint });
     }
     warnOfUnknownOptions(flow, SEND_OPTIONS, "workflow", this.#onWarning);
     const { service, handler } = workflow;
@@ -372,7 +354,7 @@ export class LocalClient {
     options: SendEventOptions = {},
   ): Promise<EmitResponse> {
     warnOfUnknownOptions(options, EVENT_OPTIONS, "emit", this.#onWarning);
-    return sendEvent(this.#engine, await prepareLocalEvent({ ...options, event, payload }));
+    return sendEvent(this.#engine, await prepareEvent({ ...options, event, payload }));
   }
 
   /**
@@ -385,7 +367,7 @@ export class LocalClient {
     events: readonly [...EventList<Inputs>],
   ): Promise<EmitResult[]> {
     for (const event of events) warnOfUnknownOptions(event, EVENT_OPTIONS, "emitAll", this.#onWarning);
-    return sendEvents(this.#engine, await prepareLocalEvents(events));
+    return sendEvents(this.#engine, await prepareEvents(events));
   }
 
   async #propose(action: RecordBody): Promise<void> {
@@ -521,14 +503,14 @@ export class LocalClient {
 
   async #submit(
     { service, handler, kind }: AnyHandlerRef,
-    { key: given, input, options }: CallArguments,
+    { key: rawKey, input, options }: CallArguments,
     mode: ParsedCall["mode"],
   ): Promise<{ readonly id: string; readonly isNew: boolean; readonly isDelivery: boolean }> {
     const manifest = this.#engine.tables.service(service)?.handlers.get(handler);
     const isDelivery = manifest?.verifies === true;
     const prepared = prepareLocalInput(this.#engine, manifest, {
       service,
-      key: isDelivery ? given.toWellFormed() : given,
+      key: isDelivery ? rawKey.toWellFormed() : rawKey,
       input,
       idempotencyKey: idempotencyKeyOption(options.idempotencyKey, this.#onWarning),
       headers: headersOption(options.headers, this.#onWarning),
@@ -610,11 +592,11 @@ async function* eachInvocation(
   engine: EngineAccess,
   filter: InvocationFilter,
 ): AsyncGenerator<InvocationSummary, void, undefined> {
-  const wanted = await withReasons(engine, readFilter(filter, ""));
-  for await (const matches of eachMatch(engine, wanted)) {
+  const query = await withReasons(engine, readFilter(filter, ""));
+  for await (const matches of eachMatch(engine, query)) {
     for (const { id } of matches) {
       // Check the filter again, because the caller may have changed the invocation since the search.
-      const summary = (await matchingRow(engine, wanted, id)) && describeInvocation(engine, id);
+      const summary = (await matchingRow(engine, query, id)) && describeInvocation(engine, id);
       if (summary !== undefined) yield summary;
     }
   }

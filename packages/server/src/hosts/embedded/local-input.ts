@@ -118,16 +118,16 @@ export function warnOfServerHeaders(
   }
 }
 
-export async function prepareLocalEvent(event: EventToSend): Promise<EncodedEvent> {
+export async function prepareEvent(event: EventToSend): Promise<EncodedEvent> {
   const validated = validatePayload(event);
   return encodeEvent(event, "then" in validated ? await validated : validated);
 }
 
-export function prepareLocalEvents(list: readonly EventToSend[]): Promise<EncodedEvent[]> {
+export function prepareEvents(list: readonly EventToSend[]): Promise<EncodedEvent[]> {
   requireEventListLength(list.length);
   return Promise.all(
     list.map((event, index) =>
-      prepareLocalEvent(event).catch((error: unknown) => throwEventListError(error, index)),
+      prepareEvent(event).catch((error: unknown) => throwEventListError(error, index)),
     ),
   );
 }

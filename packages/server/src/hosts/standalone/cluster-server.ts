@@ -85,7 +85,7 @@ import { handleEngineFailure, engineOptions } from "./engine-options.ts";
 import { Listeners } from "./listeners.ts";
 import { logStarted, roleChangeLogger } from "./log-events.ts";
 import { openMemberDirectory, type MemberDirectory } from "./member-directory.ts";
-import { drainWithSiblings } from "./partition-shutdown.ts";
+import { drainWithSiblings } from "./partition-host.ts";
 import {
   closeServer,
   type ClusterPart,

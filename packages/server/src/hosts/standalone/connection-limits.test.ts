@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { needsLinux } from "@holdfast/testkit";
 
-import { overflowConnections } from "../../base/http/overflow-connections.ts";
+import { overflowConnections } from "../../base/http/http-server.ts";
 import { loadConfig, type LoadedConfig } from "./config.ts";
 import { capConnections, openFilesMax, parseOpenFilesMax } from "./connection-limits.ts";
 

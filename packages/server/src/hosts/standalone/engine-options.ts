@@ -14,8 +14,8 @@ import {
   SERVER_SETTING_KEYS,
   type SpanSink,
 } from "../../runtime/index.ts";
-import { attemptFailureLogger } from "./attempt-failure-log.ts";
 import type { Config } from "./config.ts";
+import { attemptFailureLogger } from "./log-events.ts";
 import type { ServerOptions } from "./running-server.ts";
 
 export type EngineDeps = Pick<EngineOptions, "log" | "store" | "wasCrash" | "completions" | "sharedLogId"> & {

@@ -13,19 +13,11 @@ export type ConnectionUsage = {
   readonly connectionsMax: number;
 };
 
-export function connectionProblem({
-  source,
-  connections,
-  connectionsMax,
-}: ConnectionUsage): readonly ServerProblem[] {
+export function connectionProblem(usage: ConnectionUsage): readonly ServerProblem[] {
+  const { source, connections, connectionsMax } = usage;
   if (connections < connectionsMax * NEARLY) return [];
-  const setting = `${source}.connectionsMax`;
-  return [
-    {
-      code: `${source}-connections-nearly-used`,
-      message: `${connections} connections to the ${source} port are open. Connections beyond ${connectionsMax} are rejected: increase ${setting}`,
-    },
-  ];
+  const message = `${connections} connections to the ${source} port are open. Connections beyond ${connectionsMax} are rejected: increase ${source}.connectionsMax`;
+  return [{ code: `${source}-connections-nearly-used`, message }];
 }
 
 export function waitingCallersProblem(waiting: number, max: number): readonly ServerProblem[] {

@@ -8,7 +8,8 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import type { LogLine } from "../../base/logging/log-line.ts";
 import { loadConfig } from "./config.ts";
-import { startServer, type RunningServer } from "./server.ts";
+import type { RunningServer } from "./running-server.ts";
+import { startServer } from "./server.ts";
 
 const SECRET = "4111-1111";
 

@@ -1,16 +1,22 @@
-/** Writes the log lines for server lifecycle events and operator actions. */
+/** Writes the log lines for server lifecycle events, operator actions and failed attempts. */
 
-import { auditActionText, errorCatalogue, formatDuration, isErrorCode } from "@holdfast/protocol";
+import {
+  auditActionText,
+  errorCatalogue,
+  formatDuration,
+  isErrorCode,
+  maskMessageValues,
+} from "@holdfast/protocol";
 
 import packageJson from "../../../package.json" with { type: "json" };
 import { type OperatorAction, problemKey } from "../../admin/index.ts";
-import { NEVER_SUPPRESSED, type ServerLog, type ServerProblem } from "../../base/index.ts";
+import { NEVER_SUPPRESSED, type ServerLog, type ServerProblem, truncateForLog } from "../../base/index.ts";
 import type { MemberState } from "../../cluster/index.ts";
-import type { Recovery } from "../../runtime/index.ts";
+import type { AttemptFailure, FailureListener, Recovery } from "../../runtime/index.ts";
 
 export function logStarted(
   log: ServerLog,
-  facts: Recovery & {
+  details: Recovery & {
     readonly ms: number;
     /** True if the previous run crashed. Undefined in a cluster, where another server might have continued the work. */
     readonly wasCrash?: boolean;
@@ -19,9 +25,9 @@ export function logStarted(
     readonly data: string;
   },
 ): void {
-  const { wasCrash, records, continued, ingressUrl, adminUrl } = facts;
+  const { wasCrash, records, continued, ingressUrl, adminUrl } = details;
   const { version } = packageJson;
-  const ms = Math.round(facts.ms);
+  const ms = Math.round(details.ms);
   const found =
     records + continued === 0
       ? ""
@@ -29,7 +35,7 @@ export function logStarted(
   const message =
     `Holdfast ${version} is ready${wasCrash === true ? " after a crash" : ""} (started in ${formatDuration(ms, 1)}): ` +
     `ingress ${ingressUrl}, admin ${adminUrl}${found}`;
-  log.write("info", "started", message, { version, pid: process.pid, ...facts, ms });
+  log.write("info", "started", message, { version, pid: process.pid, ...details, ms });
 }
 
 /** Returns a listener that logs a line when the leader changes and when the shared log becomes reachable again. */
@@ -53,18 +59,6 @@ export function roleChangeLogger(log: ServerLog): (state: MemberState) => void {
   };
 }
 
-export function logStopping(log: ServerLog): void {
-  log.write(
-    "info",
-    "stopping",
-    "Stopping: waiting up to a second for in-flight requests, and flushing accepted work",
-  );
-}
-
-export function logStopped(log: ServerLog): void {
-  log.write("info", "stopped", "Stopped");
-}
-
 /** Logs the start or the resolution of a problem. `lastedMs` is its duration if it has been resolved. */
 export function logProblem(log: ServerLog, problem: ServerProblem, lastedMs: number | undefined): void {
   const { code, message, deployment, certificate } = problem;
@@ -82,18 +76,18 @@ export function logProblem(log: ServerLog, problem: ServerProblem, lastedMs: num
     );
 }
 
-export function logOperator(log: ServerLog, did: OperatorAction): void {
-  const { from, outcome, reason, filter } = did;
+export function logOperator(log: ServerLog, entry: OperatorAction): void {
+  const { from, outcome, reason, filter } = entry;
   const isDone = outcome === "done";
   // Suppress repeats of rejected actions, because any client can send any number of them. Log every completed action,
   // because operators need the ID of each affected invocation.
   const group = isDone || filter !== undefined ? NEVER_SUPPRESSED : `${from} ${outcome}`;
   const why = reason === undefined ? "" : `, reason: ${reason}`;
-  log.write("info", "operator", `${operatorText(did)}${isDone ? "" : ` (${outcome})`}${why}`, did, group);
+  log.write("info", "operator", `${operatorText(entry)}${isDone ? "" : ` (${outcome})`}${why}`, entry, group);
 }
 
-function operatorText(did: OperatorAction): string {
-  const { name, role, from, action, target, invocationId, outcome, filter, done, refused, leftOut } = did;
+function operatorText(entry: OperatorAction): string {
+  const { name, role, from, action, target, invocationId, outcome, filter, done, refused, leftOut } = entry;
   const person = name === undefined ? undefined : `${name} (${role})`;
   const who = from === undefined ? "The server process" : `${person ?? "An operator"} at ${from}`;
   if (filter !== undefined)
@@ -107,4 +101,59 @@ function operatorText(did: OperatorAction): string {
   // A client without a valid token is not an operator.
   const client = person === undefined || from === undefined ? from : `${person} at ${from}`;
   return `The admin API ${verb} the request ${action} from ${client ?? "the server process"}`;
+}
+
+const HOW_TO_SERVE =
+  "Export it from the file that holdfast dev runs, or register its deployment: holdfast deployments register <url>";
+
+/** Writes a line to the server log for each failed attempt and each failed step. */
+export function attemptFailureLogger(log: ServerLog): FailureListener {
+  return {
+    write(failure) {
+      const { invocation, attempt, by, code, step, executions, nextTryMs } = failure;
+      const { id, target } = invocation;
+      const { service, handler, key } = target;
+      const address = key === "" ? `${service}/${handler}` : `${service}/${truncateForLog(key)}/${handler}`;
+      const reason = truncateForLog(failure.message);
+      const hint = code === "service-not-found" ? `. ${HOW_TO_SERVE}` : "";
+      log.write(
+        nextTryMs === undefined ? "error" : "warn",
+        executions === undefined ? "attempt-failed" : "step-failed",
+        `[${address} ${id}] ${describeFailure(failure, reason)}: ${reason}${hint}; ${describeNextStep(failure)}`,
+        {
+          invocation: id,
+          service,
+          handler,
+          ...(key === "" ? {} : { key }),
+          attempt,
+          ...(step === "" ? {} : { step }),
+          ...(executions === undefined ? {} : { executions }),
+          error: code,
+          by,
+          reason,
+          status: invocation.status,
+          nextTryMs,
+        },
+        // Group by deployment. While a handler process is down, all of its invocations fail for the same reason.
+        by === "connection"
+          ? `connection ${invocation.deployment}`
+          : `${service}/${handler} ${code} ${maskMessageValues(`${step} ${reason}`)}`,
+      );
+    },
+  };
+}
+
+function describeFailure({ attempt, step, executions }: AttemptFailure, reason: string): string {
+  const name = JSON.stringify(truncateForLog(step));
+  if (executions !== undefined) return `step ${name} failed on execution ${executions}`;
+  // Messages from Holdfast's SDK already start with the step name.
+  return `attempt ${attempt} failed${step === "" || reason.includes(name) ? "" : ` in step ${name}`}`;
+}
+
+function describeNextStep({ invocation: { id, status }, nextTryMs }: AttemptFailure): string {
+  if (nextTryMs !== undefined)
+    return nextTryMs <= 0 ? "retrying immediately" : `retrying in ${formatDuration(nextTryMs, 1)}`;
+  return status === "paused"
+    ? `paused. To resume, run: holdfast invocations resume ${id}`
+    : "the invocation will not be retried";
 }

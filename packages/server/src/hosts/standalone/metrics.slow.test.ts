@@ -11,7 +11,8 @@ import { metricFamilies } from "../../base/metrics/metric-families.ts";
 import { readMetrics } from "../../base/metrics/testing/read-metrics.ts";
 import { Holdfast } from "../embedded/holdfast.ts";
 import { loadConfig } from "./config.ts";
-import { startServer, type RunningServer } from "./server.ts";
+import type { RunningServer } from "./running-server.ts";
+import { startServer } from "./server.ts";
 
 const shop = service("shop", {
   pay: async (ctx) => ctx.run("charge", () => "paid"),

@@ -5,8 +5,7 @@ import { it } from "node:test";
 
 import { makeCertificate, PgBouncer, pgBouncerProgram, temporaryDirectory, until } from "@holdfast/testkit";
 
-import { readOutboxAddress } from "../../ingress/outbox/outbox-address.ts";
-import { outboxConnection } from "../../ingress/outbox/outbox-connection.ts";
+import { outboxConnection, readOutboxAddress } from "../../ingress/outbox/outbox-connection.ts";
 import { MARIADB, POSTGRES, SQLITE } from "../embedded/testing/user-databases.ts";
 import { openOutbox, outboxContract, serveOutbox } from "./outbox.contract.ts";
 

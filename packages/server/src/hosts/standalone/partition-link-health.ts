@@ -3,7 +3,7 @@
 import { formatDuration } from "@holdfast/protocol";
 
 import { type MetricSample, sample, type ServerProblem } from "../../base/index.ts";
-import type { Engine, LinkOutboxState } from "../../runtime/index.ts";
+import type { Engine, LinkState } from "../../runtime/index.ts";
 
 /** An outbox is stuck if its oldest message has waited this long, in ms. A restart or failover takes less time. */
 const STUCK_MS = 30_000;
@@ -34,6 +34,6 @@ export function measureLinks(engine: Engine): readonly MetricSample[] {
   ]);
 }
 
-function waitOf(engine: Engine, { oldestSentAt }: LinkOutboxState): number {
+function waitOf(engine: Engine, { oldestSentAt }: LinkState): number {
   return oldestSentAt === 0 ? 0 : Math.max(0, engine.now() - oldestSentAt);
 }

@@ -6,7 +6,6 @@ import { keepProcessAlive, type LogLine, type ServerLog } from "../../base/index
 import type { Authenticate } from "../../ingress/index.ts";
 import type { Engine, WasCodeReplaced } from "../../runtime/index.ts";
 import type { LoadedConfig } from "./config.ts";
-import { logStopped, logStopping } from "./log-events.ts";
 import type { PartitionHost } from "./partition-host.ts";
 
 export type ServerOptions = {
@@ -56,11 +55,12 @@ export type RunningServer = {
 
 /** Shuts down a server. `running` holds all of its open resources. */
 export async function closeServer(log: ServerLog, running: AsyncDisposableStack): Promise<void> {
-  logStopping(log);
+  const message = "Stopping: waiting up to a second for in-flight requests, and flushing accepted work";
+  log.write("info", "stopping", message);
   // Keep the process alive after the ports are closed. Without this call, it would exit before the last records are durable.
   const letProcessEnd = keepProcessAlive();
   await running.disposeAsync().finally(letProcessEnd);
-  logStopped(log);
+  log.write("info", "stopped", "Stopped");
 }
 
 /** The results of the validation that runs before anything is opened. */

@@ -26,8 +26,7 @@ import { engineOptions } from "./engine-options.ts";
 import { Listeners } from "./listeners.ts";
 import { logStarted } from "./log-events.ts";
 import { requireSafeNode } from "./node-version.ts";
-import { servePeers } from "./partition-host.ts";
-import { drainWithSiblings } from "./partition-shutdown.ts";
+import { drainWithSiblings, servePeers } from "./partition-host.ts";
 import {
   closeServer,
   type PreparedServer,

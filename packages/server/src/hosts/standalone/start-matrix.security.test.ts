@@ -10,7 +10,8 @@ import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
 import { send } from "../../ingress/testing/ingress-harness.ts";
 import { loadConfig } from "./config.ts";
-import { startServer, type RunningServer } from "./server.ts";
+import type { RunningServer } from "./running-server.ts";
+import { startServer } from "./server.ts";
 
 const directory = new TemporaryDirectory().path;
 

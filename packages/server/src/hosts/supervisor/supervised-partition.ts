@@ -126,7 +126,7 @@ export class SupervisedPartition {
     if (this.#phase !== "spawned") this.#child?.send(message, () => undefined);
   }
 
-  /** Stops all partitions, and keeps them in the same phase. See `standalone/partition-shutdown.ts`. */
+  /** Stops all partitions, and keeps them in the same phase. See `drainWithSiblings`. */
   static async stopAll(partitions: readonly SupervisedPartition[], ms: number): Promise<void> {
     const announce = (): void => {
       const count = Math.min(...partitions.map((each) => each.#stopPhases));

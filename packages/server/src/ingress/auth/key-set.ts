@@ -6,6 +6,9 @@
  * fetch again when a key is replaced under the same ID.
  */
 
+import { get as getHttp } from "node:http";
+import { get as getHttps } from "node:https";
+
 import { HoldfastError, describeError } from "@holdfast/protocol";
 import type { CryptoKey } from "jose";
 import { createLocalJWKSet } from "jose/jwks/local";
@@ -136,4 +139,48 @@ async function importKey(value: unknown): Promise<readonly Key[]> {
 
 function isWeak({ algorithm }: CryptoKey): boolean {
   return "modulusLength" in algorithm && Number(algorithm.modulusLength) < RSA_BITS_MIN;
+}
+
+// Fetches the key set from its URL, with size and time limits. It does not follow redirects or use a proxy from the
+// environment.
+
+const FETCH_BYTES_MAX = 256 * 1024;
+const FETCH_TIMEOUT_MS = 5_000;
+
+/** Fetches a JSON document. Rejects with an error that states the cause without quoting the response. */
+export function fetchJson(url: URL): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const get = url.protocol === "https:" ? getHttps : getHttp;
+    const options = {
+      agent: false,
+      headers: { accept: "application/jwk-set+json, application/json" },
+      signal: AbortSignal.timeout(FETCH_TIMEOUT_MS),
+    };
+    const request = get(url, options, (response) => {
+      if (response.statusCode !== 200) {
+        response.destroy();
+        reject(new Error(`${url.host} returned status ${response.statusCode}`));
+        return;
+      }
+      const chunks: Uint8Array[] = [];
+      let size = 0;
+      response.on("data", (chunk: Uint8Array) => {
+        size += chunk.length;
+        if (size > FETCH_BYTES_MAX)
+          response.destroy(new Error(`the response is larger than ${FETCH_BYTES_MAX} bytes`));
+        else chunks.push(chunk);
+      });
+      response.on("error", reject);
+      response.on("end", () => {
+        try {
+          resolve(JSON.parse(Buffer.concat(chunks).toString("utf8")));
+        } catch {
+          reject(new Error("the response is not valid JSON"));
+        }
+      });
+    });
+    request.on("error", (error) =>
+      reject(error.name === "TimeoutError" ? new Error(`no response within ${FETCH_TIMEOUT_MS} ms`) : error),
+    );
+  });
 }

@@ -11,7 +11,7 @@ import { findHandler, findService, requireKey, type CallAddress } from "../addre
 import { prepareCall } from "../call.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
 import { invokeRecord, validateCall, type InvokeRecord } from "../invoke-record.ts";
-import type { KafkaRecord } from "./records.ts";
+import type { KafkaRecord } from "./fetch-response.ts";
 import type { StoredSubscription } from "./stored-documents.ts";
 
 // Selects the headers of a Kafka record that are stored in the journal and passed to the handler.

@@ -10,9 +10,13 @@ import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 import type * as KafkaClient from "@platformatic/kafka";
 
 import { loadKafkaCredentials } from "./credentials.ts";
-import { decodePartition, parseFetchResponse, type RawPartition } from "./fetch-response.ts";
+import {
+  decodePartition,
+  type FetchedPartition,
+  parseFetchResponse,
+  type RawPartition,
+} from "./fetch-response.ts";
 import { connectionConfig } from "./properties.ts";
-import type { FetchedPartition } from "./records.ts";
 
 /** `id` changes if the topic is recreated. `leaders` has the node ID of each partition's leader, or -1 if it has none. */
 export type TopicLayout = { readonly id: string; readonly leaders: readonly number[] };

@@ -6,8 +6,7 @@
  * history covers a log only if that log contains the marker's batch.
  */
 
-import type { SqlDialect, OutboxAddress } from "./outbox-address.ts";
-import type { OutboxConnection } from "./outbox-connection.ts";
+import type { OutboxAddress, OutboxConnection, SqlDialect } from "./outbox-connection.ts";
 import {
   idInSql,
   isMissingTable,
@@ -69,7 +68,8 @@ export class HistoryTable {
   }
 
   /** Copies at most `ROWS_PER_ROUND` rows that have the same claim. A row that already has a copy is skipped. */
-  async add(ids: readonly string[], claim: string, batchClaim: string, now: number): Promise<void> {
+  async add(rows: readonly OutboxRowId[], claim: string, batchClaim: string, now: number): Promise<void> {
+    const ids = rows.map(({ id }) => id);
     const [engine = "", run = "", batch] = batchClaim.split(":");
     const { text, ageMs } = DIALECT_SQL[this.#dialect];
     const skip =

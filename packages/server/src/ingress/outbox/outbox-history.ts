@@ -64,12 +64,7 @@ export class OutboxHistory {
   async add(rows: readonly OutboxRowId[]): Promise<void> {
     const { engine, claims, table } = this.#parts;
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim))
-      await table.add(
-        same.map(({ id }) => id),
-        claim,
-        await claims.next(),
-        engine.now(),
-      );
+      await table.add(same, claim, await claims.next(), engine.now());
   }
 
   /** Finds and starts the rows that the log lacks. Call this before any receipt is removed. */

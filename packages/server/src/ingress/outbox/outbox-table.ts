@@ -7,8 +7,7 @@
 import { hash } from "node:crypto";
 
 import type { Claimant } from "./claims.ts";
-import type { SqlDialect, OutboxAddress } from "./outbox-address.ts";
-import type { OutboxConnection } from "./outbox-connection.ts";
+import type { OutboxAddress, OutboxConnection, SqlDialect } from "./outbox-connection.ts";
 import { FINAL_ERROR_CODES, type RowTarget } from "./row-rejection.ts";
 
 /** Permanently identifies a row. An id can be reused after a TRUNCATE, but never with the same claim. */
@@ -160,9 +159,9 @@ export class OutboxTable {
       if (!isMissingTable(error)) throw error;
       for (const text of this.#sql.create(this.#table, this.#address)) await this.#connection.query(text);
     }
-    const place = this.#address.url.replace(/\/\/[^/]*@/, "//").replace(/\?.*/s, "");
+    const location = this.#address.url.replace(/\/\/[^/]*@/, "//").replace(/\?.*/s, "");
     const [identity = []] = await this.#connection.query(this.#sql.identity(this.#table, this.#address));
-    this.fingerprint = hash("sha256", `${place} ${this.#table} ${columnText(identity[0])}`).slice(0, 16);
+    this.fingerprint = hash("sha256", `${location} ${this.#table} ${columnText(identity[0])}`).slice(0, 16);
   }
 
   /** Returns the bounds of the table and of the page that starts after the given id. */
@@ -269,13 +268,13 @@ export class OutboxTable {
   async delete(rows: readonly OutboxRowId[]): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
       const ids = same.map(({ id }) => requireInteger(id));
-      const them = `FROM ${this.#table} WHERE ${idInSql(ids)} AND claim = ${claimLiteral(claim)}`;
+      const byList = `FROM ${this.#table} WHERE ${idInSql(ids)} AND claim = ${claimLiteral(claim)}`;
       // With an IN list, MySQL and MariaDB may scan the whole table and block on every uncommitted insert.
-      const wanted = ids.map((id) => `SELECT ${id} AS id`).join(" UNION ALL ");
-      const byKey = `t FROM (${wanted}) w STRAIGHT_JOIN ${this.#table} t FORCE INDEX (PRIMARY) WHERE t.id = w.id AND claim = ${claimLiteral(claim)}`;
-      await this.#connection.query(`DELETE ${this.#address.dialect === "mysql" ? byKey : them}`);
+      const idRows = ids.map((id) => `SELECT ${id} AS id`).join(" UNION ALL ");
+      const byKey = `t FROM (${idRows}) w STRAIGHT_JOIN ${this.#table} t FORCE INDEX (PRIMARY) WHERE t.id = w.id AND claim = ${claimLiteral(claim)}`;
+      await this.#connection.query(`DELETE ${this.#address.dialect === "mysql" ? byKey : byList}`);
       // Verify the delete. Rows that remain would otherwise be started repeatedly.
-      if ((await this.#connection.query(`SELECT id ${them}`)).length > 0)
+      if ((await this.#connection.query(`SELECT id ${byList}`)).length > 0)
         throw new Error("DELETE did not remove the rows: a trigger, rule or policy prevents it");
     }
   }
@@ -336,16 +335,8 @@ export function storedError(reason: string): string {
     .replaceAll(/[^ -~]/g, "?");
 }
 
-export function toListedRow([
-  id,
-  bytes,
-  claim,
-  error,
-  handler,
-  key,
-  scope,
-  idempotencyKey,
-]: readonly unknown[]): ListedRow {
+export function toListedRow(values: readonly unknown[]): ListedRow {
+  const [id, bytes, claim, error, handler, key, scope, idempotencyKey] = values;
   return {
     id: String(id),
     inputBytes: Number(bytes),

@@ -13,12 +13,10 @@ import { systemClock } from "../../base/clock.ts";
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import { listDocuments, documentText } from "../../runtime/engine/documents.ts";
 import { defaultCallLimits } from "../ingress-settings.ts";
-import { readOutboxAddress } from "./outbox-address.ts";
-import { outboxConnection } from "./outbox-connection.ts";
+import { outboxConnection, readOutboxAddress } from "./outbox-connection.ts";
 import { OutboxConsumer } from "./outbox-consumer.ts";
-import { outboxProblems } from "./outbox-problems.ts";
 import { OutboxTable } from "./outbox-table.ts";
-import { checkOutbox, Outbox } from "./outbox.ts";
+import { checkOutbox, Outbox, outboxProblems } from "./outbox.ts";
 import { RowCounter } from "./row-counter.ts";
 
 it("a row that was started but not deleted does not start again a year later, but a new row with its id does", async (t) => {

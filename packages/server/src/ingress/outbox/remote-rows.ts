@@ -12,13 +12,7 @@ import {
   type Procedure,
 } from "../../runtime/index.ts";
 import { rejectionError } from "../outcome-response.ts";
-import {
-  parseHandlerColumn,
-  keyOwner,
-  type KeyOwner,
-  type RowRejection,
-  type RowTarget,
-} from "./row-rejection.ts";
+import { parseHandler, keyOwner, type KeyOwner, type RowRejection, type RowTarget } from "./row-rejection.ts";
 
 const REPLIES = "outbox/replies/";
 /** How long a round waits for the other partitions, and how often it checks for their replies, in ms. */
@@ -73,9 +67,11 @@ export async function keyOwnersOf(
     const own = rows.filter((row) => {
       const { key = "", scope, idempotencyKey } = row;
       if (key === "" && idempotencyKey === undefined) return false;
-      const call = { service: parseHandlerColumn(row).service, scope, idempotencyKey };
-      const places = [key, ""].map((each) => callRoutingKey(partitions.placement, { ...call, key: each }));
-      return places.some((place) => partitions.remoteOwnerAt(place) === partition);
+      const call = { service: parseHandler(row).service, scope, idempotencyKey };
+      const routingKeys = [key, ""].map((each) =>
+        callRoutingKey(partitions.placement, { ...call, key: each }),
+      );
+      return routingKeys.some((each) => partitions.remoteOwnerAt(each) === partition);
     });
     if (own.length === 0) continue;
     const targets = own.map(({ handler, key, scope, idempotencyKey }) => ({
@@ -105,9 +101,9 @@ export function followOutbox(
     return owners;
   });
   const release = async (): Promise<void> => {
-    const askedAt = engine.now();
+    const sentAt = engine.now();
     engine.releaseKeys(
-      askedAt - (await calls.call(COORDINATOR, OUTBOX_CHECK_AGE, undefined, { timeoutMs: RELEASE_MS })),
+      sentAt - (await calls.call(COORDINATOR, OUTBOX_CHECK_AGE, undefined, { timeoutMs: RELEASE_MS })),
     );
   };
   // The keys stay while partition 0 is unavailable.

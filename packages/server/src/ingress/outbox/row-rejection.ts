@@ -34,7 +34,7 @@ export const FINAL_ERROR_CODES = [
 ] as const satisfies ErrorCode[];
 
 /** Parses the `handler` column. Both names are empty unless it has the form SERVICE/HANDLER. */
-export function parseHandlerColumn(row: RowTarget): { readonly service: string; readonly handler: string } {
+export function parseHandler(row: RowTarget): { readonly service: string; readonly handler: string } {
   const [, service = "", handler = ""] = /^([^/]+)\/([^/]+)$/.exec(row.handler) ?? [];
   return { service, handler };
 }
@@ -47,7 +47,7 @@ export function eventNameOf(row: RowTarget): string | undefined {
 /** Returns a rejection if the row's handler is not registered with this engine. An event needs no handler. */
 export function missingHandler(tables: Tables, row: RowTarget): RowRejection | undefined {
   if (eventNameOf(row) !== undefined) return undefined;
-  const { service, handler } = parseHandlerColumn(row);
+  const { service, handler } = parseHandler(row);
   if (service === "")
     return {
       message: 'handler must be "SERVICE/HANDLER". Put the key of an object or workflow in object_key',
@@ -65,23 +65,15 @@ export function missingHandler(tables: Tables, row: RowTarget): RowRejection | u
 export function keyOwner(engine: EngineAccess, row: RowTarget): KeyOwner | undefined {
   if (eventNameOf(row) !== undefined) return undefined;
   const { tables } = engine;
-  const { service, handler } = parseHandlerColumn(row);
+  const { service, handler } = parseHandler(row);
   const { key = "", idempotencyKey } = row;
   const scope = row.scope === undefined ? {} : { scope: row.scope };
   const run = key === "" ? undefined : latestWorkflowRun(tables, { service, key, ...scope });
+  const call = { service, handler, isRun: false, ...scope };
   const byIdempotencyKey = (objectKey: string): Readonly<Invocation> | undefined =>
     idempotencyKey === undefined
       ? undefined
-      : tables.invocations.get(
-          engine.invocationIdFor({
-            service,
-            handler,
-            key: objectKey,
-            idempotencyKey,
-            isRun: false,
-            ...scope,
-          }),
-        );
+      : tables.invocations.get(engine.invocationIdFor({ ...call, key: objectKey, idempotencyKey }));
   // A plain service takes no key, so a row that has one by mistake is still a duplicate of the keyless invocation.
   const owner = run?.target.handler === handler ? run : (byIdempotencyKey(key) ?? byIdempotencyKey(""));
   // An invocation that completed before its handler started has released its key.

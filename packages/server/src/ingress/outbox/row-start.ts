@@ -16,7 +16,7 @@ import type { IngressSettings } from "../ingress-settings.ts";
 import { operatorSend } from "../operator-send.ts";
 import type { OutboxRow } from "./outbox-table.ts";
 import { replyKeyOf } from "./remote-rows.ts";
-import { eventNameOf, parseHandlerColumn, missingHandler, type RowRejection } from "./row-rejection.ts";
+import { eventNameOf, parseHandler, missingHandler, type RowRejection } from "./row-rejection.ts";
 
 /** The maximum total size of the inputs that one round reads. A single larger input is read on its own. */
 const BYTES_PER_ROUND = 8 * 1024 * 1024;
@@ -41,7 +41,7 @@ export async function startRow(
 ): Promise<RowRejection | undefined> {
   const missing = missingHandler(engine.tables, row);
   if (missing !== undefined) return missing;
-  const { service, handler } = parseHandlerColumn(row);
+  const { service, handler } = parseHandler(row);
   const known = engine.tables.service(service);
   if (row.inputBytes > limits.bodyBytesMax)
     return {
@@ -83,7 +83,7 @@ export async function startRow(
       : sendRowEvent(engine, row, { name, value: body, depthMax: limits.jsonDepthMax }, receipt));
     return undefined;
   } catch (error) {
-    if (!(error instanceof HoldfastError) || isEnginesFault(engine, error)) throw error;
+    if (!(error instanceof HoldfastError) || affectsEngine(engine, error)) throw error;
     return { code: error.code, message: error.message };
   }
 }
@@ -140,7 +140,7 @@ function remainingDelay({ delay, ageMs }: OutboxRow): string | undefined {
  * Returns true if the error affects the whole engine. The code "overloaded" alone is not enough, because it is also used
  * when a single object's queue is full, and that must not block other rows.
  */
-function isEnginesFault(engine: EngineAccess, { code, details }: HoldfastError): boolean {
+function affectsEngine(engine: EngineAccess, { code, details }: HoldfastError): boolean {
   return (
     code === "shutting-down" ||
     code === "disk-full" ||
@@ -159,13 +159,8 @@ async function sendRowEvent(
 ): Promise<void> {
   if ((row.delay ?? row.limitKey ?? row.queue) !== undefined)
     throw new HoldfastError("event-invalid", { reason: "delay, limit_key and queue must be NULL" });
-  const event = requireValidEvent({
-    name,
-    key: row.key ?? "",
-    id: row.idempotencyKey,
-    scope: row.scope,
-    value,
-  });
+  const { key = "", idempotencyKey: id, scope } = row;
+  const event = requireValidEvent({ name, key, id, scope, value });
   const check = {
     what: { service: "events", handler: name },
     certain: undefined,

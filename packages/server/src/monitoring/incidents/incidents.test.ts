@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { sample } from "../../base/metrics/sample.ts";
+import { sample } from "../../base/metrics/metric-families.ts";
 import { InvocationScan } from "./invocation-scan.ts";
 import { findStoppedCalls } from "./stopped-calls.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";

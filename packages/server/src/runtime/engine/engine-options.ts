@@ -7,9 +7,8 @@ import type { HandlerEndpoint, EndpointManifest } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 
 import type { Clock } from "../../base/index.ts";
-import type { FailureListener } from "../invoker/attempt-failure.ts";
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
-import type { FailureLogOptions } from "../invoker/failure-log.ts";
+import type { FailureListener, FailureLogOptions } from "../invoker/failure-log.ts";
 import type { WasCodeReplaced } from "../invoker/incompatible-code.ts";
 import type { NetworkSettings } from "../invoker/network-rules.ts";
 import type { WhenLeading, Transport } from "../invoker/transport.ts";
@@ -18,8 +17,40 @@ import type { CompletionWaiters } from "../processor/completion-waiters.ts";
 import type { IdSecret } from "../processor/id-secret.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";
 import type { DeployedCode } from "./engine-access.ts";
-import type { EngineLimits } from "./engine-limits.ts";
 import type { StartCheck } from "./start-gate.ts";
+
+export type EngineLimits = {
+  /** The size at which a batch is closed early, in bytes. */
+  readonly batchBytesMax: number;
+  /** The maximum number of bytes that are accepted but not yet durable. Further proposals are rejected as overload. */
+  readonly pendingBytesMax: number;
+  /** The maximum size of a session message, in bytes. */
+  readonly messageBytesMax: number;
+  /** The maximum number of concurrent attempts. */
+  readonly attemptsMax: number;
+  /** The total size of the large journals in flight at which further attempts with a large journal wait, in bytes. */
+  readonly journalBudgetBytes: number;
+  /** The maximum disk space for completed invocations, in bytes. The oldest are removed first. 0 means no limit. */
+  readonly diskBudgetBytes: number;
+  /**
+   * An invocation is suspected of causing crashes once it has been running during this many consecutive crashes without
+   * finishing a step.
+   */
+  readonly crashesMax: number;
+  /** The initial delay before a suspected invocation resumes after a crash, in ms. */
+  readonly crashHoldMs: number;
+};
+
+export const defaultEngineLimits: EngineLimits = {
+  batchBytesMax: 1024 * 1024,
+  pendingBytesMax: 64 * 1024 * 1024,
+  messageBytesMax: 32 * 1024 * 1024,
+  attemptsMax: 100_000,
+  journalBudgetBytes: 256 * 1024 * 1024,
+  diskBudgetBytes: 20 * 1024 * 1024 * 1024,
+  crashesMax: 20,
+  crashHoldMs: 30_000,
+};
 
 export type EngineOptions = {
   /** The name under which the application identifies the code of `endpoints`. See `CheckedRelease`. */

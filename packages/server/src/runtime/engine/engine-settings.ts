@@ -14,8 +14,8 @@ import {
 } from "@holdfast/protocol";
 
 import { PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from "../invoker/restate/protocol-versions.ts";
-import { defaultCheckpointThresholds, type CheckpointThresholds } from "../processor/checkpointer.ts";
-import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
+import { defaultCheckpoints, type CheckpointThresholds } from "../processor/checkpointer.ts";
+import { defaultEngineLimits, type EngineLimits } from "./engine-options.ts";
 
 /** The settings as a program writes them. Each one that is absent has its default. */
 export type SettingOverrides = Partial<Omit<ApplySettings, "retryPolicy" | "explicitRetentions">> & {
@@ -160,7 +160,7 @@ export function readEngineSettings(raw: {
   return {
     settings: { ...settings, explicitRetentions },
     limits: read(RULES.limits, raw.limits, defaultEngineLimits, "limits"),
-    checkpoints: read(RULES.checkpoints, raw.checkpoints, defaultCheckpointThresholds, "checkpoints"),
+    checkpoints: read(RULES.checkpoints, raw.checkpoints, defaultCheckpoints, "checkpoints"),
   } as EngineSettings;
 }
 

@@ -60,7 +60,6 @@ import { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { CheckedRelease } from "./checked-release.ts";
 import type { DeployedCode, EngineAccess, EngineHealth, PartitionCalls } from "./engine-access.ts";
 import { engineHealth } from "./engine-health.ts";
-import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 import {
   measureDeployments,
   measureDisk,
@@ -68,13 +67,20 @@ import {
   measureSchedules,
   measureWaiting,
 } from "./engine-metrics.ts";
-import type { EngineOptions } from "./engine-options.ts";
-import { openLinks, requirePlacement, warnOfHeldSteps, whenConfigured } from "./engine-partitions.ts";
+import { type EngineLimits, type EngineOptions } from "./engine-options.ts";
+import {
+  openLinks,
+  pauseRejection,
+  preparePause,
+  requirePlacement,
+  waitForEvents,
+  warnOfHeldSteps,
+  whenConfigured,
+} from "./engine-partitions.ts";
 import { createRetention, localDiskSpace, measureUsage } from "./engine-retention.ts";
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
 import { ExpiredEventSweep } from "./expired-events.ts";
 import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
-import { pauseRejection, preparePause, waitForEvents } from "./prepare-pause.ts";
 import { StartGate } from "./start-gate.ts";
 import { TimeSlicer } from "./time-slicer.ts";
 
@@ -83,8 +89,6 @@ import { TimeSlicer } from "./time-slicer.ts";
  * ms. Callers on all servers are blocked during that time.
  */
 const SHARED_HAND_OVER_MS = 500;
-
-export { defaultEngineLimits, type EngineLimits, type EngineOptions };
 
 export class Engine implements EngineAccess {
   readonly store: CheckpointStore;

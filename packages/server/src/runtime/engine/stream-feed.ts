@@ -39,14 +39,14 @@ export type StreamRequest = StreamName & {
 };
 
 /** The value of an item is in its stored form. */
-export type StoredStreamEvent = StreamEvent<Uint8Array>;
+export type FeedEvent = StreamEvent<Uint8Array>;
 
 type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | "pause"> & WriterEngine;
 
 /** The position before the first entry of a stream that does not exist yet. */
 const NO_STREAM = "0-0";
 const POSITION = /^([0-9a-z]{1,11})-(\d{1,15})$/;
-const NONE: readonly StoredStreamEvent[] = [];
+const NONE: readonly FeedEvent[] = [];
 
 /** Returns the value of `after` with which a feed starts at an offset. */
 export function streamPosition(createdAt: number, offset: number): string {
@@ -120,7 +120,7 @@ export class StreamFeed {
   }
 
   /** Returns the events of at most one page. Throws `stream-trimmed` if retention has overtaken the reader. */
-  take(): readonly StoredStreamEvent[] {
+  take(): readonly FeedEvent[] {
     if (!this.hasMore) return NONE;
     if (this.#offset >= this.#durableOffset && !this.#hasGap) {
       if (this.#outcome instanceof HoldfastError) throw this.#outcome;
@@ -135,7 +135,7 @@ export class StreamFeed {
       return [{ type: "trimmed", id: this.position }];
     }
     this.#reportsTrimmed = false;
-    const events: StoredStreamEvent[] = [];
+    const events: FeedEvent[] = [];
     for (const entry of sequences.read(stream, this.#offset, this.#durableOffset)) {
       this.#offset += 1;
       if (this.#isSkipped(stream, entry)) continue;
@@ -245,7 +245,7 @@ export class StreamFeed {
     return true;
   }
 
-  #eventOf({ kind, writer: invocationId, tag: execution, value }: SequenceEntry): StoredStreamEvent {
+  #eventOf({ kind, writer: invocationId, tag: execution, value }: SequenceEntry): FeedEvent {
     const id = this.position;
     switch (kind) {
       case "item":
@@ -265,7 +265,7 @@ export class StreamFeed {
     }
   }
 
-  #end(outcome: StreamOutcome): StoredStreamEvent {
+  #end(outcome: StreamOutcome): FeedEvent {
     this.#isOver = true;
     return { type: "end", id: STREAM_END_ID, invocationId: this.#request.invocationId ?? "", outcome };
   }

@@ -175,7 +175,7 @@ function lockWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait
   const key = truncateForList(row.target.key);
   const object = tables.objects.get(toObjectKey(row.target));
   const holder = object?.holder === undefined ? undefined : tables.invocations.get(object.holder);
-  const { ahead, isExact } = object === undefined ? NOBODY_AHEAD : countAhead(object, row.inboxSeq);
+  const { ahead, isExact } = object === undefined ? NONE_AHEAD : countAhead(object, row.inboxSeq);
   const others = `, behind ${isExact ? "" : "at most "}${ahead} ${ahead === 1 ? "other" : "others"}`;
   const position = `${ordinal(ahead + 1)}${isExact ? "" : " or earlier"} in the queue of \`${service}/${key}\``;
   const held =
@@ -202,7 +202,7 @@ function heldSince({ startedAt, modifiedAt }: Readonly<Invocation>): number {
 }
 
 type Ahead = { readonly ahead: number; readonly isExact: boolean };
-const NOBODY_AHEAD: Ahead = { ahead: 0, isExact: true };
+const NONE_AHEAD: Ahead = { ahead: 0, isExact: true };
 
 /**
  * Returns the number of invocations ahead in the queue. This is an upper bound if some left the queue early, because only
@@ -391,8 +391,8 @@ function signalWaits(row: Readonly<Invocation>, awaiting: AwaitingSet, now: numb
       sentence: `waiting for awakeable ${awakeableId} ${long}`,
     });
   }
-  for (const [whole] of awaiting.namedSignals) {
-    const name = truncateForList(whole);
+  for (const [fullName] of awaiting.namedSignals) {
+    const name = truncateForList(fullName);
     waits.push({
       info: { kind: "signal", detail: `the signal "${name}"`, since },
       sentence: `waiting for signal \`${name}\` ${long}`,

@@ -25,8 +25,8 @@ import { INCOMPLETE_RESPONSE, incompatibleError, unreachableError } from "./disc
 import { discoverOverHttp1, type DiscoveryRequest, type DiscoveryResponse } from "./discovery-request.ts";
 import type { EndpointAddresses } from "./endpoint-address.ts";
 import { checkManifest } from "./manifest-check.ts";
-import { CLUSTER_HEADERS } from "./restate/cluster-name.ts";
 import { discoverLambda, discoverOverHttp2 } from "./restate/discovery-exchange.ts";
+import { CLUSTER_HEADERS } from "./restate/http-exchange.ts";
 import { PROTOCOL_VERSION_DEFAULT } from "./restate/protocol-versions.ts";
 import {
   isRestateManifest,

@@ -1,12 +1,33 @@
-/**
- * Logs attempt failures that the engine detects, such as a call to an unregistered service. The handler process does not log
- * these failures, because its own code did not fail.
- */
+/** Describes the failures of attempts and steps, and reports them to a log. */
 
-import type { Invocation } from "@holdfast/engine";
-import type { LogEntry, LogSink } from "@holdfast/protocol";
+import { type Invocation, nextRetryTime, type Tables } from "@holdfast/engine";
+import { type LogEntry, type LogSink, MessageType } from "@holdfast/protocol";
 
-import type { AttemptFailure, FailureListener } from "./attempt-failure.ts";
+import type { EngineClock } from "../processor/engine-clock.ts";
+import type { AttemptSession, FailureMessage } from "./attempt-session.ts";
+
+export type AttemptFailure = {
+  readonly invocation: Readonly<Invocation>;
+  readonly attempt: number;
+  /**
+   * Where the failure was detected: in the handler's process, which also logs it; on the connection to that process; or in
+   * the engine, for example because the handler called a service that is not registered.
+   */
+  readonly by: "handler" | "connection" | "engine";
+  /** A code from the error catalog, or "handler-error". */
+  readonly code: string;
+  readonly message: string;
+  /** The step that failed, or "" if the failure was not in a step. */
+  readonly step: string;
+  /** The number of times that the step has failed, if it is retried within the attempt. */
+  readonly executions?: number;
+  /** The time until the next retry, in ms. Undefined if the invocation is paused or has completed and will not be retried. */
+  readonly nextTryMs: number | undefined;
+};
+
+export interface FailureListener {
+  write(failure: AttemptFailure): void;
+}
 
 const PERIOD_MS = 60_000;
 /**
@@ -21,6 +42,10 @@ export type FailureLogOptions = {
   readonly howToServe: string;
 };
 
+/**
+ * Logs attempt failures that the engine detects, such as a call to an unregistered service. The handler process does not log
+ * these failures, because its own code did not fail.
+ */
 export class FailureLog implements FailureListener {
   readonly #options: FailureLogOptions;
   /** A monotonic clock, in milliseconds. */
@@ -73,4 +98,50 @@ export function logForInvocation(
   } catch {
     // The user's log sink threw. That must not affect the engine.
   }
+}
+
+type Options = {
+  readonly clock: EngineClock;
+  readonly tables: Tables;
+  readonly failureLog: FailureListener | undefined;
+};
+
+/** Call this after the failure has been applied, because the invocation's status then determines what happens next. */
+export function logFailure(
+  options: Options,
+  id: string,
+  failure: Omit<AttemptFailure, "invocation" | "nextTryMs">,
+): void {
+  const { failureLog, tables, clock } = options;
+  const invocation = failureLog === undefined ? undefined : tables.invocations.get(id);
+  if (invocation === undefined) return;
+  const { status } = invocation;
+  const isOver = status === "paused" || status === "completed";
+  const nextTryMs = isOver
+    ? undefined
+    : status === "backing-off"
+      ? Math.max(0, nextRetryTime(tables, invocation) - clock.now())
+      : 0;
+  failureLog?.write({ ...failure, invocation, nextTryMs });
+}
+
+export function logHandlerFailure(
+  options: Options,
+  { id, attempt }: AttemptSession,
+  message: FailureMessage,
+): void {
+  const invocation = options.tables.invocations.get(id);
+  const by = "handler";
+  if (message.type === MessageType.Error) {
+    const code =
+      invocation?.events.findLast(({ kind }) => kind === "attempt-failed")?.code ?? "handler-error";
+    const { message: reason, relatedCommandName: step = "" } = message;
+    logFailure(options, id, { attempt, by, code, message: reason, step });
+    return;
+  }
+  const { completionId, failure, failures: executions, nextDelayMs: nextTryMs } = message;
+  const step = invocation?.open.get(completionId)?.detail ?? "";
+  if (invocation === undefined) return;
+  const failed = { invocation, attempt, by, code: "handler-error", step, executions, nextTryMs } as const;
+  options.failureLog?.write({ ...failed, message: failure.message });
 }

@@ -39,7 +39,6 @@ import { type EventBarrier, isEmit } from "../processor/event-barrier.ts";
 import type { InvocationIds } from "../processor/invocation-ids.ts";
 import type { AttemptEffects } from "../processor/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
-import type { FailureListener } from "./attempt-failure.ts";
 import {
   isOnlyWaiting,
   LOSSES_PAUSE_MS,
@@ -50,15 +49,14 @@ import {
   type AttemptLoss,
 } from "./attempt-loss.ts";
 import { attemptOutcome, AttemptSession, type FailureMessage } from "./attempt-session.ts";
-import { AttemptWatch } from "./attempt-watch.ts";
-import { AWAITED_SLOT_IDLE_MS } from "./awaited-slot.ts";
+import { AttemptWatch, AWAITED_SLOT_IDLE_MS } from "./attempt-watch.ts";
 import { truncateFailure, type EncodedMessage } from "./bounded-failure.ts";
 import { childIdOf } from "./child-id.ts";
 import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
 import { DigestingListener } from "./digesting-listener.ts";
 import { AttemptCapacity } from "./early-suspension.ts";
 import { toEngineTime } from "./engine-time.ts";
-import { logFailure, logHandlerFailure } from "./failure-reports.ts";
+import { type FailureListener, logFailure, logHandlerFailure } from "./failure-log.ts";
 import { replaceVerdict, waitIfIncompatible, type WasCodeReplaced } from "./incompatible-code.ts";
 import { JournalBudget } from "./journal-budget.ts";
 import { KeyCooldowns } from "./key-cooldowns.ts";

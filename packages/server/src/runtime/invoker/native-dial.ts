@@ -17,9 +17,8 @@ import {
 } from "@holdfast/protocol";
 
 import type { ByteSocket } from "../../base/index.ts";
-import type { ChannelSealer } from "./channel-sealer.ts";
 import type { EndpointAddresses } from "./endpoint-address.ts";
-import { authorityOf, type RequestSigner, type SignedUpgrade } from "./request-signer.ts";
+import { authorityOf, type ChannelSealer, type RequestSigner, type SignedUpgrade } from "./request-signer.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const OWN_INSTANCE = encodeBase64Url(randomBytes(16));

@@ -5,7 +5,7 @@ import { checkTables, type ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import { StoreMemory } from "@holdfast/storage";
 
-import { defaultCheckpointThresholds } from "./checkpointer.ts";
+import { defaultCheckpoints } from "./checkpointer.ts";
 import {
   failingStore,
   PartitionHarness,
@@ -227,7 +227,7 @@ describe("a log that cannot be trimmed", () => {
 describe("memory", () => {
   it("is released for parked invocations, which can still be woken", async () => {
     await using harness = await PartitionHarness.open({
-      checkpoints: { ...defaultCheckpointThresholds, dirtyRows: 500 },
+      checkpoints: { ...defaultCheckpoints, dirtyRows: 500 },
     });
     for (let i = 0; i < 6; i++) {
       harness.propose(

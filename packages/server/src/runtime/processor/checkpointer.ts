@@ -52,7 +52,7 @@ export type CheckpointThresholds = {
   readonly intervalMs: number;
 };
 
-export const defaultCheckpointThresholds: CheckpointThresholds = {
+export const defaultCheckpoints: CheckpointThresholds = {
   dirtyRows: 20_000,
   logBytes: 32 * 1024 * 1024,
   intervalMs: 10_000,

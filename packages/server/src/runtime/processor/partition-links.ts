@@ -200,7 +200,7 @@ export class PartitionLinks {
   }
 
   /** The state of the outbox for each other partition. */
-  outboxes(): LinkOutboxState[] {
+  outboxes(): LinkState[] {
     return [...this.#outboxes.values()].map((outbox) => outbox.state());
   }
 
@@ -243,7 +243,7 @@ export class PartitionLinks {
   }
 }
 
-export type LinkOutboxState = {
+export type LinkState = {
   readonly to: number;
   /** The number of unacknowledged messages, and the time at which the oldest one was sent, or 0 if there is none. */
   readonly messages: number;
@@ -409,7 +409,7 @@ class Outbox {
     return () => this.#waiting.delete(waiter);
   }
 
-  state(): LinkOutboxState {
+  state(): LinkState {
     const { partitions } = this.#deps.tables;
     const oldest = this.#acknowledged + 1;
     const messages = this.#durableTail - oldest;

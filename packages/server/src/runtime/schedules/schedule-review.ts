@@ -6,7 +6,7 @@
  * create the same schedule again.
  */
 
-import type { Tables } from "@holdfast/engine";
+import { type ScheduleRow, scheduleSettings, type ScheduleTiming, type Tables } from "@holdfast/engine";
 import {
   declaredScheduleName,
   durationAmbiguity,
@@ -17,10 +17,13 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
+import { toIso } from "../../base/index.ts";
+import { Calendar } from "./calendar.ts";
 import { describeCron } from "./cron-description.ts";
 import { reviewCron } from "./cron-review.ts";
 import { dateWarnings } from "./date-bounds.ts";
 import type { OptionReview } from "./option-review.ts";
+import { calendarId } from "./schedule-plan.ts";
 import { reviewZone } from "./time-zone-review.ts";
 
 const REVIEWED = ["cron", "zone", "every", "jitter", "catchUp"] as const;
@@ -171,4 +174,72 @@ function tryDescribeCron(expression: string): string | undefined {
     // ended, and its status gives the reason.
     return undefined;
   }
+}
+
+// Detects the additional run that a change of a schedule's timing can cause, such as a second run on the same day.
+
+/** Returns a warning if `timing` fires before the timing of the schedule's last run would have fired again. */
+export function earlyRunWarning(
+  row: Readonly<ScheduleRow>,
+  timing: ScheduleTiming,
+  now: number,
+): string | undefined {
+  const last = row.covered?.at(-1);
+  if (last?.calendar === undefined || last.calendar === calendarId(timing)) return undefined;
+  if (row.paused !== undefined || row.ended !== undefined) return undefined;
+  let next: number | undefined;
+  try {
+    next = new Calendar(timing).next(now);
+  } catch {
+    return undefined; // The schedule's status reports a timing that this machine cannot compute.
+  }
+  if (next === undefined || next >= last.until) return undefined;
+  return (
+    `The schedule ${row.name} runs next at ${toIso(next)}, although its previous timing has already run and was not due again until ${toIso(last.until)}. ` +
+    "To avoid the additional run, pause the schedule until it has passed."
+  );
+}
+
+// Logs the warnings of stored schedules at startup, so that an operator sees them without inspecting each schedule.
+
+const LOGGED_MAX = 10;
+/**
+ * The number of schedules to check before the scan first yields, so that a small program's warnings are logged before the
+ * engine opens.
+ */
+const IMMEDIATE_MAX = 100;
+
+type Source = { readonly tables: Tables; pause(): Promise<void> | undefined };
+
+/**
+ * Logs the warnings of schedules that are declared in code or that have a value that is no longer accepted. The warnings of
+ * other schedules were already shown when those schedules were created. The scan yields to other work and stops when it is
+ * disposed.
+ */
+export function warnOfStoredSchedules(engine: Source, warn: (message: string) => void): AsyncDisposable {
+  let isStopped = false;
+  const scan = async (): Promise<void> => {
+    let [checked, found] = [0, 0];
+    for (const row of engine.tables.schedules.all()) {
+      const settings = scheduleSettings(row);
+      const isCovered = row.declared !== undefined || newValueRejection(settings, () => []) !== undefined;
+      const warnings = isCovered && row.ended === undefined ? scheduleWarnings(settings) : [];
+      if (warnings.length > 0 && ++found <= LOGGED_MAX)
+        for (const warning of warnings) warn(namedWarning(row.name, warning));
+      const pause = ++checked < IMMEDIATE_MAX ? undefined : engine.pause();
+      if (pause !== undefined) await pause;
+      if (isStopped) return;
+    }
+    if (found > LOGGED_MAX)
+      warn(`${found - LOGGED_MAX} more schedules have warnings. To find them, run: holdfast schedules list`);
+  };
+  const done = scan().catch((error: unknown) => {
+    if (!isStopped) warn(`The stored schedules could not be checked: ${String(error)}`);
+  });
+  return {
+    async [Symbol.asyncDispose]() {
+      isStopped = true;
+      await done;
+    },
+  };
 }

@@ -15,7 +15,7 @@ import { MessageType, truncateText, type Result, type SdkMessage } from "@holdfa
 
 import type { Clock } from "../../base/index.ts";
 import type { EngineClock } from "../processor/engine-clock.ts";
-import { SpanKind, type Span } from "./span.ts";
+import { SpanKind, type Span } from "./otlp-encoder.ts";
 import { readTraceHeaders, TraceContexts, type TraceHeaders } from "./trace-contexts.ts";
 import {
   isSampled,

@@ -5,8 +5,7 @@ import { test } from "node:test";
 
 import { decodeSpans } from "@holdfast/testkit/span-collector";
 
-import { encodeSpans } from "./otlp-encoder.ts";
-import { SpanKind, type Span } from "./span.ts";
+import { encodeSpans, type Span, SpanKind } from "./otlp-encoder.ts";
 
 const service = { name: "shop", version: "1.2.3" };
 const span: Span = {

@@ -7,8 +7,8 @@ import { setImmediate } from "node:timers/promises";
 import { decodeSpans } from "@holdfast/testkit/span-collector";
 
 import { VirtualClock } from "../../base/virtual-clock.ts";
+import { SpanKind, type Span } from "./otlp-encoder.ts";
 import { SpanExporter } from "./span-exporter.ts";
-import { SpanKind, type Span } from "./span.ts";
 
 const WAITING_MAX = 10_000;
 const BATCH_MAX = 500;

@@ -7,8 +7,7 @@ import { describeError } from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
 import type { SpanSink } from "./invocation-tracer.ts";
-import { encodeSpans, type TracedService } from "./otlp-encoder.ts";
-import type { Span } from "./span.ts";
+import { encodeSpans, type Span, type TracedService } from "./otlp-encoder.ts";
 
 /** A connection to a collector. */
 export interface SpanSender {

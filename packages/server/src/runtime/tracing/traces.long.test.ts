@@ -9,7 +9,8 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { SpanCollector, type CollectedSpan } from "@holdfast/testkit/span-collector";
 
 import { loadConfig } from "../../hosts/standalone/config.ts";
-import { startServer, type RunningServer } from "../../hosts/standalone/server.ts";
+import type { RunningServer } from "../../hosts/standalone/running-server.ts";
+import { startServer } from "../../hosts/standalone/server.ts";
 
 const TRACE = "4bf92f3577b34da6a3ce929d0e0e4736";
 const CALLER = "00f067aa0ba902b7";

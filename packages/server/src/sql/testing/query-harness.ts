@@ -7,7 +7,8 @@ import type { Servable } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig } from "../../hosts/standalone/config.ts";
-import { startServer, type RunningServer } from "../../hosts/standalone/server.ts";
+import type { RunningServer } from "../../hosts/standalone/running-server.ts";
+import { startServer } from "../../hosts/standalone/server.ts";
 
 /** A result row. It is untyped, because the tests assert on the values. */
 // oxlint-disable-next-line typescript/no-explicit-any

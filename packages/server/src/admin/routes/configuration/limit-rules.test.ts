@@ -11,7 +11,8 @@ import { service } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig } from "../../../hosts/standalone/config.ts";
-import { startServer, type RunningServer } from "../../../hosts/standalone/server.ts";
+import type { RunningServer } from "../../../hosts/standalone/running-server.ts";
+import { startServer } from "../../../hosts/standalone/server.ts";
 import { assertProblem, send, type HarnessResponse } from "../../../ingress/testing/ingress-harness.ts";
 
 /** The running invocations, each with a function that finishes it. */

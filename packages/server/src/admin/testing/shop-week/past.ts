@@ -7,7 +7,7 @@ import { openDataDirectory } from "@holdfast/storage/data-directory";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
 import { LocalClient } from "../../../hosts/embedded/local-client.ts";
-import type { EngineLimits } from "../../../runtime/engine/engine-limits.ts";
+import type { EngineLimits } from "../../../runtime/engine/engine-options.ts";
 import { Engine } from "../../../runtime/engine/engine.ts";
 import { createEndpoints } from "../../../runtime/invoker/in-process-endpoints.ts";
 import { AuditLog } from "../../operations/audit/audit-log.ts";

@@ -3,7 +3,7 @@ import { checkTables, type NewEvent, type OutcomeDetail } from "@holdfast/engine
 import { decodeValue, encodeValue, type StreamEvent } from "@holdfast/protocol";
 
 import { sequenceAndEventRows } from "../../../../../engine/src/testing/dump-tables.ts";
-import { eventRecord } from "../../../runtime/engine/event-record.ts";
+import { eventRecord } from "../../../runtime/engine/send-events.ts";
 import { StreamFeed, type StreamRequest } from "../../../runtime/engine/stream-feed.ts";
 import type { TestEngine } from "../test-engine.ts";
 import { request } from "./semantics-harness.ts";

@@ -28,7 +28,7 @@ import { MemoryStore, rowSource, type CheckpointStore } from "@holdfast/storage"
 
 import { BodyProcessor } from "../../../base/bodies/body-processor.ts";
 import { HandlerMeters } from "../../../base/metrics/handler-meters.ts";
-import type { MetricSample } from "../../../base/metrics/sample.ts";
+import type { MetricSample } from "../../../base/metrics/metric-families.ts";
 import { ReplayChecker } from "../../invoker/replay-checker.ts";
 import type { CollectedResponse } from "../../invoker/restate/buffered-request.ts";
 import { WebhookVerifications } from "../../invoker/webhook-verifications.ts";

@@ -6,10 +6,10 @@ import { describe, test, type TestContext } from "node:test";
 import { ErrorBehavior, MessageType, type Header, type Message } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import type { Span } from "../../tracing/span.ts";
+import type { Span } from "../../tracing/otlp-encoder.ts";
 import { script } from "../testing/scripted-endpoint.ts";
 import { quickRetries, SessionWorld, type WorldOptions } from "../testing/session-harness.ts";
-import { CLUSTER_NAME } from "./cluster-name.ts";
+import { CLUSTER_NAME } from "./http-exchange.ts";
 import { ScriptedRestate, type ScriptedAttempt } from "./testing/scripted-restate.ts";
 
 const traceparent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";

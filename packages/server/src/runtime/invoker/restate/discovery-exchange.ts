@@ -17,24 +17,20 @@ import { Http2Transport } from "./http2-transport.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
 
 /** Rejects with a `HoldfastError` if the endpoint does not respond. Closes the connection afterwards. */
-export function discoverOverHttp2(asked: DiscoveryRequest): Promise<DiscoveryResponse> {
-  const { base, addresses, headers } = asked;
+export function discoverOverHttp2(discovery: DiscoveryRequest): Promise<DiscoveryResponse> {
+  const { base, addresses, headers } = discovery;
   const transport = new Http2Transport({ clock: systemClock, base, addresses });
   const request: ExchangeRequest = {
     method: "GET",
     path: discoveryPath(base),
     headers: { ...headers, host: authorityOf(base, headers) },
   };
-  return discoverOver(transport, request, asked.url, "2");
+  return discoverOver(transport, request, discovery.url, "2");
 }
 
 /** Like `discoverOverHttp2`, but for a Lambda function at the URL. */
-export function discoverLambda({
-  url,
-  base,
-  addresses,
-  headers,
-}: DiscoveryRequest): Promise<DiscoveryResponse> {
+export function discoverLambda(discovery: DiscoveryRequest): Promise<DiscoveryResponse> {
+  const { url, base, addresses, headers } = discovery;
   const transport = new LambdaTransport({
     clock: systemClock,
     base,

@@ -11,7 +11,7 @@ import { until } from "@holdfast/testkit";
 import { listen } from "../../../base/http/testing/loopback.ts";
 import { discover, type DiscoveryOptions } from "../discovery.ts";
 import { anyAddress } from "../testing/session-harness.ts";
-import { CLUSTER_NAME } from "./cluster-name.ts";
+import { CLUSTER_NAME } from "./http-exchange.ts";
 import { MANIFEST_V4, ScriptedRestate, scriptedRestateManifest } from "./testing/scripted-restate.ts";
 
 const find = (url: string, options?: DiscoveryOptions): Promise<EndpointManifest> =>

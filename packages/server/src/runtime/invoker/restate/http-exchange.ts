@@ -2,6 +2,14 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
+import { HoldfastError } from "@holdfast/protocol";
+
+/** The cluster name that endpoints and admin API clients see. The cluster consists of a single process. */
+export const CLUSTER_NAME = "holdfast";
+
+/** Headers sent with every request to a Restate SDK endpoint. A registration's headers cannot override them. */
+export const CLUSTER_HEADERS: Readonly<Record<string, string>> = { "x-restate-cluster-name": CLUSTER_NAME };
+
 /** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
 export const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
 /** The overhead counted for each message in addition to its body, which may be empty. */
@@ -48,4 +56,17 @@ export interface HttpTransport {
   readonly exchangesMax?: number | undefined;
   /** Ends all open exchanges. */
   close(): void;
+}
+
+/**
+ * Returns a short reason for a connection failure. Uses the error code if there is one, and never includes text from the
+ * network.
+ */
+export function connectionErrorText(error: unknown): string {
+  if (error instanceof HoldfastError) return error.message;
+  if (!(error instanceof Error)) return String(error);
+  // If the host name resolved to several addresses, report the first error.
+  const first: unknown = error instanceof AggregateError ? error.errors[0] : error;
+  const { code, message } = first as NodeJS.ErrnoException;
+  return code ?? message;
 }

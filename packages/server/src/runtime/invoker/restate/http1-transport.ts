@@ -7,8 +7,13 @@ import type { Socket } from "node:net";
 import type { Clock } from "../../../base/index.ts";
 import type { EndpointAddresses } from "../endpoint-address.ts";
 import type { WhenLeading } from "../transport.ts";
-import { connectionErrorText } from "./connection-error.ts";
-import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import {
+  connectionErrorText,
+  type ExchangeListener,
+  type ExchangeRequest,
+  type HttpExchange,
+  type HttpTransport,
+} from "./http-exchange.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 /** The idle time after which the operating system sends TCP keep-alive probes. */

@@ -5,8 +5,8 @@ import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 
 import type { EndpointAddresses } from "../endpoint-address.ts";
-import { connectionErrorText } from "./connection-error.ts";
 import { fencedSocket } from "./fenced-socket.ts";
+import { connectionErrorText } from "./http-exchange.ts";
 import type { HttpTransportOptions } from "./http1-transport.ts";
 import type { Http2Exchange } from "./http2-exchange.ts";
 

@@ -3,8 +3,12 @@
 import { constants, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 
 import { withAuthority } from "../../../base/index.ts";
-import { connectionErrorText } from "./connection-error.ts";
-import type { HttpExchange, ExchangeListener, ExchangeRequest } from "./http-exchange.ts";
+import {
+  connectionErrorText,
+  type ExchangeListener,
+  type ExchangeRequest,
+  type HttpExchange,
+} from "./http-exchange.ts";
 
 /** The stream events that the connection tracks. */
 export type StreamWatcher = {

@@ -10,8 +10,13 @@
  * deadlock behind the stream of a handler that is waiting for it.
  */
 
-import { connectionErrorText } from "./connection-error.ts";
-import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import {
+  connectionErrorText,
+  type ExchangeListener,
+  type ExchangeRequest,
+  type HttpExchange,
+  type HttpTransport,
+} from "./http-exchange.ts";
 import type { HttpTransportOptions } from "./http1-transport.ts";
 import { Http2Connection } from "./http2-connection.ts";
 import { Http2Exchange } from "./http2-exchange.ts";

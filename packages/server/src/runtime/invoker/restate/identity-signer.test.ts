@@ -4,8 +4,7 @@ import assert from "node:assert/strict";
 import { createPrivateKey, createPublicKey, verify } from "node:crypto";
 import { describe, it } from "node:test";
 
-import { encodeBase58 } from "./base58.ts";
-import { IdentitySigner } from "./identity-signer.ts";
+import { encodeBase58, IdentitySigner } from "./identity-signer.ts";
 
 const NOW = 1_800_000_000_999;
 const keys = [

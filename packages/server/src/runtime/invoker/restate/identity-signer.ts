@@ -4,8 +4,6 @@ import { createPublicKey, sign, type KeyObject } from "node:crypto";
 
 import { encodeBase64Url } from "@holdfast/protocol";
 
-import { encodeBase58 } from "./base58.ts";
-
 const KEY_PREFIX = "publickeyv1_";
 /** How long a token is valid before and after its creation, in seconds. */
 const VALIDITY_S = 60;
@@ -64,4 +62,18 @@ export class IdentitySigner {
 
 function base64UrlJson(value: object): string {
   return encodeBase64Url(Buffer.from(JSON.stringify(value)));
+}
+
+/** Base58 encoding as used by Bitcoin: big-endian, without look-alike characters. */
+const BASE58_ALPHABET = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
+
+/** Takes quadratic time, so use it only for short inputs such as keys. */
+export function encodeBase58(bytes: Uint8Array): string {
+  let digits = "";
+  for (let rest = bytes.reduce((sum, byte) => sum * 256n + BigInt(byte), 0n); rest > 0n; rest /= 58n)
+    digits = BASE58_ALPHABET.charAt(Number(rest % 58n)) + digits;
+  // Leading zeros do not affect the number, so they are added separately.
+  let leadingZeros = 0;
+  while (bytes[leadingZeros] === 0) leadingZeros += 1;
+  return "1".repeat(leadingZeros) + digits;
 }

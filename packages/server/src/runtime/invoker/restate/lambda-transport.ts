@@ -7,9 +7,14 @@ import type { IncomingHttpHeaders } from "node:http";
 
 import { errorMessage } from "@holdfast/protocol";
 
-import { connectionErrorText } from "./connection-error.ts";
 import { createHttpTransport } from "./fenced-transport.ts";
-import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import {
+  connectionErrorText,
+  type ExchangeListener,
+  type ExchangeRequest,
+  type HttpExchange,
+  type HttpTransport,
+} from "./http-exchange.ts";
 import type { HttpTransportOptions } from "./http1-transport.ts";
 import {
   LAMBDA_RESPONSE_BYTES_MAX,

@@ -5,7 +5,7 @@
 
 import { ProtocolError } from "@holdfast/protocol";
 
-export const RESTATE_HEADER_BYTES = 8;
+export const HEADER_BYTES = 8;
 /** The initial buffer size for an incomplete body. It is small, so that a declared length alone cannot consume memory. */
 const FIRST_BODY_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array(0);
@@ -27,14 +27,14 @@ export function writeRestateFrame(into: Uint8Array, at: number, type: number, bo
   into[at + 5] = body.length >>> 16;
   into[at + 6] = body.length >>> 8;
   into[at + 7] = body.length;
-  into.set(body, at + RESTATE_HEADER_BYTES);
-  return at + RESTATE_HEADER_BYTES + body.length;
+  into.set(body, at + HEADER_BYTES);
+  return at + HEADER_BYTES + body.length;
 }
 
 /** Splits one response into frames, regardless of chunk boundaries. */
 export class RestateFrameReader {
   readonly #bodyBytesMax: number;
-  readonly #header = new Uint8Array(RESTATE_HEADER_BYTES);
+  readonly #header = new Uint8Array(HEADER_BYTES);
   #headerFilled = 0;
   #body: Uint8Array = EMPTY;
   #bodyFilled = 0;
@@ -57,7 +57,7 @@ export class RestateFrameReader {
     // A frame without a body is complete after its header.
     while (position < chunk.length) {
       position = this.#takeHeader(chunk, position);
-      if (this.#headerFilled < RESTATE_HEADER_BYTES) return;
+      if (this.#headerFilled < HEADER_BYTES) return;
       position = this.#takeBody(chunk, position);
       if (this.#bodyFilled < this.#length) return;
       const frame = { type: this.#word(0), flags: this.#word(2), body: this.#wholeBody() };
@@ -67,11 +67,11 @@ export class RestateFrameReader {
   }
 
   #takeHeader(chunk: Uint8Array, position: number): number {
-    if (this.#headerFilled === RESTATE_HEADER_BYTES) return position;
-    const count = Math.min(RESTATE_HEADER_BYTES - this.#headerFilled, chunk.length - position);
+    if (this.#headerFilled === HEADER_BYTES) return position;
+    const count = Math.min(HEADER_BYTES - this.#headerFilled, chunk.length - position);
     this.#header.set(chunk.subarray(position, position + count), this.#headerFilled);
     this.#headerFilled += count;
-    if (this.#headerFilled < RESTATE_HEADER_BYTES) return position + count;
+    if (this.#headerFilled < HEADER_BYTES) return position + count;
     if (this.#length > this.#bodyBytesMax) {
       throw new ProtocolError(
         "frame-too-large",

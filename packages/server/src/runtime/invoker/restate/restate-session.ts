@@ -38,12 +38,7 @@ import {
 import { isAdvisory, readAwaitingOn, decodeIncoming, WANTS_ACK } from "./incoming-message.ts";
 import { outgoingEntryBody } from "./outgoing-journal.ts";
 import { attemptRejection } from "./rejected-attempt.ts";
-import {
-  RESTATE_HEADER_BYTES,
-  RestateFrameReader,
-  writeRestateFrame,
-  type RestateFrame,
-} from "./restate-frame.ts";
+import { HEADER_BYTES, RestateFrameReader, writeRestateFrame, type RestateFrame } from "./restate-frame.ts";
 import { SentNotifications } from "./sent-notifications.ts";
 import { StepActivity } from "./step-activity.ts";
 
@@ -210,7 +205,7 @@ export class RestateSession implements Session, ExchangeListener {
     let bytes = 0;
     for (let next = this.#queue[this.#sent]; next !== undefined; next = this.#queue[++this.#sent]) {
       const body = outgoingEntryBody(next, this.#options.protocolVersion);
-      const more = RESTATE_HEADER_BYTES + body.length;
+      const more = HEADER_BYTES + body.length;
       if (bytes > 0 && bytes + more > CHUNK_BYTES) break;
       bytes += more;
       this.#sentNotifications.note(next);

@@ -18,9 +18,8 @@ import {
   unsendableSession,
 } from "../transport.ts";
 import { requestBuffered, NoAnswer, type CollectedResponse } from "./buffered-request.ts";
-import { CLUSTER_HEADERS } from "./cluster-name.ts";
 import { createHttpTransport } from "./fenced-transport.ts";
-import type { ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import { CLUSTER_HEADERS, type ExchangeRequest, type HttpTransport } from "./http-exchange.ts";
 import type { IdentitySigner } from "./identity-signer.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
 import { unsendableReason } from "./outgoing-journal.ts";

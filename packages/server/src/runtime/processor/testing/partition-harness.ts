@@ -24,7 +24,7 @@ import {
 } from "@holdfast/storage";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
-import { defaultCheckpointThresholds } from "../checkpointer.ts";
+import { defaultCheckpoints } from "../checkpointer.ts";
 import type { ProcessorOptions } from "../processor-options.ts";
 import { PartitionProcessor } from "../processor.ts";
 
@@ -216,7 +216,7 @@ export class PartitionHarness {
       log: harness.log,
       store: await MemoryStore.open({ memory: harness.storeMemory }),
       settings: defaultApplySettings,
-      checkpoints: defaultCheckpointThresholds,
+      checkpoints: defaultCheckpoints,
       batchBytesMax: 1024 * 1024,
       pendingBytesMax: 64 * 1024 * 1024,
       afterCrash: { crashesMax: 20, holdMs: 30_000 },

@@ -12,12 +12,7 @@ import {
 import { decodeMessage, encodeMessage, MessageType, type Message } from "@holdfast/protocol";
 
 import { listen, type Listener } from "../../../../base/http/testing/loopback.ts";
-import {
-  RESTATE_HEADER_BYTES,
-  RestateFrameReader,
-  writeRestateFrame,
-  type RestateFrame,
-} from "../restate-frame.ts";
+import { HEADER_BYTES, RestateFrameReader, writeRestateFrame, type RestateFrame } from "../restate-frame.ts";
 
 export const scriptedServices = [
   { name: "script", ty: "SERVICE", handlers: [{ name: "go" }, { name: "other" }] },
@@ -97,7 +92,7 @@ export class ScriptedAttempt {
 }
 
 export function frameOf(type: number, body: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(RESTATE_HEADER_BYTES + body.length);
+  const bytes = new Uint8Array(HEADER_BYTES + body.length);
   writeRestateFrame(bytes, 0, type, body);
   return bytes;
 }
