@@ -27,15 +27,13 @@ export { CopyButton } from "./components/copy-button.tsx";
 export { Dialog, DismissButton } from "./components/dialog.tsx";
 export { EmptyState } from "./components/empty-state.tsx";
 export { DetailList, type DetailRow } from "./components/detail-list.tsx";
-export { fieldValue } from "./components/form-field.ts";
-export { Form, TextInput, VERBATIM_TEXT } from "./components/form.tsx";
+export { fieldValue, Form, TextInput, VERBATIM_TEXT } from "./components/form.tsx";
 export { Icon } from "./components/icon.tsx";
 export { isComposing } from "./components/input-events.ts";
-export { TextLink, UserText } from "./components/user-text.tsx";
+export { MessageText, TextLink, UserText } from "./components/user-text.tsx";
 export { ConfirmDialog } from "./components/confirm-dialog.tsx";
 export { REASON_FIELD, ReasonField } from "./components/reason-field.tsx";
 export { Section } from "./components/section.tsx";
-export { MessageText } from "./components/message-text.tsx";
 export { Badge, StatusIcon, type StatusIconName, type BadgeState } from "./components/status-badge.tsx";
 export { Tabs, type Tab } from "./components/tabs.tsx";
 export {

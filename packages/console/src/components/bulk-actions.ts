@@ -1,5 +1,6 @@
 /** The bulk actions that the console offers. */
-import type { BulkRequest, InvocationFilter } from "@holdfast/client";
+
+import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
 import { actionInfo, type InvocationAction, type InvocationStatus } from "@holdfast/protocol";
 
 export type BulkActionSpec = {
@@ -131,4 +132,18 @@ export const BULK_ACTIONS: readonly BulkActionSpec[] = Object.values(BY_ACTION).
 export function toBulkRequest({ request, statuses }: BulkActionSpec, filter: InvocationFilter): BulkRequest {
   const status = filter.status?.filter((each) => statuses.includes(each)) ?? statuses;
   return { ...request, filter: { ...filter, status } };
+}
+
+/** Narrows a filter to the invocations that existed at its dry run, so that a confirmed action skips those created since. */
+export function narrowToDryRun(
+  filter: InvocationFilter,
+  dryRun: Pick<BulkProgress, "startedAt"> | undefined,
+): InvocationFilter {
+  if (dryRun === undefined || filter.ids !== undefined) return filter;
+  const afterDryRun = Date.parse(dryRun.startedAt) + 1;
+  const before =
+    filter.createdBefore === undefined
+      ? afterDryRun
+      : Math.min(afterDryRun, Date.parse(filter.createdBefore));
+  return { ...filter, createdBefore: new Date(before).toISOString() };
 }

@@ -1,6 +1,13 @@
-/** The label and icon for each state of an invocation. */
+/** The label, icon and explanation for each state of an invocation. */
+
 import type { InvocationSummary } from "@holdfast/client";
-import type { WaitReason } from "@holdfast/protocol";
+import {
+  capitalize,
+  invocationStatusNote,
+  toSingleLine,
+  truncateText,
+  type WaitReason,
+} from "@holdfast/protocol";
 import type { BadgeState } from "@holdfast/ui";
 
 export const RUNNING: BadgeState = { word: "Running", mark: "run" };
@@ -41,4 +48,17 @@ export function invocationState({
 
 export function waitState(reason: WaitReason): BadgeState {
   return BY_REASON[reason];
+}
+
+/**
+ * The maximum length of a sentence in a heading or row. A longer failure message is shown in a separate section of the
+ * invocation's page.
+ */
+const LENGTH_MAX = 500;
+
+/** Returns why the invocation is waiting, or the failure that it completed with. Returns an empty string if there is neither. */
+export function statusText(summary: InvocationSummary): string {
+  const note = toSingleLine(truncateText(invocationStatusNote(summary), LENGTH_MAX));
+  // A failure message keeps its original capitalization.
+  return summary.status === "completed" ? note : capitalize(note);
 }

@@ -19,8 +19,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useHasRole, useSession, withReason } from "../session/session.ts";
-import { toBulkRequest, type BulkActionSpec } from "./bulk-actions.ts";
-import { narrowToDryRun } from "./dry-run-filter.ts";
+import { type BulkActionSpec, narrowToDryRun, toBulkRequest } from "./bulk-actions.ts";
 import { RejectionList } from "./inline-labels.tsx";
 import { restartWarnings } from "./job-text.ts";
 import { RestartQuestions, type RestartChoiceProps } from "./restart-choices.tsx";

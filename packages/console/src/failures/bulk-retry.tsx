@@ -14,7 +14,7 @@ import { Dialog, DismissButton, errorText, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { narrowToDryRun } from "../components/dry-run-filter.ts";
+import { narrowToDryRun } from "../components/bulk-actions.ts";
 import { restartWarnings } from "../components/job-text.ts";
 import { RestartQuestions } from "../components/restart-choices.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";

@@ -9,9 +9,8 @@ import { useAcknowledgement } from "./acknowledge.tsx";
 import { IncidentActions } from "./incident-actions.tsx";
 import { IncidentCharts } from "./incident-charts.tsx";
 import { IncidentImpact } from "./incident-impact.tsx";
-import { incidentState, LocalTimeText } from "./incident-state.tsx";
+import { incidentState, incidentTitle, LocalTimeText } from "./incident-state.tsx";
 import { IncidentTimeline } from "./incident-timeline.tsx";
-import { incidentTitle } from "./incident-title.ts";
 import { useIncidents } from "./use-incidents.ts";
 
 const CRUMBS = [{ name: "Incidents", href: linkTo(["incidents"]) }];

@@ -2,8 +2,7 @@ import { formatIncidentPeriod, type Incident } from "@holdfast/protocol";
 import { Badge, linkTo, formatAge } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { incidentState, LocalTimeText } from "./incident-state.tsx";
-import { incidentTitle } from "./incident-title.ts";
+import { incidentState, incidentTitle, LocalTimeText } from "./incident-state.tsx";
 
 type IncidentRowsProps = { readonly incidents: readonly Incident[]; readonly label: string };
 

@@ -26,10 +26,9 @@ import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Timestamp, shortIds, TargetLabel } from "../components/inline-labels.tsx";
-import { invocationState } from "../components/invocation-state.ts";
+import { invocationState, statusText } from "../components/invocation-state.ts";
 import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
 import { Page } from "../components/page.tsx";
-import { statusText } from "../components/status-text.ts";
 import { TagLink } from "../components/tags.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../components/use-bulk-action.tsx";

@@ -7,8 +7,7 @@ import { Badge, linkTo, MessageText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { TargetLabel } from "../components/inline-labels.tsx";
-import { invocationState } from "../components/invocation-state.ts";
-import { statusText } from "../components/status-text.ts";
+import { invocationState, statusText } from "../components/invocation-state.ts";
 
 export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy }): JSX.Element {
   const isDeadlock = circleFrom !== undefined;

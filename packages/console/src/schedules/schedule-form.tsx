@@ -8,8 +8,7 @@ import { useState } from "preact/hooks";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { NextOccurrences } from "./next-occurrences.tsx";
-import { ScheduleWarnings } from "./schedule-warnings.tsx";
+import { NextOccurrences, ScheduleWarnings } from "./schedule-status.tsx";
 
 type Field = readonly [name: string, label: string, placeholder: string];
 

@@ -8,11 +8,8 @@ import { Timestamp } from "../components/inline-labels.tsx";
 import { Page, placeholderPage } from "../components/page.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { NextOccurrences } from "./next-occurrences.tsx";
-import { OccurrenceOutcome } from "./occurrence-outcome.tsx";
 import { ScheduleActions } from "./schedule-actions.tsx";
-import { SCHEDULE_STATES } from "./schedule-state.ts";
-import { ScheduleWarnings } from "./schedule-warnings.tsx";
+import { NextOccurrences, OccurrenceOutcome, SCHEDULE_STATES, ScheduleWarnings } from "./schedule-status.tsx";
 
 const EVERY_MS = 1_000;
 const INPUT_SHOWN = 300;

@@ -21,9 +21,8 @@ import { Timestamp } from "../components/inline-labels.tsx";
 import { Page, placeholderPage } from "../components/page.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { OccurrenceOutcome } from "./occurrence-outcome.tsx";
 import { ScheduleForm } from "./schedule-form.tsx";
-import { SCHEDULE_STATES } from "./schedule-state.ts";
+import { OccurrenceOutcome, SCHEDULE_STATES } from "./schedule-status.tsx";
 
 const EVERY_MS = 2_000;
 

@@ -11,8 +11,7 @@ import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
 import { FailureText } from "../components/failure-text.tsx";
-import { invocationState } from "../components/invocation-state.ts";
-import { statusText } from "../components/status-text.ts";
+import { invocationState, statusText } from "../components/invocation-state.ts";
 import { StoredValue } from "../components/stored-value.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { requireSafeNumbers } from "../forms/large-numbers.ts";

@@ -10,7 +10,7 @@ import { UserText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { ReplayCheckGroups, ScheduleFindings } from "../components/replay-check-groups.tsx";
-import { ScheduleWarnings } from "../schedules/schedule-warnings.tsx";
+import { ScheduleWarnings } from "../schedules/schedule-status.tsx";
 import type { RegistrationPreview } from "./registration-preview.ts";
 
 const WORDS = {

@@ -3,8 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useId } from "preact/hooks";
 
 import { Dialog, DismissButton } from "./dialog.tsx";
-import { fieldValue } from "./form-field.ts";
-import { Form } from "./form.tsx";
+import { fieldValue, Form } from "./form.tsx";
 import { REASON_FIELD, ReasonField } from "./reason-field.tsx";
 
 type ConfirmDialogProps = {

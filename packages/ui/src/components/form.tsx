@@ -2,6 +2,7 @@
  * The form of the console and the dashboard. A form has exactly one action, because Enter in any field activates the first
  * submit button. The `forms` rule in `tools/tidy` enforces this.
  */
+
 import type { ComponentChildren, JSX } from "preact";
 
 import { ignoreRepeatedClick, isComposing } from "./input-events.ts";
@@ -54,4 +55,15 @@ function guardEnter(event: KeyboardEvent): void {
 /** An input for names and other exact values, which the browser must not complete or spell-check. */
 export function TextInput(props: JSX.IntrinsicElements["input"]): JSX.Element {
   return <input autocomplete="off" spellcheck={false} {...props} />;
+}
+
+/** Returns the value of a field of the form in which the event occurred. Text that the user has entered is trimmed. */
+export function fieldValue(event: Event, name: string): string {
+  const form = (event.target as Element).closest("form") ?? undefined;
+  const value = new FormData(form).get(name);
+  if (typeof value !== "string") return "";
+  // An input removes the line breaks of its initial value, which must survive an edit of another field.
+  const field = form?.elements.namedItem(name);
+  const initial = field instanceof HTMLInputElement ? field.defaultValue : "";
+  return value === initial.replaceAll(/[\r\n]/g, "") ? initial : value.trim();
 }

@@ -2,8 +2,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { fieldValue } from "../components/form-field.ts";
-import { Form } from "../components/form.tsx";
+import { fieldValue, Form } from "../components/form.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
 import { StatusIcon } from "../components/status-badge.tsx";
 import { errorText } from "../text/error-text.ts";

@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 
 import type { RevisionGuard } from "../../../operations/revision-guard.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
-import { HostList } from "../components/host-list.tsx";
+import { HostList } from "../components/hosts.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { SourceText } from "../components/source-text.tsx";
 import { useQuery, useEnvironmentAction } from "../session/session.ts";

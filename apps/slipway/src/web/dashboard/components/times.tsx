@@ -1,8 +1,8 @@
 /** Components for timestamps and durations. Hovering over them shows the exact time. */
+
 import { formatElapsed, formatTime } from "@holdfast/ui";
 import type { JSX } from "preact";
-
-import { useNow } from "./use-now.ts";
+import { useEffect, useState } from "preact/hooks";
 
 /** Renders "14:32:20" for today, or "19 Dec 14:32" for another day. */
 export function Timestamp({ time }: { readonly time: number }): JSX.Element {
@@ -37,4 +37,19 @@ export function Duration({ from, to }: DurationProps): JSX.Element {
 function wholeSeconds(ms: number): number {
   const rounded = Math.round(ms / 1_000) * 1_000;
   return rounded < 1_000 ? 1_000 : rounded;
+}
+
+const SECOND_MS = 1_000;
+
+/** Provides the current time for timers on the page. Updates pause while the tab is hidden. */
+export function useNow(isRunning = true): number {
+  const [now, setNow] = useState(Date.now);
+  useEffect(() => {
+    if (!isRunning) return undefined;
+    const timer = setInterval(() => {
+      if (!document.hidden) setNow(Date.now());
+    }, SECOND_MS);
+    return () => clearInterval(timer);
+  }, [isRunning]);
+  return isRunning ? now : Date.now();
 }

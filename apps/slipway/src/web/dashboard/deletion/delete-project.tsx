@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
-import { HostList } from "../components/host-list.tsx";
+import { HostList } from "../components/hosts.tsx";
 import { RequireRole } from "../session/role.tsx";
 import { useAction } from "../session/session.ts";
 

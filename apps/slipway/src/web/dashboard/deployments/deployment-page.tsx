@@ -26,7 +26,7 @@ import {
   deploymentState,
   statePhrase,
 } from "../components/deployment-state.ts";
-import { HostLink } from "../components/host-link.tsx";
+import { HostLink } from "../components/hosts.tsx";
 import { Page } from "../components/page.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { sourceCommit, SourceText } from "../components/source-text.tsx";

@@ -13,8 +13,7 @@ import type { JSX } from "preact";
 
 import type { DeploymentDetail, StepView } from "../../../operations/views.ts";
 import { isDeploying } from "../components/deployment-state.ts";
-import { Timestamp, Duration } from "../components/times.tsx";
-import { useNow } from "../components/use-now.ts";
+import { Duration, Timestamp, useNow } from "../components/times.tsx";
 
 const NAMES: Readonly<Record<string, string>> = {
   upload: "Upload",

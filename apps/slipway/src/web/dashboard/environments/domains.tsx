@@ -16,7 +16,7 @@ import type { CertificateState } from "../../../model/interfaces/certificates.ts
 import type { DomainView } from "../../../operations/domains.ts";
 import type { EnvironmentName } from "../../api/client.ts";
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
-import { HostLink } from "../components/host-link.tsx";
+import { HostLink } from "../components/hosts.tsx";
 import { submitAndClear } from "../components/submit-form.ts";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
 import { RequireRole } from "../session/role.tsx";

@@ -30,13 +30,12 @@ import { RequireRole } from "../session/role.tsx";
 import { useQuery } from "../session/session.ts";
 import { TrafficCharts } from "../traffic/traffic-charts.tsx";
 import { DomainSettings } from "./domains.tsx";
-import { FailedSwitches } from "./failed-switches.tsx";
 import { SwitchHistory } from "./history.tsx";
 import { HoldNotice } from "./hold-notice.tsx";
 import { LiveLogs } from "./live-logs.tsx";
 import { LiveVersion, NothingLive } from "./live-version.tsx";
-import { PendingSwitches } from "./pending-switches.tsx";
 import { RecentDeployments } from "./recent-deployments.tsx";
+import { FailedSwitches, PendingSwitches } from "./switch-notices.tsx";
 import { VariableSettings } from "./variables.tsx";
 
 /** The name of each tab, by the last segment of its path. */

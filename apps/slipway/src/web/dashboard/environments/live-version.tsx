@@ -3,7 +3,7 @@ import { EmptyState, errorText, Icon, linkTo, UserText, Section } from "@holdfas
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { HostLink } from "../components/host-link.tsx";
+import { HostLink } from "../components/hosts.tsx";
 import { sourceCommit, SourceText } from "../components/source-text.tsx";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
 import { useDeployment } from "../session/session.ts";

@@ -16,7 +16,7 @@ import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
 import { deploymentState } from "../components/deployment-state.ts";
 import { environmentStatus } from "../components/environment-state.ts";
-import { HostLink } from "../components/host-link.tsx";
+import { HostLink } from "../components/hosts.tsx";
 import { Page } from "../components/page.tsx";
 import { SourceText } from "../components/source-text.tsx";
 import { Timestamp } from "../components/times.tsx";

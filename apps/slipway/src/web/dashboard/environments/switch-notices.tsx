@@ -1,4 +1,5 @@
-/** The rollbacks, promotions and restarts in flight, each with a button that cancels it. */
+/** The notices for rollbacks, promotions and restarts that are in flight, or have failed since the last traffic switch. */
+
 import { linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -10,7 +11,7 @@ import { useGuardedAction } from "../actions/guarded-dialog.tsx";
 import { ActionStatus, isBusy } from "../components/action-status.tsx";
 import { Timestamp } from "../components/times.tsx";
 import { RequireRole } from "../session/role.tsx";
-import { useAction } from "../session/session.ts";
+import { useAction, useDeployment } from "../session/session.ts";
 
 export function PendingSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   // The outcome is shown outside the notice, because the notice disappears when its request ends.
@@ -52,6 +53,31 @@ function Request({ request, isDisabled, onCancel }: RequestProps): JSX.Element {
           Cancel request
         </button>
       </RequireRole>
+    </section>
+  );
+}
+
+export function FailedSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
+  return (
+    <>
+      {environment.failedSwitches?.map((id) => (
+        <FailedSwitch key={id} id={id} since={environment.liveSince ?? 0} />
+      ))}
+    </>
+  );
+}
+
+function FailedSwitch({ id, since }: { readonly id: string; readonly since: number }): JSX.Element | null {
+  const { value: deployment } = useDeployment(id);
+  const at = deployment?.steps.findLast(({ status }) => status === "failed")?.endedAt;
+  if (deployment?.failure === undefined || at === undefined || at <= since) return null;
+  const { number, failure } = deployment;
+  return (
+    <section class="notice stop" aria-label={`Failed switch to #${number}`}>
+      <p>
+        The switch to <a href={linkTo(["deployments", id])}>#{number}</a> failed, <Timestamp time={at} />:{" "}
+        <UserText>{failure.message}</UserText>
+      </p>
     </section>
   );
 }
