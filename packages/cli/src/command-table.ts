@@ -23,155 +23,85 @@ function command<Name extends string>(
   return { name, summary, load: async () => (await loadModule())[name] };
 }
 
-const listCommands: readonly CommandEntry[] = [
-  command("list", "list the lists and their sizes", () => import("./commands/lists/list.ts")),
-  command("read", "print the items of a list", () => import("./commands/lists/read.ts")),
-  {
-    name: "delete",
-    summary: "delete a list",
-    load: async () => (await import("./commands/lists/delete.ts")).remove,
-  },
-];
+/** Returns the entries of several commands of one module, in the order of `summaries`. */
+function commands<Name extends string>(
+  loadModule: () => Promise<Record<NoInfer<Name>, Command>>,
+  summaries: Readonly<Record<Name, string>>,
+): readonly CommandEntry[] {
+  return (Object.keys(summaries) as Name[]).map((name) => command(name, summaries[name], loadModule));
+}
 
-const streamCommands: readonly CommandEntry[] = [
-  command("list", "list streams and their sizes", () => import("./commands/streams/list.ts")),
-  {
-    name: "delete",
-    summary: "delete the items of streams",
-    load: async () => (await import("./commands/streams/delete.ts")).remove,
-  },
-  command(
-    "read",
-    "print the items of a stream as they are written",
-    () => import("./commands/streams/read.ts"),
-  ),
-];
+const listCommands: readonly CommandEntry[] = commands(() => import("./commands/lists.ts"), {
+  list: "list the lists and their sizes",
+  read: "print the items of a list",
+  delete: "delete a list",
+});
 
-const eventCommands: readonly CommandEntry[] = [
-  command(
-    "send",
-    "send an event to its subscribers and to the invocations that are waiting for it",
-    () => import("./commands/events/send.ts"),
-  ),
-  command(
-    "list",
-    "list retained events and the handlers that received them",
-    () => import("./commands/events/list.ts"),
-  ),
-  command(
-    "redeliver",
-    "deliver retained events to one subscriber",
-    () => import("./commands/events/redeliver.ts"),
-  ),
-  {
-    name: "delete",
-    summary: "delete retained events, also from batches that have not started",
-    load: async () => (await import("./commands/events/delete.ts")).remove,
-  },
-];
+const streamCommands: readonly CommandEntry[] = commands(() => import("./commands/streams.ts"), {
+  list: "list streams and their sizes",
+  delete: "delete the items of streams",
+  read: "print the items of a stream as they are written",
+});
 
-const webhookQueue: readonly CommandEntry[] = [
-  command(
-    "list",
-    "list the deliveries that are waiting for verification or were rejected",
-    () => import("./commands/webhook-queue.ts"),
-  ),
-  command("retry", "verify rejected deliveries again", () => import("./commands/webhook-queue.ts")),
-  {
-    name: "delete",
-    summary: "delete queued deliveries",
-    load: async () => (await import("./commands/webhook-queue.ts")).remove,
-  },
-];
+const eventCommands: readonly CommandEntry[] = commands(() => import("./commands/events.ts"), {
+  send: "send an event to its subscribers and to the invocations that are waiting for it",
+  list: "list retained events and the handlers that received them",
+  redeliver: "deliver retained events to one subscriber",
+  delete: "delete retained events, also from batches that have not started",
+});
 
-const deployments: readonly CommandEntry[] = [
-  command(
-    "list",
-    "list deployments, newest first, and whether invocations still use them",
-    () => import("./commands/deployments/list.ts"),
-  ),
-  command(
-    "register",
-    "register the services at a URL so that they can be called",
-    () => import("./commands/deployments/register.ts"),
-  ),
-  command(
-    "describe",
-    "show a deployment and its services",
-    () => import("./commands/deployments/describe.ts"),
-  ),
-  command(
-    "activate",
-    "route new calls to an earlier deployment",
-    () => import("./commands/deployments/activate.ts"),
-  ),
-  command(
-    "unserved",
-    "list invocations that are waiting for an unavailable code version",
-    () => import("./commands/deployments/unserved.ts"),
-  ),
-  command(
-    "since",
-    "list the ctx.since names and show which can be deleted",
-    () => import("./commands/deployments/since.ts"),
-  ),
-  command("move", "change the URL of a deployment", () => import("./commands/deployments/move.ts")),
-  command(
-    "remove",
-    "remove a deployment that is no longer in use",
-    () => import("./commands/deployments/remove.ts"),
-  ),
-];
+const webhookQueue: readonly CommandEntry[] = commands(() => import("./commands/webhook-queue.ts"), {
+  list: "list the deliveries that are waiting for verification or were rejected",
+  retry: "verify rejected deliveries again",
+  delete: "delete queued deliveries",
+});
+
+const deployments: readonly CommandEntry[] = commands(() => import("./commands/deployments.ts"), {
+  list: "list deployments, newest first, and whether invocations still use them",
+  register: "register the services at a URL so that they can be called",
+  describe: "show a deployment and its services",
+  activate: "route new calls to an earlier deployment",
+  unserved: "list invocations that are waiting for an unavailable code version",
+  since: "list the ctx.since names and show which can be deleted",
+  move: "change the URL of a deployment",
+  remove: "remove a deployment that is no longer in use",
+});
 
 const incidents: readonly CommandEntry[] = [
   {
     name: "list",
     summary: "list open incidents, their impact and suggested fixes (default)",
     isDefault: true,
-    load: async () => (await import("./commands/incidents/list.ts")).list,
+    load: async () => (await import("./commands/incidents.ts")).list,
   },
-  command("describe", "show the details of an incident", () => import("./commands/incidents/describe.ts")),
-  command(
-    "acknowledge",
-    "record that you are handling an incident",
-    () => import("./commands/incidents/acknowledge.ts"),
-  ),
-  command(
-    "unacknowledge",
-    "remove the acknowledgement of an incident",
-    () => import("./commands/incidents/acknowledge.ts"),
-  ),
+  ...commands(() => import("./commands/incidents.ts"), {
+    describe: "show the details of an incident",
+    acknowledge: "record that you are handling an incident",
+    unacknowledge: "remove the acknowledgement of an incident",
+  }),
 ];
 
 const services: readonly CommandEntry[] = [
-  command("list", "list registered services", () => import("./commands/services/list.ts")),
-  command(
-    "describe",
-    "show a service, its handlers and options, and example calls",
-    () => import("./commands/services/describe.ts"),
-  ),
-  command(
-    "releases",
-    "list the releases of a service and their health",
-    () => import("./commands/services/releases.ts"),
-  ),
+  ...commands(() => import("./commands/services.ts"), {
+    list: "list registered services",
+    describe: "show a service, its handlers and options, and example calls",
+    releases: "list the releases of a service and their health",
+  }),
   {
     name: "rollback",
     summary: "move new calls and in-flight invocations to the last healthy release",
-    load: async () => (await import("./commands/services/rollback.ts")).rollBack,
+    load: async () => (await import("./commands/rollback.ts")).rollBack,
   },
   {
     name: "roll-back",
     summary: "alias of rollback",
     isHidden: true,
-    load: async () => (await import("./commands/services/rollback.ts")).rollBack,
+    load: async () => (await import("./commands/rollback.ts")).rollBack,
   },
-  command("pause", "pause a service, handler, key or scope", () => import("./commands/services/pause.ts")),
-  command(
-    "resume",
-    "resume a paused service, handler, key or scope",
-    () => import("./commands/services/resume.ts"),
-  ),
+  ...commands(() => import("./commands/services.ts"), {
+    pause: "pause a service, handler, key or scope",
+    resume: "resume a paused service, handler, key or scope",
+  }),
 ];
 
 const invocations: readonly CommandEntry[] = [
@@ -208,192 +138,100 @@ const invocations: readonly CommandEntry[] = [
   })),
 ];
 
-const jobs: readonly CommandEntry[] = [
-  command("list", "list bulk jobs, newest first", () => import("./commands/jobs/list.ts")),
-  command(
-    "describe",
-    "show the progress and failures of a bulk job",
-    () => import("./commands/jobs/describe.ts"),
-  ),
-  command("stop", "stop a bulk job", () => import("./commands/jobs/stop.ts")),
-];
+const jobs: readonly CommandEntry[] = commands(() => import("./commands/jobs.ts"), {
+  list: "list bulk jobs, newest first",
+  describe: "show the progress and failures of a bulk job",
+  stop: "stop a bulk job",
+});
 
 const journals: readonly CommandEntry[] = [
   {
     name: "export",
     summary: "export the journals of in-flight invocations to a file",
-    load: async () => (await import("./commands/journals/export.ts")).exportJournals,
+    load: async () => (await import("./commands/journals.ts")).exportJournals,
   },
 ];
 
-const log: readonly CommandEntry[] = [
-  command(
-    "copy",
-    "move a server's data from a data directory to a shared log, or back",
-    () => import("./commands/log/copy.ts"),
-  ),
-];
+const log: readonly CommandEntry[] = commands(() => import("./commands/log.ts"), {
+  copy: "move a server's data from a data directory to a shared log, or back",
+});
 
-const partitions: readonly CommandEntry[] = [
-  command(
-    "grow",
-    "spread the data of a stopped server over more partitions",
-    () => import("./commands/partitions/grow.ts"),
-  ),
-];
+const partitions: readonly CommandEntry[] = commands(() => import("./commands/partitions.ts"), {
+  grow: "spread the data of a stopped server over more partitions",
+});
 
-const state: readonly CommandEntry[] = [
-  command(
-    "list",
-    "list the keys with the longest queues, or all keys of a service",
-    () => import("./commands/state/list.ts"),
-  ),
-  command(
-    "queue",
-    "show the invocation that holds a key's lock, and those waiting for it",
-    () => import("./commands/state/queue.ts"),
-  ),
-  command("get", "show the state of a key, or a single entry", () => import("./commands/state/get.ts")),
-  command("set", "set individual state entries", () => import("./commands/state/set.ts")),
-  command("patch", "update state entries from a JSON object", () => import("./commands/state/patch.ts")),
-  command("clear", "remove some or all state entries", () => import("./commands/state/clear.ts")),
-];
+const state: readonly CommandEntry[] = commands(() => import("./commands/state.ts"), {
+  list: "list the keys with the longest queues, or all keys of a service",
+  queue: "show the invocation that holds a key's lock, and those waiting for it",
+  get: "show the state of a key, or a single entry",
+  set: "set individual state entries",
+  patch: "update state entries from a JSON object",
+  clear: "remove some or all state entries",
+});
 
-const promises: readonly CommandEntry[] = [
-  command(
-    "list",
-    "list pending promises and awakeables, or the promises of a workflow run",
-    () => import("./commands/promises/list.ts"),
-  ),
-  command(
-    "peek",
-    "show whether a promise is pending, resolved or rejected",
-    () => import("./commands/promises/peek.ts"),
-  ),
-  command("resolve", "resolve a promise with a value", () => import("./commands/promises/resolve.ts")),
-  command("reject", "reject a promise with an error message", () => import("./commands/promises/reject.ts")),
-];
+const promises: readonly CommandEntry[] = commands(() => import("./commands/promises.ts"), {
+  list: "list pending promises and awakeables, or the promises of a workflow run",
+  peek: "show whether a promise is pending, resolved or rejected",
+  resolve: "resolve a promise with a value",
+  reject: "reject a promise with an error message",
+});
 
 const cluster: readonly CommandEntry[] = [
   {
     name: "list",
     summary: "show the leader and the lag of each follower (default)",
     isDefault: true,
-    load: async () => (await import("./commands/cluster/list.ts")).list,
+    load: async () => (await import("./commands/cluster.ts")).list,
   },
   {
     name: "hand-over",
     summary: "transfer leadership to another server",
-    load: async () => (await import("./commands/cluster/hand-over.ts")).handOver,
+    load: async () => (await import("./commands/cluster.ts")).handOver,
   },
 ];
 
-const alerts: readonly CommandEntry[] = [
-  command(
-    "test",
-    "send a test alert to each receiver, and show the responses",
-    () => import("./commands/alerts.ts"),
-  ),
-];
+const alerts: readonly CommandEntry[] = commands(() => import("./commands/alerts.ts"), {
+  test: "send a test alert to each receiver, and show the responses",
+});
 
-const schedules: readonly CommandEntry[] = [
-  command(
-    "list",
-    "list schedules with their next occurrence and last outcome",
-    () => import("./commands/schedules/list.ts"),
-  ),
-  command(
-    "describe",
-    "show a schedule, its next occurrences and its history",
-    () => import("./commands/schedules/describe.ts"),
-  ),
-  command(
-    "create",
-    "create a schedule from a cron expression or an interval",
-    () => import("./commands/schedules/create.ts"),
-  ),
-  command("update", "change the options of a schedule", () => import("./commands/schedules/update.ts")),
-  command("pause", "pause a schedule", () => import("./commands/schedules/controls.ts")),
-  command("resume", "resume a paused schedule", () => import("./commands/schedules/controls.ts")),
-  command("run", "run a schedule immediately", () => import("./commands/schedules/controls.ts")),
-  command("backfill", "run past occurrences of a schedule", () => import("./commands/schedules/backfill.ts")),
-  {
-    name: "delete",
-    summary: "delete a schedule",
-    load: async () => (await import("./commands/schedules/controls.ts")).deleteSchedule,
-  },
-];
+const schedules: readonly CommandEntry[] = commands(() => import("./commands/schedules.ts"), {
+  list: "list schedules with their next occurrence and last outcome",
+  describe: "show a schedule, its next occurrences and its history",
+  create: "create a schedule from a cron expression or an interval",
+  update: "change the options of a schedule",
+  pause: "pause a schedule",
+  resume: "resume a paused schedule",
+  run: "run a schedule immediately",
+  backfill: "run past occurrences of a schedule",
+  delete: "delete a schedule",
+});
 
-const rules: readonly CommandEntry[] = [
-  command("list", "list limit rules and their current usage", () => import("./commands/rules/list.ts")),
-  command(
-    "set",
-    "set a concurrency or rate limit for a scope or handler",
-    () => import("./commands/rules/set.ts"),
-  ),
-  {
-    name: "delete",
-    summary: "delete a limit rule",
-    load: async () => (await import("./commands/rules/delete.ts")).deleteRule,
-  },
-];
+const rules: readonly CommandEntry[] = commands(() => import("./commands/rules.ts"), {
+  list: "list limit rules and their current usage",
+  set: "set a concurrency or rate limit for a scope or handler",
+  delete: "delete a limit rule",
+});
 
-const tags: readonly CommandEntry[] = [
-  command("list", "list the tags that are added to new invocations", () => import("./commands/tags/list.ts")),
-  command("set", "define a tag from a field in a service's input", () => import("./commands/tags/set.ts")),
-  {
-    name: "delete",
-    summary: "stop adding a tag to new invocations",
-    load: async () => (await import("./commands/tags/delete.ts")).deleteTag,
-  },
-];
+const tags: readonly CommandEntry[] = commands(() => import("./commands/tags.ts"), {
+  list: "list the tags that are added to new invocations",
+  set: "define a tag from a field in a service's input",
+  delete: "stop adding a tag to new invocations",
+});
 
-const subscriptions: readonly CommandEntry[] = [
-  command(
-    "list",
-    "list subscriptions with their lag and last error",
-    () => import("./commands/kafka/subscriptions.ts"),
-  ),
-  command(
-    "create",
-    "call a handler for each record of a Kafka topic",
-    () => import("./commands/kafka/subscriptions.ts"),
-  ),
-  command(
-    "describe",
-    "show the offsets and failed records of a subscription",
-    () => import("./commands/kafka/subscriptions.ts"),
-  ),
-  command(
-    "update",
-    "change the handler or the options of a subscription",
-    () => import("./commands/kafka/subscriptions.ts"),
-  ),
-  {
-    name: "delete",
-    summary: "stop reading a topic",
-    load: async () => (await import("./commands/kafka/subscriptions.ts")).deleteSubscription,
-  },
-];
+const subscriptions: readonly CommandEntry[] = commands(() => import("./commands/kafka/subscriptions.ts"), {
+  list: "list subscriptions with their lag and last error",
+  create: "call a handler for each record of a Kafka topic",
+  describe: "show the offsets and failed records of a subscription",
+  update: "change the handler or the options of a subscription",
+  delete: "stop reading a topic",
+});
 
-const kafkaClusters: readonly CommandEntry[] = [
-  command("list", "list the Kafka clusters", () => import("./commands/kafka/clusters.ts")),
-  command(
-    "create",
-    "define the brokers and credentials of a Kafka cluster",
-    () => import("./commands/kafka/clusters.ts"),
-  ),
-  command(
-    "update",
-    "replace the properties of a Kafka cluster",
-    () => import("./commands/kafka/clusters.ts"),
-  ),
-  {
-    name: "delete",
-    summary: "delete a Kafka cluster",
-    load: async () => (await import("./commands/kafka/clusters.ts")).deleteCluster,
-  },
-];
+const kafkaClusters: readonly CommandEntry[] = commands(() => import("./commands/kafka/clusters.ts"), {
+  list: "list the Kafka clusters",
+  create: "define the brokers and credentials of a Kafka cluster",
+  update: "replace the properties of a Kafka cluster",
+  delete: "delete a Kafka cluster",
+});
 
 export const commandGroups: readonly CommandGroup[] = [
   {
@@ -452,14 +290,10 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     title: "Call",
-    entries: [
-      command("call", "call a handler and print its result", () => import("./commands/call.ts")),
-      command(
-        "send",
-        "send a call without waiting for the result, and print the invocation ID",
-        () => import("./commands/send.ts"),
-      ),
-    ],
+    entries: commands(() => import("./commands/calls.ts"), {
+      call: "call a handler and print its result",
+      send: "send a call without waiting for the result, and print the invocation ID",
+    }),
   },
   {
     title: "Operate",
@@ -498,9 +332,11 @@ export const commandGroups: readonly CommandGroup[] = [
       { name: "alerts", summary: "notifications about incidents", subcommands: alerts },
       command("health", "show the health and activity of a server", () => import("./commands/health.ts")),
       command("audit", "show the audit log", () => import("./commands/audit.ts")),
-      command("whoami", "show the name and role of the admin token", () => import("./commands/whoami.ts")),
-      command("limits", "list the server's size and capacity limits", () => import("./commands/limits.ts")),
-      command("config", "list the server's settings and their sources", () => import("./commands/config.ts")),
+      ...commands(() => import("./commands/server-info.ts"), {
+        whoami: "show the name and role of the admin token",
+        limits: "list the server's size and capacity limits",
+        config: "list the server's settings and their sources",
+      }),
     ],
   },
   {

@@ -72,9 +72,11 @@ export interface Command<Specs extends OptionSpecs = OptionSpecs> {
   run(context: CommandContext<Specs>): Promise<ExitCode | void>;
 }
 
-/** Defines a command. The types of its options are inferred. */
-export function defineCommand<const Specs extends OptionSpecs>(command: Command<Specs>): Command {
-  return command as unknown as Command;
+/** Defines a command. The types of its options are inferred. By default, it takes no arguments. */
+export function defineCommand<const Specs extends OptionSpecs>(
+  command: Omit<Command<Specs>, "args"> & Partial<Pick<Command, "args">>,
+): Command {
+  return { args: [], ...command } as unknown as Command;
 }
 
 /** Options that every command accepts. */

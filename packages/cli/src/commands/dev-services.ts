@@ -5,9 +5,9 @@ import type { Interceptor, ServedEndpoint } from "@holdfast/sdk";
 
 import { type Command, defineCommand, stringOption } from "../command.ts";
 import { toFileError } from "../dev/file-error.ts";
-import { fileStamp } from "../dev/file-stamp.ts";
 import { DRAIN_MS, type FromServicesMessage, type ToServicesMessage } from "../dev/ipc-messages.ts";
 import { importExports, loadServices, ImportedSdk } from "../dev/load-services.ts";
+import { fileStamp } from "../dev/watched-files.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readPort } from "../shared/read-option.ts";
 

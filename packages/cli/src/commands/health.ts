@@ -11,7 +11,6 @@ export const health: Command = defineCommand({
     "The exit code is 0 if the server is healthy, 1 if it has a problem (such as an unreachable deployment that an invocation needs), and " +
     "5 if no server responds. Open incidents are shown but do not affect the exit code; use holdfast incidents for that. With --live, the exit code is 1 only if the process must be " +
     "restarted. With --ready, it is 1 while the server is not accepting work, for example during startup or when its disk is full.",
-  args: [],
   options: {
     live: { type: "boolean", help: "check only that the process is alive (liveness probe)" },
     ready: { type: "boolean", help: "check only that the server accepts work (readiness probe)" },

@@ -4,9 +4,8 @@ import { join, relative, resolve } from "node:path";
 import { formatLine } from "@holdfast/protocol";
 
 import { defineCommand, type Command } from "../command.ts";
-import { compilerWarning } from "../init/compiler-warning.ts";
 import { formatSources } from "../init/format-sources.ts";
-import { inspectProject } from "../init/inspect-project.ts";
+import { compilerWarning, inspectProject } from "../init/inspect-project.ts";
 import { installPackages, planInstallations, nodeUpgradeHint, nodePackage } from "../init/install-tools.ts";
 import { addPackagesCommand, findPackageManager, runScriptCommand } from "../init/package-commands.ts";
 import { planSample } from "../init/plan-sample.ts";

@@ -8,7 +8,6 @@ import { tuneGarbageCollector } from "../server/garbage-collector.ts";
 import { startFailure } from "../server/start-failure.ts";
 
 export const partitionProcess: Command = defineCommand({
-  args: [],
   options: {},
   examples: [],
   run() {

@@ -3,7 +3,6 @@ import { superviseQueries } from "@holdfast/server";
 import { defineCommand, type Command } from "../command.ts";
 
 export const queryProcess: Command = defineCommand({
-  args: [],
   options: {},
   examples: [],
   run() {

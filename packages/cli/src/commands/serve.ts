@@ -25,7 +25,6 @@ export const serve: Command = defineCommand({
     "Command-line options override environment variables (HOLDFAST_INGRESS_PORT, …), which override the settings file. On Ctrl-C or SIGTERM, " +
     "the server waits for running steps to finish (session.drainTimeout) and for accepted work to be durable, and then stops. No data is lost after kill -9 either: restart the server with the " +
     "same directory, and it resumes.",
-  args: [],
   options: {
     ...serverOptions,
     partitions: stringOption("N", "number of partitions (preview: docs/operations/partitions.md)"),

@@ -5,7 +5,6 @@ import type { Environment } from "../environment.ts";
 import { programVersion } from "../program-version.ts";
 
 export const version: Command = defineCommand({
-  args: [],
   options: {
     ...connectionOptions,
     server: { type: "boolean", help: "also print the version of the server" },

@@ -83,7 +83,7 @@ export const retry: Command = defineCommand({
   },
 });
 
-export const remove: Command = defineCommand({
+const remove: Command = defineCommand({
   description: "The sender has received a response for these deliveries, and may not send them again.",
   args: [TARGET],
   options: { ...filterOptions, ...statusOption, ...confirmOption, ...changeOptions },
@@ -104,3 +104,4 @@ export const remove: Command = defineCommand({
     return ExitCode.ok;
   },
 });
+export { remove as delete };

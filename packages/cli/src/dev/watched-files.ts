@@ -2,10 +2,9 @@
  * Watches a program's source files for changes. The watchers are set on directories, because many editors save by replacing
  * the file, and a watcher on the file would keep watching the replaced copy.
  */
-import { realpathSync, watch, type FSWatcher } from "node:fs";
-import { dirname } from "node:path";
 
-import { fileStamp } from "./file-stamp.ts";
+import { type FSWatcher, realpathSync, statSync, watch } from "node:fs";
+import { dirname } from "node:path";
 
 /**
  * The debounce interval for changes, in milliseconds. An editor may save several files in a row, and a reload in between
@@ -87,4 +86,10 @@ export class WatchedFiles {
       this.#listener?.();
     }, SETTLE_MS);
   }
+}
+
+/** Returns a string that differs between versions of a file. It can also change when a file is saved unmodified. */
+export function fileStamp(path: string): string {
+  const stat = statSync(path, { throwIfNoEntry: false });
+  return stat === undefined ? "absent" : `${stat.mtimeMs} ${stat.size} ${stat.ino}`;
 }

@@ -1,11 +1,12 @@
 /** Reads the tsconfig settings that decide whether a new file compiles. */
+
 import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
 
 import type TypeScript from "typescript";
 
 import { loadTypeScript } from "../loader/typescript.ts";
-import { isCompilerOlderThan } from "./compiler-version.ts";
 
 export type CompilerSettings = {
   /** The project-relative directory for new sources. A file elsewhere could violate `rootDir` or move the build output. */
@@ -85,4 +86,18 @@ function parse(path: string): TypeScript.ParsedCommandLine {
   const ts = loadTypeScript();
   const source = ts.readJsonConfigFile(path, (file) => ts.sys.readFile(file));
   return ts.parseJsonSourceFileConfigFileContent(source, ts.sys, dirname(path), undefined, path);
+}
+
+/**
+ * Checks the version of the project's own TypeScript, which can be older than the one that reads its tsconfig.
+ * Returns false if no compiler is installed. `minimum` has the form "5.8".
+ */
+export function isCompilerOlderThan(minimum: string, directory: string): boolean {
+  try {
+    const load = createRequire(join(directory, "package.json"));
+    const { version } = load("typescript/package.json") as { readonly version: string };
+    return version.localeCompare(minimum, "en", { numeric: true }) < 0;
+  } catch {
+    return false;
+  }
 }

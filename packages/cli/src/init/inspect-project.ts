@@ -1,8 +1,9 @@
 /** Collects the properties of an existing project that `init` must respect. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { readCompilerSettings, type CompilerSettings } from "./compiler-settings.ts";
+import { type CompilerSettings, isCompilerOlderThan, readCompilerSettings } from "./compiler-settings.ts";
 import { workspaceRoot } from "./package-commands.ts";
 import { dependencyNames, existingScripts, readPackageJson, type PackageJson } from "./package-json.ts";
 import { listSources } from "./project-directory.ts";
@@ -42,4 +43,15 @@ export function inspectProject(directory: string): ProjectInfo {
     compiler: tsconfig === undefined ? undefined : readCompilerSettings(tsconfig, directory),
     isEmpty,
   };
+}
+
+/** Says what the user must change if the installed compiler cannot build the sample. */
+export function compilerWarning({ directory, compiler, isEmpty }: ProjectInfo): string | undefined {
+  // `erasableSyntaxOnly` needs TypeScript 5.8.
+  if (isEmpty && isCompilerOlderThan("5.8", directory))
+    return "The installed TypeScript cannot read the new tsconfig.json: upgrade it to 5.9.";
+  // The generic `Uint8Array` needs TypeScript 5.7.
+  if (compiler?.checksLibraries === true && isCompilerOlderThan("5.7", directory))
+    return `The installed TypeScript cannot check Holdfast's types: before you build, upgrade it to 5.9 or set "skipLibCheck": true in your tsconfig.`;
+  return undefined;
 }

@@ -24,18 +24,18 @@ export type HostInfo = {
 export function planInstallations(
   project: ProjectInfo,
   manager: PackageManager,
-  machine: HostInfo,
+  host: HostInfo,
 ): readonly Installation[] {
   const add = (kind: "dev" | "optional", packages: readonly string[]): readonly Installation[] =>
     packages.length === 0 ? [] : [{ packages, command: addPackagesCommand(manager, packages, kind) }];
   const node =
-    isSupportedNode(machine.nodeVersion ?? "") || !canAddNode(manager, machine) ? [] : [nodePackage(machine)];
+    isSupportedNode(host.nodeVersion ?? "") || !canAddNode(manager, host) ? [] : [nodePackage(host)];
   return [...add("dev", missingTypes(project)), ...add("optional", node)];
 }
 
 /** Returns an instruction if the user must install a newer Node, because `init` cannot add one. */
-export function nodeUpgradeHint(manager: PackageManager, machine: HostInfo): string | undefined {
-  if (isSupportedNode(machine.nodeVersion ?? "") || canAddNode(manager, machine)) return undefined;
+export function nodeUpgradeHint(manager: PackageManager, host: HostInfo): string | undefined {
+  if (isSupportedNode(host.nodeVersion ?? "") || canAddNode(manager, host)) return undefined;
   return `Install Node ${NODE_VERSION_MIN.major}.${NODE_VERSION_MIN.minor} or later, which the server requires. ${manager.name} cannot add it for one platform only.`;
 }
 

@@ -55,14 +55,14 @@ type Job = {
   /** The given ids that do not exist. */
   readonly unknown: BulkReport["failed"];
   /** True if `--status` was not given. The request then filters by the statuses that the action applies to. */
-  readonly hasUsualStatuses?: boolean;
+  readonly hasDefaultStatuses?: boolean;
   readonly isPlanShown?: boolean;
 };
 
 const MATCHES_SHOWN = 10;
 /** The maximum number of ids in one filter. */
 const IDS_MAX = 1_000;
-/** The number of ids that are looked up concurrently. */
+/** The number of ids that are hint up concurrently. */
 const LOOKUPS = 20;
 
 export async function applyAction(
@@ -109,14 +109,14 @@ function confirmationText({ name }: Action, count: number): string {
 async function runSingle(action: Action, id: string, options: SelectionValues): Promise<ExitCode> {
   const { client, out } = action;
   const { invocations } = client.admin;
-  const isAsked = out.isInteractive && !options.yes;
+  const confirms = out.isInteractive && !options.yes;
   const isDryRun = options["dry-run"];
   const planned =
-    action.name === "restart" && (isDryRun || isAsked)
+    action.name === "restart" && (isDryRun || confirms)
       ? await invocations.restart(id, { ...requestFields(action, "one"), dryRun: true })
       : undefined;
-  const cautions = planned === undefined ? [] : formatRestartPlan(planned, isDryRun, isFromFailure(action));
-  for (const caution of cautions) out.note(formatLine(caution));
+  const warnings = planned === undefined ? [] : formatRestartPlan(planned, isDryRun, isFromFailure(action));
+  for (const warning of warnings) out.note(formatLine(warning));
   // A bulk request cannot carry an input or command numbers, so with those fields the dry run uses the single-invocation plan.
   const isSingle = ["input", "result", "keep", "rerun", "repeatSteps"].some(
     (field) => field in action.fields,
@@ -133,7 +133,7 @@ async function runSingle(action: Action, id: string, options: SelectionValues): 
       isPlanShown: true,
     });
   }
-  if (cautions.length > 0 && !(await out.confirm(`${capitalize(action.name)} the invocation?`)))
+  if (warnings.length > 0 && !(await out.confirm(`${capitalize(action.name)} the invocation?`)))
     return reportDeclined(out);
   await applyActionToOne(action, id);
   return ExitCode.ok;
@@ -202,7 +202,7 @@ function filterJob(
   return {
     requests: [{ ...request, ...(limit === undefined ? {} : { limit }) }],
     unknown: [],
-    hasUsualStatuses: filter.status === undefined,
+    hasDefaultStatuses: filter.status === undefined,
   };
 }
 
@@ -313,13 +313,13 @@ async function showMatches({ client, out }: Action, { requests }: Job): Promise<
   if (items.length === MATCHES_SHOWN) out.print("…");
 }
 
-function reportNoMatch(action: Action, { hasUsualStatuses = false }: Job): ExitCode {
+function reportNoMatch(action: Action, { hasDefaultStatuses = false }: Job): ExitCode {
   const { out } = action;
-  const looked = hasUsualStatuses
+  const hint = hasDefaultStatuses
     ? ` Without --status, only these statuses match: ${actionInfo(action.name).appliesTo.join(", ")}.`
     : "";
   out.result({ action: action.name, matched: 0, done: 0, failedCount: 0, failed: [], finished: true }, () =>
-    out.print(`No matching invocations: nothing was ${pastTense(action)}.${looked}`),
+    out.print(`No matching invocations: nothing was ${pastTense(action)}.${hint}`),
   );
   return ExitCode.ok;
 }

@@ -10,21 +10,22 @@ import {
 
 import type { TextStyle } from "../output/colors.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { Output } from "../output/output.ts";
-import type { Cell, Column } from "../output/table.ts";
+import type { ItemColumn, Output } from "../output/output.ts";
+import type { Cell } from "../output/table.ts";
 
 export type ExtraColumn = "duration" | "reason" | "deployment";
-type Extra = { readonly column: Column; readonly cell: (summary: InvocationSummary) => string };
+type Column = ItemColumn<InvocationSummary>;
 
 /** Optional columns. Each is shown only if the list is sorted or filtered by that column. */
-const EXTRAS: Readonly<Record<ExtraColumn, Extra>> = {
-  duration: {
-    column: { title: "DURATION", align: "right" },
-    cell: ({ createdAt, completedAt }) =>
+const EXTRAS: Readonly<Record<ExtraColumn, Column>> = {
+  duration: [
+    "DURATION",
+    ({ createdAt, completedAt }) =>
       completedAt === undefined ? "" : formatDuration(Date.parse(completedAt) - Date.parse(createdAt), 2),
-  },
-  reason: { column: { title: "REASON" }, cell: ({ reason }) => reason?.kind ?? "" },
-  deployment: { column: { title: "DEPLOYMENT" }, cell: ({ deployment }) => deployment ?? "" },
+    "right",
+  ],
+  reason: ["REASON", ({ reason }) => reason?.kind],
+  deployment: ["DEPLOYMENT", ({ deployment }) => deployment],
 };
 
 export function showSummaries(
@@ -32,26 +33,20 @@ export function showSummaries(
   out: Output,
   extras: readonly ExtraColumn[] = [],
 ): void {
-  const tags = tagColumns(summaries);
-  const columns: readonly Column[] = [
-    { title: "ID" },
-    { title: "TARGET", shrinks: true },
-    ...tags.map((name) => ({ title: name.toUpperCase(), shrinks: true })),
-    { title: "STATUS" },
-    { title: "CREATED" },
-    ...extras.map((name) => EXTRAS[name].column),
-    { title: "NOTE", shrinks: true },
+  const tagColumn = (name: string): Column => [
+    name.toUpperCase(),
+    ({ tags }) => getTag(tags, name),
+    "shrinks",
   ];
-  const rows = summaries.map((summary) => [
-    summary.id,
-    summary.target,
-    ...tags.map((name) => getTag(summary.tags, name) ?? ""),
-    statusCell(summary),
-    relativeTime(summary.createdAt, out.now) ?? "",
-    ...extras.map((name) => EXTRAS[name].cell(summary)),
-    toSingleLine(invocationStatusNote(summary)),
+  out.list(summaries, [
+    ["ID", ({ id }) => id],
+    ["TARGET", ({ target }) => target, "shrinks"],
+    ...tagColumns(summaries).map(tagColumn),
+    ["STATUS", statusCell],
+    ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
+    ...extras.map((name) => EXTRAS[name]),
+    ["NOTE", (summary) => toSingleLine(invocationStatusNote(summary)), "shrinks"],
   ]);
-  out.table(columns, rows);
 }
 
 const STYLES: Readonly<Record<InvocationStatus, TextStyle>> = {

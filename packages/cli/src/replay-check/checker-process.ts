@@ -23,7 +23,7 @@ export type CheckerMessage =
  * If the child process sends nothing for this many milliseconds, a handler is considered to be blocking the event loop. If a
  * handler is only waiting, the SDK responds much sooner.
  */
-const SILENCE_MS_MAX = 10_000;
+const IDLE_MS_MAX = 10_000;
 /** The timeout for loading the file, in milliseconds. */
 const LOAD_MS_MAX = 60_000;
 
@@ -62,7 +62,7 @@ export class CheckerProcess {
         else if (message.kind === "ready") {
           this.#isReady = true;
           clearTimeout(this.#timer);
-          this.#timer = setTimeout(() => this.#endIfIdle(), SILENCE_MS_MAX);
+          this.#timer = setTimeout(() => this.#endIfIdle(), IDLE_MS_MAX);
           resolve(message.manifest);
         } else if (message.kind === "verdict") {
           this.#open -= 1;

@@ -9,39 +9,29 @@ import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import { startFailure } from "./start-failure.ts";
 
+const FAILURES = [
+  [BackupDamagedError, "backup-damaged", ExitCode.dataDamaged, "Nothing was changed. Use another backup."],
+  [BackupVersionError, "backup-unsupported", ExitCode.dataUnsupported, "Nothing was changed."],
+  [
+    DirectoryNotEmptyError,
+    "target-exists",
+    ExitCode.conflict,
+    "Nothing was changed. Choose a new directory, or move the existing one first.",
+  ],
+  [
+    S3Error,
+    "s3-failed",
+    ExitCode.failed,
+    "Check the bucket, AWS_ENDPOINT_URL, AWS_REGION and the credentials.",
+  ],
+] as const;
+
 /**
  * Converts an error from creating or reading a backup to a `CliError`. Returns other errors unchanged. `directory` is where
  * the files are written.
  */
 export function backupFailure(error: unknown, directory: string): unknown {
-  if (error instanceof BackupDamagedError) {
-    return new CliError("backup-damaged", error.message, {
-      exitCode: ExitCode.dataDamaged,
-      hint: "Nothing was changed. Use another backup.",
-      cause: error,
-    });
-  }
-  if (error instanceof BackupVersionError) {
-    const exitCode = ExitCode.dataUnsupported;
-    return new CliError("backup-unsupported", error.message, {
-      exitCode,
-      hint: "Nothing was changed.",
-      cause: error,
-    });
-  }
-  if (error instanceof DirectoryNotEmptyError) {
-    return new CliError("target-exists", error.message, {
-      exitCode: ExitCode.conflict,
-      hint: "Nothing was changed. Choose a new directory, or move the existing one first.",
-      cause: error,
-    });
-  }
-  if (error instanceof S3Error) {
-    return new CliError("s3-failed", error.message, {
-      exitCode: ExitCode.failed,
-      hint: "Check the bucket, AWS_ENDPOINT_URL, AWS_REGION and the credentials.",
-      cause: error,
-    });
-  }
+  for (const [kind, code, exitCode, hint] of FAILURES)
+    if (error instanceof kind) return new CliError(code, error.message, { exitCode, hint, cause: error });
   return startFailure(error, directory);
 }

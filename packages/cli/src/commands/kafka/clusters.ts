@@ -61,7 +61,6 @@ function propertiesText({ properties }: KafkaClusterInfo): string {
 }
 
 export const list: Command = defineCommand({
-  args: [],
   options: connectionOptions,
   examples: [{ line: "holdfast kafka-clusters list", help: "list the clusters without their credentials" }],
   async run({ options, out, environment }) {
@@ -78,7 +77,7 @@ export const list: Command = defineCommand({
   },
 });
 
-export const deleteCluster: Command = defineCommand({
+const remove: Command = defineCommand({
   args: [NAME],
   options: {
     force: { type: "boolean", help: "delete the cluster even if subscriptions use it" },
@@ -92,3 +91,4 @@ export const deleteCluster: Command = defineCommand({
     out.result({ name, removed: true }, () => out.print(`${name} deleted`));
   },
 });
+export { remove as delete };

@@ -64,7 +64,6 @@ export const create: Command = defineCommand({
 });
 
 export const list: Command = defineCommand({
-  args: [],
   options: connectionOptions,
   examples: [
     { line: "holdfast subscriptions list", help: "show the lag and last error of each subscription" },
@@ -148,7 +147,7 @@ export const update: Command = defineCommand({
   },
 });
 
-export const deleteSubscription: Command = defineCommand({
+const remove: Command = defineCommand({
   description:
     "Prints the subscription's consumer group. To continue at the same position, pass exactly that group as group.id to the new subscription. Invocations that have started keep running.",
   args: [ID],
@@ -163,3 +162,4 @@ export const deleteSubscription: Command = defineCommand({
     });
   },
 });
+export { remove as delete };

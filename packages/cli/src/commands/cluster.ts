@@ -1,0 +1,117 @@
+/** The commands for the servers that share a log. */
+
+import {
+  type ClusterInfo,
+  type ClusterPartitionInfo,
+  type ClusterServerInfo,
+  formatLine,
+} from "@holdfast/protocol";
+
+import { changeOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
+import { ExitCode } from "../exit-code.ts";
+import { relativeTime } from "../output/format-time.ts";
+import type { Output } from "../output/output.ts";
+import { connectClient } from "../shared/connect-client.ts";
+
+export const list: Command = defineCommand({
+  description:
+    "You can query any server in the cluster. BEHIND is the number of shared log entries that a server had not read at its last " +
+    "report. Servers report every second. A server that has not reported for five seconds is not listed.",
+  options: connectionOptions,
+  examples: [
+    { line: "holdfast cluster list", help: "show the leader and its followers" },
+    {
+      line: "holdfast cluster list --json | jq -r '.servers[0].name'",
+      help: "for scripts: print the name of the leader",
+    },
+  ],
+  async run({ options, out, environment }) {
+    const info = await connectClient(options, environment).admin.cluster();
+    out.result(info, () =>
+      info.partitions === undefined ? showCluster(info, out) : showPartitions(info.partitions, out),
+    );
+  },
+});
+
+function formatVersion({ version, build }: ClusterServerInfo): string {
+  return build === undefined ? version : `${version}+${build}`;
+}
+
+function showPartitions(partitions: readonly ClusterPartitionInfo[], out: Output): void {
+  out.list(partitions, [
+    ["PARTITION", ({ id }) => id, "right"],
+    ["LEADER", ({ servers }) => servers[0]?.name ?? { text: "unavailable", style: "red" }],
+    ["EPOCH", ({ epoch }) => epoch ?? "", "right"],
+    ["ENTRIES", ({ position }) => position ?? "", "right"],
+    [
+      "FOLLOWERS (BEHIND)",
+      ({ servers }) =>
+        servers
+          .slice(1)
+          .map(({ name, behind }) => `${name} (${behind})`)
+          .join(", "),
+    ],
+  ]);
+  const byName = new Map(partitions.flatMap(({ servers }) => servers).map((server) => [server.name, server]));
+  out.print();
+  out.list(
+    [...byName.values()],
+    [
+      ["SERVER", ({ name }) => name],
+      ["VERSION", formatVersion],
+    ],
+  );
+  for (const { id, servers } of partitions) {
+    for (const { name, unfit } of servers)
+      if (unfit !== undefined) out.note(formatLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
+    if (servers.length === 1)
+      out.note(`Partition ${id} has no followers. No server can take over if its leader fails.`);
+  }
+}
+
+function showCluster({ servers, epoch, position, checkpointPosition }: ClusterInfo, out: Output): void {
+  out.list(servers, [
+    ["NAME", ({ name }) => name],
+    ["ROLE", ({ role }) => (role === "leading" ? { text: role, style: "green" } : role)],
+    ["SINCE", ({ since }) => relativeTime(since, out.now)],
+    ["BEHIND", ({ behind }) => behind, "right"],
+    ["VERSION", formatVersion],
+    ["ADDRESS", ({ address }) => address],
+  ]);
+  out.print();
+  out.fields([
+    ["Epoch", `${epoch} (increases each time a server becomes the leader)`],
+    ["Log", `${position} entries`],
+    ["Checkpoint", checkpointPosition === 0 ? "no shared checkpoint yet" : `at entry ${checkpointPosition}`],
+  ]);
+  for (const { name, unfit } of servers)
+    if (unfit !== undefined) out.note(formatLine(`${name} is unfit to be the leader: ${unfit}.`));
+  if (servers.length === 1)
+    out.note("The cluster has no followers. No server can take over if the leader fails.");
+}
+
+export const handOver: Command = defineCommand({
+  description:
+    "Use this before maintenance on the leader's machine. No requests fail, and invocations resume after their last recorded step. " +
+    "You cannot choose which follower takes over. With several partitions, the leader of partition 0 hands over all of its partitions.",
+  options: changeOptions,
+  examples: [{ line: "holdfast cluster hand-over", help: "transfer leadership and print the new leader" }],
+  async run({ options, out, environment }) {
+    const { admin } = connectClient(options, environment);
+    const [before] = (await admin.cluster()).servers;
+    out.progress(`Transferring leadership from ${formatLine(before?.name ?? "")}…`);
+    const info = await admin.handOver();
+    out.endProgress();
+    const [leading] = info.servers;
+    const hasMoved = [info, ...(info.partitions ?? [])].every(
+      ({ servers }) => servers[0]?.name !== before?.name,
+    );
+    const name = formatLine((hasMoved ? leading : before)?.name ?? "");
+    out.result(info, () =>
+      out.print(
+        hasMoved ? `${name} is now the leader` : `${name} is still the leader: no other server took over`,
+      ),
+    );
+    return hasMoved ? ExitCode.ok : ExitCode.failed;
+  },
+});

@@ -1,0 +1,305 @@
+/** The commands for deployments. */
+
+import { HoldfastClientError, type Client } from "@holdfast/client";
+import {
+  type DeploymentInfo,
+  formatLine,
+  formatSinceUsage,
+  type RegisterDeploymentResponse,
+  type SinceName,
+  unservedHeadline,
+} from "@holdfast/protocol";
+
+import {
+  changeOptions,
+  type Command,
+  confirmOption,
+  connectionOptions,
+  defineCommand,
+  stringOption,
+} from "../command.ts";
+import { ExitCode } from "../exit-code.ts";
+import { relativeTime } from "../output/format-time.ts";
+import type { ItemColumn, Output } from "../output/output.ts";
+import type { Cell } from "../output/table.ts";
+import { connectClient } from "../shared/connect-client.ts";
+import { deploymentStatusCell, showDeployment, showServiceChanges } from "../shared/deployment-view.ts";
+import { readHeaders, readPairs } from "../shared/read-option.ts";
+import { checkAndRegister } from "../shared/registration-check.ts";
+import { printCheckGroups } from "../shared/replay-check-view.ts";
+
+const RELEASE_COLUMN: ItemColumn<DeploymentInfo> = ["RELEASE", ({ release }) => release ?? ""];
+
+export const list: Command = defineCommand({
+  options: connectionOptions,
+  examples: [
+    { line: "holdfast deployments list", help: "list all deployments" },
+    {
+      line: `holdfast deployments list --json | jq -r '.[] | select(.status == "drained") | .id'`,
+      help: "list the deployments that can be removed",
+    },
+  ],
+  async run({ options, out, environment }) {
+    const deployments = await connectClient(options, environment).admin.deployments.list();
+    const none = "No deployments found. To register one: holdfast deployments register http://localhost:9080";
+    const columns: ReadonlyArray<ItemColumn<DeploymentInfo>> = [
+      ["ID", ({ id }) => id],
+      ["STATUS", deploymentStatusCell],
+      ["ACTIVE", ({ activeInvocations }) => activeInvocations, "right"],
+      ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
+      ...(deployments.some(({ release }) => release !== undefined) ? [RELEASE_COLUMN] : []),
+      ["URL", ({ url }) => url ?? "(in-process)", "shrinks"],
+      [
+        "SERVICES",
+        ({ services }) => services.map((each) => `${each.name} r${each.revision}`).join(", "),
+        "shrinks",
+      ],
+    ];
+    out.result(deployments, () => {
+      out.list(deployments, columns, none);
+      for (const { id, status, activeInvocations: open } of deployments)
+        if (status === "draining")
+          out.note(
+            `${id} is draining: ${open} in-flight ${open === 1 ? "invocation still uses" : "invocations still use"} it.`,
+          );
+    });
+  },
+});
+
+const CODE_NOTE =
+  "The server compares handlers and their options, not code. Any new code at this URL is already in use, including by " +
+  "in-flight invocations. To keep them on the old code, give each version its own URL.";
+
+export const register: Command = defineCommand({
+  description:
+    "Discovers the services at the URL and replays in-flight invocations against their code. New invocations of these services are routed " +
+    'to the URL. In-flight invocations stay on their deployment, unless they are compatible and their handler has versioning "newest". Registering the same ' +
+    "URL again has no effect, so it is safe in a startup script. To return to an older deployment, use deployments activate.",
+  args: [{ name: "url", help: "URL on which the SDK's serve() listens, e.g. http://localhost:9080" }],
+  options: {
+    release: stringOption("NAME", "name of the release, such as a version or Git commit"),
+    force: { type: "boolean", short: "f", help: "replace the existing registration for this URL" },
+    breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
+    "dry-run": { type: "boolean", help: "show the changes without applying them" },
+    header: {
+      type: "string",
+      value: "NAME:VALUE",
+      multiple: true,
+      help: "send this header with every request to the deployment",
+    },
+    metadata: {
+      type: "string",
+      value: "NAME=VALUE",
+      multiple: true,
+      help: "metadata to store with the deployment",
+    },
+    "no-check": { type: "boolean", help: "skip the replay check of in-flight invocations" },
+    ...changeOptions,
+  },
+  examples: [
+    { line: "holdfast deployments register http://localhost:9080", help: "register a local service" },
+    { line: "holdfast deployments register http://shop-v43:9080 --dry-run", help: "preview the changes" },
+    {
+      line: "holdfast deployments register https://shop-v43.internal --release v43",
+      help: "use a separate URL for each version",
+    },
+  ],
+  async run({ args, options, out, environment }) {
+    const headers = readHeaders(options.header);
+    const metadata = readPairs(options.metadata, "--metadata");
+    const { admin } = connectClient(options, environment);
+    const request = {
+      url: args[0] ?? "",
+      ...(options.release === undefined ? {} : { release: options.release }),
+      ...(options.force ? { force: true } : {}),
+      ...(options.breaking ? { breaking: true } : {}),
+      ...(options["dry-run"] ? { dryRun: true } : {}),
+      ...(options.header.length > 0 ? { additionalHeaders: headers } : {}),
+      ...(options.metadata.length > 0 ? { metadata } : {}),
+    };
+    const response = await (options["no-check"]
+      ? admin.deployments.register(request)
+      : checkAndRegister(admin, request, out));
+    out.result(response, () => showRegistration(response, args[0] ?? "", out));
+  },
+});
+
+function showRegistration(response: RegisterDeploymentResponse, url: string, out: Output): void {
+  const { deployment, created, replaced, dryRun, changes } = response;
+  const isSame = !created && replaced !== true && changes.every(({ change }) => change === "unchanged");
+  const what = isSame ? "Already registered" : dryRun ? "Would register" : "Registered";
+  const id = deployment === undefined ? "" : ` as ${deployment.id}`;
+  out.print(`${what}: ${formatLine(url)}${id}`);
+  if (!dryRun && deployment?.release !== undefined) out.print(`Release: ${deployment.release}`);
+  showServiceChanges(response, out);
+  if (isSame && changes.every(({ warnings }) => warnings.length === 0)) out.print(CODE_NOTE);
+}
+
+export const describe: Command = defineCommand({
+  args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
+  options: connectionOptions,
+  examples: [
+    {
+      line: "holdfast deployments describe dp_1cPQ",
+      help: "show its services and the number of invocations that still use it",
+    },
+  ],
+  async run({ args, options, out, environment }) {
+    const deployment = await connectClient(options, environment).admin.deployments.get(args[0] ?? "");
+    out.result(deployment, () => showDeployment(deployment, out));
+  },
+});
+
+export const activate: Command = defineCommand({
+  description:
+    "Routes new calls back to this deployment, for example because a newer one is broken. The deployment must be reachable. In-flight invocations " +
+    'move only if they are compatible and their handler has versioning "newest" in this deployment. To move the others too, use services rollback.',
+  args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
+  options: {
+    breaking: { type: "boolean", help: "allow removing handlers that exist only in the newer deployment" },
+    "dry-run": { type: "boolean", help: "show the changes without applying them" },
+    ...changeOptions,
+  },
+  examples: [{ line: "holdfast deployments activate dp_1cPQ", help: "switch back to an earlier version" }],
+  async run({ args, options, out, environment }) {
+    const response = await connectClient(options, environment).admin.deployments.activate(args[0] ?? "", {
+      ...(options.breaking ? { breaking: true } : {}),
+      ...(options["dry-run"] ? { dryRun: true } : {}),
+    });
+    out.result(response, () => {
+      const { deployment, dryRun } = response;
+      out.print(`New calls ${dryRun ? "would be" : "are now"} routed to ${deployment?.id ?? args[0]}`);
+      showServiceChanges(response, out);
+    });
+  },
+});
+
+export const unserved: Command = defineCommand({
+  description:
+    "An invocation is listed if its deployment was removed or is unreachable, its handler no longer exists, or the code is incompatible with its journal. " +
+    "No progress is lost.",
+  options: connectionOptions,
+  examples: [
+    { line: "holdfast deployments unserved", help: "group by cause, with suggested fixes" },
+    {
+      line: "holdfast deployments unserved --json | jq -r '.groups[].invocations[].id'",
+      help: "print only the invocation IDs",
+    },
+  ],
+  async run({ options, out, environment }) {
+    const report = await connectClient(options, environment).admin.deployments.unserved();
+    out.result(report, () => {
+      out.print(`${unservedHeadline(report.total)}.`);
+      printCheckGroups(out, report.groups);
+    });
+  },
+});
+
+export const since: Command = defineCommand({
+  description:
+    "Replays in-flight invocations against the newest code, and counts those for which each ctx.since call returns false. When the count is zero, delete " +
+    "the call and keep the new branch. A call outside the handler's own function is listed only if an in-flight invocation has reached it.",
+  options: connectionOptions,
+  examples: [
+    { line: "holdfast deployments since", help: "list all names and their status" },
+    {
+      line: "holdfast deployments since --json | jq -r '.[] | select(.neededBy + .cannotTell == 0) | .name'",
+      help: "list only the names that can be deleted",
+    },
+  ],
+  async run({ options, out, environment }) {
+    const names = await connectClient(options, environment).admin.deployments.since();
+    out.listResult(
+      names,
+      [
+        ["NAME", ({ name }) => name],
+        ["STATE", stateCell],
+        ["HANDLERS", ({ handlers }) => handlers.join(", "), "shrinks"],
+        ["EXAMPLE", ({ examples }) => examples[0]],
+      ],
+      "No in-flight invocation has reached a ctx.since call.",
+    );
+  },
+});
+
+function stateCell(name: SinceName): Cell {
+  return { text: formatSinceUsage(name), style: name.neededBy + name.cannotTell === 0 ? "green" : "yellow" };
+}
+
+export const move: Command = defineCommand({
+  description:
+    "Use this when invocations cannot continue at the old URL. The new URL must serve the same handlers. " +
+    "Register a different version as a separate deployment instead.",
+  args: [
+    { name: "deployment", help: "deployment ID or ID prefix (dp_1…)" },
+    { name: "url", help: "the new URL" },
+  ],
+  options: {
+    "dry-run": { type: "boolean", help: "check the new URL without changing the deployment" },
+    ...changeOptions,
+  },
+  examples: [
+    { line: "holdfast deployments move dp_1cPQ http://shop-v42.new:9080", help: "move to another host" },
+  ],
+  async run({ args, options, out, environment }) {
+    const { deployments } = connectClient(options, environment).admin;
+    const isDryRun = options["dry-run"];
+    const moved = await deployments.move(args[0] ?? "", args[1] ?? "", isDryRun ? { dryRun: true } : {});
+    out.result(moved, () =>
+      out.print(`${moved.id} ${isDryRun ? "can be moved" : "moved"} to ${formatLine(moved.url ?? "")}`),
+    );
+  },
+});
+
+export const remove: Command = defineCommand({
+  description:
+    "Fails with exit code 4 if the deployment receives new calls or has pinned invocations. With --force, new calls are " +
+    "rejected, and pinned invocations pause at their next attempt. Resume them on another deployment.",
+  args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
+  options: {
+    force: {
+      type: "boolean",
+      short: "f",
+      help: "remove the deployment even if it is in use, after confirmation",
+    },
+    ...confirmOption,
+    ...changeOptions,
+  },
+  examples: [
+    { line: "holdfast deployments remove dp_1cPQ", help: "remove a drained deployment" },
+    {
+      line: "holdfast deployments remove dp_1cPQ --force -y",
+      help: "remove a deployment that is permanently offline",
+    },
+  ],
+  async run({ args, options, out, environment }) {
+    const { deployments } = connectClient(options, environment).admin;
+    const { id, activeInvocations } = await deployments.get(args[0] ?? "");
+    // Scripts need --yes if invocations are still pinned to the deployment. If the deployment is in use only because it
+    // receives new calls, --force is enough.
+    const asks = options.force && !options.yes && (activeInvocations > 0 || out.isInteractive);
+    const inUse = asks ? await removeUnforced(deployments, id) : undefined;
+    if (inUse !== undefined && !(await out.confirm(`${formatLine(inUse)}. Remove it anyway?`)))
+      return ExitCode.failed;
+    if (!asks || inUse !== undefined) await deployments.remove(id, options.force ? { force: true } : {});
+    out.result({ id, removed: true, invocationsLeft: activeInvocations }, () => out.print(`${id} removed`));
+    return ExitCode.ok;
+  },
+});
+
+/**
+ * Tries to remove the deployment without force. Returns the server's error message if the deployment is in use, or
+ * `undefined` if it was removed.
+ */
+async function removeUnforced(
+  deployments: Client["admin"]["deployments"],
+  id: string,
+): Promise<string | undefined> {
+  try {
+    await deployments.remove(id);
+    return undefined;
+  } catch (error) {
+    if (error instanceof HoldfastClientError && error.code === "deployment-in-use") return error.message;
+    throw error;
+  }
+}

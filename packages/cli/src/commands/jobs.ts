@@ -1,0 +1,78 @@
+/** The commands for bulk jobs. */
+
+import type { BulkProgress } from "@holdfast/protocol";
+
+import { changeOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
+import { showBulkDetails } from "../invocations/bulk-run.ts";
+import { fullTime, relativeTime } from "../output/format-time.ts";
+import { connectClient } from "../shared/connect-client.ts";
+
+export const list: Command = defineCommand({
+  options: connectionOptions,
+  examples: [{ line: "holdfast jobs list", help: "list running jobs and the last 100 finished jobs" }],
+  async run({ options, out, environment }) {
+    const jobs = await connectClient(options, environment).admin.invocations.bulkActions();
+    const done = jobs.filter(({ dryRun }) => !dryRun);
+    out.listResult(done, [
+      ["ID", ({ id }) => id],
+      ["STARTED", ({ startedAt }) => relativeTime(startedAt, out.now)],
+      ["BY", ({ by }) => by?.name ?? by?.role],
+      ["ACTION", ({ action }) => action],
+      ["STATE", formatJobProgress, "shrinks"],
+      ["REASON", ({ reason }) => reason, "shrinks"],
+    ]);
+  },
+});
+
+export const describe: Command = defineCommand({
+  args: [{ name: "job", help: "job ID (bulk_…)" }],
+  options: connectionOptions,
+  examples: [
+    { line: "holdfast jobs describe bulk_1cPQ", help: "show progress and failures" },
+    {
+      line: "holdfast jobs describe bulk_1cPQ --json | jq -r .failed[].id",
+      help: "for scripts: print the IDs of the invocations for which the action failed",
+    },
+  ],
+  async run({ args, options, out, environment }) {
+    const job = await connectClient(options, environment).admin.invocations.bulkProgress(args[0] ?? "");
+    out.result(job, () => {
+      out.fields([
+        ["Job", job.id],
+        ["Action", job.action],
+        ["Filter", JSON.stringify(job.filter ?? {})],
+        ["Requested by", job.by?.name ?? job.by?.role],
+        ["Reason", job.reason],
+        ["Started", fullTime(job.startedAt, out.now)],
+        ["Finished", fullTime(job.finishedAt, out.now)],
+        ["State", formatJobProgress(job)],
+      ]);
+      showBulkDetails(job, out);
+    });
+  },
+});
+
+export const stop: Command = defineCommand({
+  description:
+    "Actions that were already applied are not undone. The remaining invocations are left unchanged.",
+  args: [{ name: "job", help: "job ID (bulk_…)" }],
+  options: changeOptions,
+  examples: [{ line: "holdfast jobs stop bulk_1cPQ", help: "stop a running job" }],
+  async run({ args, options, out, environment }) {
+    const job = await connectClient(options, environment).admin.invocations.stopBulk(args[0] ?? "");
+    out.result(job, () => out.print(`${job.id}: ${formatJobProgress(job)}`));
+  },
+});
+
+/** Formats a job's progress, such as "412 of 500 done, 3 failed". Includes the reason if the job stopped early. */
+function formatJobProgress(job: BulkProgress): string {
+  const { matched, done, failedCount, leftOutCount, finished, stopped } = job;
+  const parts = [
+    `${done} of ${matched} done`,
+    ...(failedCount === 0 ? [] : [`${failedCount} failed`]),
+    ...(leftOutCount === 0 ? [] : [`${leftOutCount} skipped`]),
+    ...(finished ? [] : ["in progress"]),
+    ...(stopped === undefined ? [] : [stopped]),
+  ];
+  return parts.join(", ");
+}

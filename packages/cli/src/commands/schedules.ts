@@ -1,0 +1,369 @@
+/** The commands for schedules. */
+
+import {
+  countNoun,
+  formatLine,
+  type Overlap,
+  OVERLAP_POLICIES,
+  SCHEDULE_STATUSES,
+  type ScheduleInfo,
+  type ScheduleOptions,
+  scheduleOutcomeText,
+  scheduleStatusText,
+  scheduleTargetText,
+  scheduleTimingText,
+} from "@holdfast/protocol";
+
+import { CliError, usageError } from "../cli-error.ts";
+import {
+  type ArgumentSpec,
+  changeOptions,
+  type Command,
+  connectionOptions,
+  defineCommand,
+  type OptionSpecs,
+  type OptionValues,
+  stringOption,
+} from "../command.ts";
+import { ExitCode } from "../exit-code.ts";
+import { callArgs } from "../handler-calls/call-options.ts";
+import { parseCallTarget } from "../handler-calls/call-target.ts";
+import { readInstant } from "../invocations/filter-options.ts";
+import { relativeTime } from "../output/format-time.ts";
+import type { ItemColumn } from "../output/output.ts";
+import { connectClient } from "../shared/connect-client.ts";
+import { JSON_HELP, readJson } from "../shared/json-input.ts";
+import { readChoice, readCount } from "../shared/read-option.ts";
+import { showSchedule, showScheduleChange, showSchedulePlan } from "../shared/schedule-view.ts";
+import { fetchPages } from "../shared/show-rows.ts";
+
+const NAME_ARGUMENT: ArgumentSpec = {
+  name: "name",
+  help: "schedule name, as shown by schedules list",
+};
+
+/** The options that `create` and `update` share. The server checks their values. */
+const scheduleOptions = {
+  cron: {
+    type: "string",
+    value: "EXPRESSION",
+    multiple: true,
+    help: 'cron expression with an optional leading seconds field, e.g. "0 2 * * MON-FRI"',
+  },
+  every: stringOption("DURATION", "fixed interval instead of --cron, e.g. 90s or 15m"),
+  zone: stringOption("ZONE", "time zone for --cron, e.g. Europe/Berlin; default UTC"),
+  start: stringOption("TIME", "start time of the schedule; intervals are counted from it"),
+  end: stringOption("TIME", "end time of the schedule, e.g. 2030-01-31T08:00:00Z"),
+  jitter: stringOption("DURATION", "delay each run by a random duration up to this value"),
+  overlap: stringOption(
+    "RULE",
+    `what to do if an earlier run is still in progress: ${OVERLAP_POLICIES.join(", ")}; default skip`,
+  ),
+  "catch-up": stringOption(
+    "DURATION",
+    "how late an occurrence may still run; by default one minute, but the most recent occurrence always runs",
+  ),
+  "pause-on-failure": { type: "boolean", help: "pause the schedule when a run fails" },
+  key: stringOption("KEY", "object key, or the key prefix for workflow runs"),
+  scope: stringOption("SCOPE", "scope of the runs, e.g. a tenant"),
+  "limit-key": stringOption("KEY", "limit key within the scope: a or a/b"),
+  description: stringOption("TEXT", "purpose of the schedule"),
+} as const satisfies OptionSpecs;
+
+/** Returns only the options that were given on the command line. */
+function readScheduleOptions(options: OptionValues<typeof scheduleOptions>): ScheduleOptions {
+  const { cron, every, zone, start, end, jitter, key, scope, description } = options;
+  const all = {
+    cron: cron.length > 1 ? cron : cron[0],
+    every,
+    zone,
+    start,
+    end,
+    jitter,
+    ...readOverlap(options.overlap),
+    catchUp: options["catch-up"],
+    pauseOnFailure: options["pause-on-failure"] || undefined,
+    key,
+    scope,
+    limitKey: options["limit-key"],
+    description,
+  };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+}
+
+function readOverlap(text: string | undefined): { readonly overlap?: Overlap } {
+  return text === undefined ? {} : { overlap: readChoice(OVERLAP_POLICIES, text, "--overlap") };
+}
+
+const LIMIT_DEFAULT = 100;
+
+export const list: Command = defineCommand({
+  description: "Schedules declared in code are listed first. Each group is sorted by name.",
+  args: [{ name: "prefix", help: "name prefix", optional: true }],
+  options: {
+    service: stringOption("NAME", "filter by target service"),
+    scope: stringOption("SCOPE", "filter by scope"),
+    status: { type: "string", value: "STATUS", help: SCHEDULE_STATUSES.join(", ") },
+    missed: { type: "boolean", help: "only schedules that have missed an occurrence" },
+    limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
+    ...connectionOptions,
+  },
+  examples: [
+    { line: "holdfast schedules list", help: "list all schedules" },
+    { line: "holdfast schedules list --missed --json", help: "for scripts: one JSON object per line" },
+  ],
+  async run({ args: [prefix], options, out, environment }) {
+    const { schedules } = connectClient(options, environment).admin;
+    const { service, scope, status, missed } = options;
+    const limit = readCount(options.limit, "--limit", LIMIT_DEFAULT);
+    const filter = {
+      ...(prefix === undefined ? {} : { prefix }),
+      ...(service === undefined ? {} : { service }),
+      ...(scope === undefined ? {} : { scope }),
+      ...(status === undefined ? {} : { status: readChoice(SCHEDULE_STATUSES, status, "--status") }),
+      ...(missed ? { missed } : {}),
+    };
+    const { items, hasMore } = await fetchPages(limit, (page) => schedules.list({ ...filter, ...page }));
+    if (out.isJson) return items.forEach((info) => out.jsonLine(info));
+    const columns: ReadonlyArray<ItemColumn<ScheduleInfo>> = [
+      ["NAME", ({ name }) => name],
+      ["TARGET", scheduleTargetText, "shrinks"],
+      ["TIMING", scheduleTimingText, "shrinks"],
+      ["STATUS", scheduleStatusText, "shrinks"],
+      ["NEXT", (info) => (info.status === "active" ? relativeTime(info.next[0], out.now) : undefined)],
+      ["MISSED", ({ counts }) => counts.missed, "right"],
+      [
+        "LAST",
+        ({ times: [last] }) => (last === undefined ? undefined : scheduleOutcomeText(last)),
+        "shrinks",
+      ],
+    ];
+    out.list(
+      items,
+      columns,
+      Object.keys(filter).length > 0 ? "No matching schedules." : "No schedules found.",
+    );
+    const warned = items.filter(({ warnings }) => warnings !== undefined).map(({ name }) => name);
+    if (warned.length > 0)
+      out.warnings([
+        `Check the timing of ${warned.join(", ")}. For details, run: holdfast schedules describe NAME`,
+      ]);
+    if (hasMore) out.note("More schedules are available. Use --limit N to show more.");
+  },
+});
+
+export const describe: Command = defineCommand({
+  args: [NAME_ARGUMENT],
+  options: connectionOptions,
+  examples: [
+    { line: "holdfast schedules describe nightly", help: "show recent outcomes and the next occurrences" },
+  ],
+  async run({ args, options, out, environment }) {
+    const info = await connectClient(options, environment).admin.schedules.get(args[0] ?? "");
+    out.result(info, () => showSchedule(out, info));
+  },
+});
+
+export const create: Command = defineCommand({
+  description:
+    "Prints a description of the schedule and its next three occurrences. Repeating the command with the same settings has no effect.",
+  args: [{ name: "name", help: 'letters, digits, "_", ".", ":", "@" and "-"' }, ...callArgs],
+  options: {
+    ...scheduleOptions,
+    paused: { type: "boolean", help: "create the schedule paused, or pause it if it exists" },
+    replace: { type: "boolean", help: "replace an existing schedule with this name, keeping its history" },
+    "dry-run": { type: "boolean", help: "show the next occurrences without creating the schedule" },
+    ...changeOptions,
+  },
+  examples: [
+    {
+      line: `holdfast schedules create nightly --cron "0 2 * * *" --zone Europe/Berlin reports/nightly '{"full":true}'`,
+      help: "run every night at 02:00",
+    },
+    {
+      line: "holdfast schedules create sync.acme --every 15m --scope acme crm/sync",
+      help: "run every 15 minutes for one customer",
+    },
+    {
+      line: 'holdfast schedules create bills --cron "0 9 L * *" --dry-run bills/send',
+      help: "preview the next occurrences",
+    },
+  ],
+  async run({ args, options, out, environment }) {
+    const { ref, keyArgs } = parseCallTarget(args[1] ?? "", options.key);
+    const [key] = keyArgs;
+    const info = await connectClient(options, environment).admin.schedules.create(args[0] ?? "", ref, {
+      ...readScheduleOptions(options),
+      ...(key === undefined ? {} : { key }),
+      input: await readJson(args[2], "input", environment),
+      paused: options.paused,
+      replace: options.replace,
+      dryRun: options["dry-run"],
+    });
+    if (!options["dry-run"]) return showSchedulePlan(out, info);
+    out.result(info, () => showSchedule(out, info));
+    out.note("Dry run: the schedule was not created.");
+  },
+});
+
+export const update: Command = defineCommand({
+  description:
+    "For a schedule declared in code, your changes override the code across deployments until you remove them with --unset.",
+  args: [NAME_ARGUMENT],
+  options: {
+    ...scheduleOptions,
+    input: { type: "string", value: "JSON", help: JSON_HELP },
+    unset: {
+      type: "string",
+      value: "OPTION",
+      multiple: true,
+      help: "reset an option to its value in the code, or to the default",
+    },
+    ...changeOptions,
+  },
+  examples: [
+    {
+      line: 'holdfast schedules update reports/nightly --cron "0 4 * * *"',
+      help: "override the cron expression in the code",
+    },
+    { line: "holdfast schedules update reports/nightly --unset cron", help: "remove the override" },
+  ],
+  async run({ args, options, out, environment }) {
+    const unset = options.unset
+      .map((option) => readChoice([...Object.keys(scheduleOptions), "input"], option, "--unset"))
+      .map((option) => [option.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()), null] as const);
+    const input = await readJson(options.input, "input", environment);
+    const changes = {
+      ...Object.fromEntries(unset),
+      ...readScheduleOptions(options),
+      ...(input === undefined ? {} : { input }),
+    };
+    if (Object.keys(changes).length === 0)
+      throw usageError("Specify at least one option to change", { hint: 'For example: --cron "0 4 * * *"' });
+    showSchedulePlan(
+      out,
+      await connectClient(options, environment).admin.schedules.update(args[0] ?? "", changes),
+    );
+  },
+});
+
+export const pause: Command = defineCommand({
+  description:
+    "Occurrences are skipped until the schedule is resumed, including those already waiting. Runs in progress continue. The schedule's status shows the --reason text.",
+  args: [NAME_ARGUMENT],
+  options: changeOptions,
+  examples: [
+    { line: 'holdfast schedules pause nightly --reason "warehouse migration"', help: "pause with a reason" },
+  ],
+  async run({ args, options, out, environment }) {
+    showScheduleChange(out, await connectClient(options, environment).admin.schedules.pause(args[0] ?? ""));
+  },
+});
+
+export const resume: Command = defineCommand({
+  description:
+    "The schedule continues with its next occurrence. To run the occurrences that were skipped during the pause, use schedules backfill.",
+  args: [NAME_ARGUMENT],
+  options: changeOptions,
+  examples: [{ line: "holdfast schedules resume nightly", help: "resume a paused schedule" }],
+  async run({ args, options, out, environment }) {
+    showScheduleChange(out, await connectClient(options, environment).admin.schedules.resume(args[0] ?? ""));
+  },
+});
+
+export const run: Command = defineCommand({
+  description: "Prints the invocation ID. You can also run a paused schedule, which stays paused.",
+  args: [NAME_ARGUMENT],
+  options: {
+    overlap: { ...scheduleOptions.overlap, help: "override the schedule's overlap policy" },
+    ...changeOptions,
+  },
+  examples: [
+    { line: "holdfast schedules run nightly", help: "run immediately" },
+    {
+      line: "holdfast schedules run nightly --overlap allow",
+      help: "run even if an earlier run is still in progress",
+    },
+  ],
+  async run({ args, options, out, environment }) {
+    const { schedules } = connectClient(options, environment).admin;
+    const time = await schedules.run(args[0] ?? "", readOverlap(options.overlap));
+    if (time.outcome === "skipped" || time.outcome === "missed") {
+      throw new CliError("schedule-not-run", `The run was ${scheduleOutcomeText(time)}`, {
+        exitCode: ExitCode.conflict,
+        hint: "Use --overlap queue to wait for the earlier run, or --overlap allow to run concurrently.",
+      });
+    }
+    out.result(time, () => out.print(time.invocationId ?? "Queued: waiting for an earlier run."));
+  },
+});
+
+const remove: Command = defineCommand({
+  description: "Also deletes the schedule's history. Runs in progress continue.",
+  args: [NAME_ARGUMENT],
+  options: changeOptions,
+  examples: [{ line: "holdfast schedules delete sync.acme", help: "delete a customer's schedule" }],
+  async run({ args, options, out, environment }) {
+    const info = await connectClient(options, environment).admin.schedules.delete(args[0] ?? "");
+    out.result({ ...info, removed: true }, () => out.print(formatLine(`${info.name} removed`)));
+  },
+});
+export { remove as delete };
+
+export const backfill: Command = defineCommand({
+  description:
+    "Runs the occurrences from --from to --to, inclusive, one at a time. The occurrences are computed from the current settings. " +
+    "Those that already ran are skipped. If the history does not show whether an occurrence ran, the command fails and starts nothing.",
+  args: [NAME_ARGUMENT],
+  options: {
+    from: stringOption(
+      "TIME",
+      "start of the range: a time, a date in the schedule's time zone, or a duration ago, e.g. 3d",
+    ),
+    to: stringOption("TIME", "end of the range; a date includes that whole day; default now"),
+    again: { type: "boolean", help: "also run occurrences that already ran, except retained workflow runs" },
+    "include-unknown": { type: "boolean", help: "also run occurrences that may already have run" },
+    overlap: {
+      ...scheduleOptions.overlap,
+      help: "overlap policy; default queue; allow runs them all concurrently",
+    },
+    "dry-run": { type: "boolean", help: "list the occurrences without running them" },
+    ...changeOptions,
+  },
+  examples: [
+    {
+      line: "holdfast schedules backfill nightly --from 3d --dry-run",
+      help: "list the occurrences of the last three days that did not run",
+    },
+    {
+      line: "holdfast schedules backfill nightly --from 2026-03-01 --to 2026-03-31 --again",
+      help: "run all of March again",
+    },
+  ],
+  async run({ args, options, out, environment }) {
+    if (options.from === undefined)
+      throw usageError("A backfill requires --from", { hint: "For example: --from 3d" });
+    const response = await connectClient(options, environment).admin.schedules.backfill(args[0] ?? "", {
+      from: parseBound(options.from, "--from", out.now),
+      to: parseBound(options.to ?? "0s", "--to", out.now),
+      again: options.again,
+      ...(options["include-unknown"] ? { includeUnknown: true } : {}),
+      dryRun: options["dry-run"],
+      ...readOverlap(options.overlap),
+    });
+    out.result(response, () => {
+      const { times, leftOut } = response;
+      for (const time of times) out.print(time);
+      const left =
+        leftOut === 0 ? "" : `; ${leftOut} skipped as already run or waiting (use --again to include them)`;
+      const verb = options["dry-run"] ? "would run" : "submitted";
+      out.note(`${countNoun(times.length, "occurrence")} ${verb}${left}.`);
+    });
+  },
+});
+
+/** Parses a range bound. A date is not converted to an instant, because only the server knows the schedule's time zone. */
+function parseBound(text: string, option: string, now: number): string {
+  const instant = readInstant(text, option, now);
+  return /^\d{4}[-/]\d\d?[-/]\d\d?$/.test(text.trim()) ? instant.slice(0, "2030-01-31".length) : instant;
+}

@@ -1,0 +1,63 @@
+/** The commands that show a server's limits and settings, and the identity of the admin token. */
+
+import { formatBytes, formatDuration, formatSetting, type LimitInfo, UNLIMITED } from "@holdfast/protocol";
+
+import { type Command, connectionOptions, defineCommand } from "../command.ts";
+import { connectClient } from "../shared/connect-client.ts";
+
+export const whoami: Command = defineCommand({
+  description: "See docs/operations/security.md#roles for the permissions of each role.",
+  options: connectionOptions,
+  examples: [
+    { line: "holdfast whoami --json | jq -r .role", help: "print the role: viewer, operator or admin" },
+  ],
+  async run({ options, out, environment }) {
+    const who = await connectClient(options, environment).admin.whoami();
+    out.result(who, () => out.print(who.name === undefined ? who.role : `${who.name}, ${who.role}`));
+  },
+});
+
+export const limits: Command = defineCommand({
+  options: connectionOptions,
+  examples: [
+    {
+      line: "holdfast limits",
+      help: "list each limit with its value, setting and error code",
+    },
+  ],
+  async run({ options, out, environment }) {
+    const items = await connectClient(options, environment).admin.limits();
+    out.listResult(items, [
+      ["SETTING", ({ configKey }) => configKey],
+      ["VALUE", ({ value, unit }) => formatAmount(value, unit), "right"],
+      ["SOURCE", ({ source }) => source],
+      ["ERROR", ({ code }) => code],
+      ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
+    ]);
+  },
+});
+
+function formatAmount(value: number, unit: LimitInfo["unit"]): string {
+  if (value === UNLIMITED) return "unlimited";
+  if (unit === "bytes") return formatBytes(value);
+  return unit === "ms" ? formatDuration(value) : String(value);
+}
+
+export const config: Command = defineCommand({
+  description: "docs/reference/configuration.md describes every setting.",
+  options: {
+    changed: { type: "boolean", help: "only settings that differ from their default" },
+    ...connectionOptions,
+  },
+  examples: [{ line: "holdfast config --changed", help: "show changed settings and their sources" }],
+  async run({ options, out, environment }) {
+    const all = await connectClient(options, environment).admin.config();
+    const items = options.changed ? all.filter(({ source }) => source !== "default") : all;
+    out.listResult(items, [
+      ["SETTING", ({ key }) => key],
+      ["VALUE", ({ value, unit }) => formatSetting(value, unit), "shrinks"],
+      ["SOURCE", ({ source }) => source],
+      ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
+    ]);
+  },
+});
