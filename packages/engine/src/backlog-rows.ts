@@ -41,11 +41,11 @@ export type CircuitBreaker = {
   /** Until the breaker trips, the invocations that the deployment has rejected since it last finished an attempt. */
   readonly rejectedIds: string[];
   /** Set once the breaker has tripped. */
-  throttle?: AttemptThrottle;
+  throttle?: Throttle;
 };
 
 /** Limits the attempts that start on a deployment in each interval. */
-export type AttemptThrottle = {
+export type Throttle = {
   /** True if the deployment is unreachable, and false if it is full or recovering. */
   isDown: boolean;
   /** The message of the last rejection. */

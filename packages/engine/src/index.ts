@@ -71,7 +71,7 @@ export type { CountRunningRecord } from "./permit-rows.ts";
 export { updatedScheduleOverrides } from "./records/change-schedule.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
 export { previewRecord } from "./records/operator-actions.ts";
-export { hasReceivedEvent, knownRecipients } from "./records/redeliver-event.ts";
+export { hasReceivedEvent, knownRecipients } from "./records/retained-events.ts";
 export { findBreakingChanges } from "./records/register-deployment.ts";
 export { buildRestartJournal, keepsOnlyInput, replaceCalleeIds } from "./records/restart-journal.ts";
 export { canReopenWait } from "./records/restart-waits.ts";
@@ -107,7 +107,12 @@ export { hasWaiter } from "./rules/calls/waiters.ts";
 export type { ApplyObserver } from "./rules/core/apply-context.ts";
 export { cacheDigest, digestInput, type DigestRequest, type InputDigest } from "./rules/core/input-digest.ts";
 export { type PausableWork, ROW_READ_COST, runToCompletion } from "./rules/core/pausable-work.ts";
-export { endedByRequest, hasFailedPermanently, hasTimedOut } from "./rules/core/termination-reason.ts";
+export {
+  endedByRequest,
+  hasFailedPermanently,
+  hasTimedOut,
+  isInputRejection,
+} from "./rules/core/termination-reason.ts";
 export { recordBudget } from "./rules/core/work-budget.ts";
 export {
   DEPLOYMENT_BUSY,
@@ -124,8 +129,7 @@ export {
 } from "./rules/deployments/releases.ts";
 export { rejectUnseeded, usesRestateSdk } from "./rules/deployments/restate-compatibility.ts";
 export { addSchemaInfo } from "./rules/deployments/schema-stamp.ts";
-export { addAttemptProgress } from "./rules/dispatch/attempt-progress.ts";
-export { replayCheckStart } from "./rules/dispatch/attempt-start.ts";
+export { addAttemptProgress, replayCheckStart } from "./rules/dispatch/attempt-start.ts";
 export { countCapacityWaiters, isInBacklog, nextRetryTime } from "./rules/dispatch/backlog.ts";
 export { callGroupKey } from "./rules/dispatch/call-groups.ts";
 export { groupedRoutingKey } from "./rules/dispatch/call-placement.ts";
@@ -133,12 +137,11 @@ export { pendingCountRecords } from "./rules/dispatch/permit-reports.ts";
 export { neverReachedHandler, START_REJECTED } from "./rules/dispatch/undelivered-attempts.ts";
 export { eventOffsetAfter } from "./rules/events/event-topics.ts";
 export { hasDeferredCancel, isCancelSignal } from "./rules/journal/cancel-signal.ts";
-export { latestWorkflowRun } from "./rules/journal/durable-promises.ts";
+export { latestWorkflowRun, NEXT_RUN_PROMISE, nextRunReservation } from "./rules/journal/durable-promises.ts";
 export { type EventReader, retainedEvent } from "./rules/journal/event-waits.ts";
 export { isNamedUndoStep, isUndoing, openSteps } from "./rules/journal/journal-limits.ts";
 export { rejectUnconfirmed } from "./rules/journal/late-replies.ts";
-export { isInputRejection } from "./rules/journal/rejected-input.ts";
-export { parseStepFailures } from "./rules/journal/step-failure-count.ts";
+export { parseStepFailures } from "./rules/journal/journal.ts";
 export { hasRunStarted, unclaimedExpiryTime } from "./rules/journal/unclaimed-promises.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/lifecycle/attempt-end.ts";
 export { deadlockFailure, occupiesAwaitedSlot, type SearchBudget } from "./rules/lifecycle/deadlock.ts";
@@ -151,7 +154,6 @@ export {
 export { failureHandlerId, isUnsupportedFailureHandler } from "./rules/lifecycle/failure-handlers.ts";
 export { eventInput } from "./rules/lifecycle/start-subscribers.ts";
 export { isKeyFree } from "./rules/lifecycle/submit.ts";
-export { NEXT_RUN_PROMISE, nextRunReservation } from "./rules/lifecycle/workflow-run-reservation.ts";
 export {
   findPauseRules,
   heldSlotBuckets,
@@ -167,7 +169,7 @@ export {
 } from "./rules/limits/limit-rules.ts";
 export { estimateLimitWait, type LimitWait } from "./rules/limits/queue-position.ts";
 export { isUnconfirmedCall } from "./rules/partitions/remote-tasks.ts";
-export { changedState, digestStateKeys, digestStateValue } from "./rules/restarts/expected-state.ts";
+export { changedState, digestStateKeys, digestStateValue } from "./rules/restarts/state-validation.ts";
 export { hasReleasedKey } from "./rules/restarts/failure-retention.ts";
 export {
   callFingerprint,

@@ -5,7 +5,7 @@ import type { EventMessage } from "./event-rows.ts";
 import type { Placement } from "./partition-placement.ts";
 import type { PermitGrantMessage, PermitReportMessage } from "./permit-rows.ts";
 import type { RestartInheritance, InvocationExtras, InvocationSource, HandlerTarget } from "./rows.ts";
-import type { ScheduleRunReport } from "./schedule-rows.ts";
+import type { RunReport } from "./schedule-rows.ts";
 import type { StreamMessage } from "./sequence-rows.ts";
 import type { Task } from "./task-rows.ts";
 
@@ -45,7 +45,7 @@ export type RemoteRequester = {
 /** Submits a call or a send. The sender has validated it, so the receiver never rejects it. */
 export type InvokeMessage = {
   readonly kind: "invoke";
-  /** Absent if the sender is not a handler. Such a message gets no `reply`. See `lifecycle/forward-submission.ts`. */
+  /** Absent if the sender is not a handler. Such a message gets no `reply`. See `forwardSubmission`. */
   readonly requester?: RemoteRequester | undefined;
   readonly id: string;
   readonly target: HandlerTarget;
@@ -84,7 +84,7 @@ export type RemoteStartMessage =
       readonly kind: "run-report";
       readonly schedule: string;
       readonly id: string;
-      readonly report: ScheduleRunReport;
+      readonly report: RunReport;
     }
   | { readonly kind: "stop-run"; readonly id: string; readonly how: "cancel" | "kill" };
 

@@ -54,7 +54,7 @@ export type JournalEntry = {
   /** Deployment that issued the command; "" for notifications and the input. */
   readonly deployment: string;
   /**
-   * The origin of a notification: "timer", "ingress", "admin", an invocation id, or a cause from `step-failure-count.ts`. For the
+   * The origin of a notification: "timer", "ingress", "admin", an invocation id, or a cause from `encodeStepFailures`. For the
    * input, the stamp from `schema-stamp.ts`. "" for other commands.
    */
   readonly cause: string;

@@ -115,13 +115,13 @@ export type ScheduleRun = DueOccurrence & {
 };
 
 /** What a run's partition reports to the schedule. The run gets another ID if its workflow has reserved one. */
-export type ScheduleRunReport =
+export type RunReport =
   | { readonly startedAs: string }
   | { readonly why: "exists" | "refused"; readonly detail: string }
-  | ScheduleRunEnd;
+  | RunEnd;
 
 /** `message` is the shortened message of the failure. */
-export type ScheduleRunEnd = {
+export type RunEnd = {
   readonly result: NonNullable<ScheduleEntryRow["result"]>;
   readonly message: string;
 };

@@ -9,19 +9,18 @@ import { applyAttemptLost } from "./records/attempt-lost.ts";
 import { applyAttemptMessages } from "./records/attempt-messages/attempt-messages.ts";
 import { breakDeadlock } from "./records/break-deadlock.ts";
 import { changeSchedule } from "./records/change-schedule.ts";
-import { completePromiseFromOutside } from "./records/complete-promise.ts";
+import { applyCompletePromise } from "./records/complete-promise.ts";
 import { changeConfiguration } from "./records/configuration.ts";
-import { deleteEvents, removeExpiryMarkers } from "./records/delete-events.ts";
 import { emitEvent } from "./records/emit-event.ts";
 import { applyEngineStarted } from "./records/engine-started.ts";
-import { expireInvocations } from "./records/expire-invocations.ts";
 import { applyInvoke } from "./records/invoke.ts";
 import { moveInvocation } from "./records/move-invocation.ts";
 import { applyAction } from "./records/operator-actions.ts";
 import { patchState } from "./records/patch-state.ts";
 import { receiveMessages } from "./records/receive-messages.ts";
-import { redeliverEvent } from "./records/redeliver-event.ts";
+import { expireInvocations } from "./records/remove-invocations.ts";
 import { applyRestartSlice } from "./records/restart-slice.ts";
+import { deleteEvents, redeliverEvent, removeExpiryMarkers } from "./records/retained-events.ts";
 import { fireSchedules } from "./records/schedules-due.ts";
 import { sendSignal } from "./records/signal.ts";
 import { storeDocuments } from "./records/store-documents.ts";
@@ -96,7 +95,7 @@ function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
     case "signal":
       return sendSignal(context, body, body.result, body.cause);
     case "complete-promise":
-      return completePromiseFromOutside(context, body);
+      return applyCompletePromise(context, body);
     case "expire":
       return expireInvocations(context, body);
     case "trim-streams":

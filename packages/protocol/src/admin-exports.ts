@@ -63,10 +63,6 @@ export {
   type SeriesKind,
 } from "./admin/metrics-history.ts";
 export type { CallTree, CallTreeNode, CallTreeOptions } from "./admin/call-tree.ts";
-export type { ServerCounts } from "./admin/server-counts.ts";
-export { SEARCH_LENGTH_MAX, type SearchResult, type SearchResults } from "./admin/search.ts";
-export type { Page } from "./admin/pagination.ts";
-export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
 export type {
   ClusterInfo,
   ClusterPartitionInfo,
@@ -76,8 +72,12 @@ export type {
   HealthInfo,
   LimitInfo,
   PartitionInfo,
+  ServerCounts,
   VersionInfo,
 } from "./admin/server.ts";
+export { SEARCH_LENGTH_MAX, type SearchResult, type SearchResults } from "./admin/search.ts";
+export type { Page } from "./admin/pagination.ts";
+export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
 export type {
   KeyQueue,
   ObjectInfo,
@@ -161,12 +161,15 @@ export {
   formatIncidentPeriod,
   formatIncidentTime,
   type Incident,
+  INCIDENT_EVENT_KINDS,
   INCIDENT_KINDS,
   INCIDENT_SEVERITIES,
   type IncidentAction,
   incidentClosureReason,
   type IncidentCounts,
   incidentCountsText,
+  type IncidentDetail,
+  type IncidentEvent,
   type IncidentKind,
   type IncidentReport,
   type IncidentSeverity,
@@ -182,7 +185,6 @@ export type {
   RedeliveredEvents,
   RedeliverEventsRequest,
 } from "./admin/events.ts";
-export { INCIDENT_EVENT_KINDS, type IncidentDetail, type IncidentEvent } from "./admin/incident-timeline.ts";
 export type {
   DeletedSubscription,
   KafkaClusterInfo,

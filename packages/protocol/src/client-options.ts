@@ -5,7 +5,7 @@ import { pickFlowControl } from "./flow-control.ts";
 import type { FlowControl } from "./message.ts";
 import type { QueueOptions } from "./queue-options.ts";
 import type { CancelStreamOptions, ReadStreamOptions, StreamTokenOptions } from "./stream-api.ts";
-import { isFirstWarning, warnOnConsole, type OptionNames } from "./unknown-options.ts";
+import { isAbsent, isFirstWarning, type OptionNames, warnOnConsole } from "./unknown-options.ts";
 
 export const FLOW_OPTIONS: OptionNames<FlowControl & QueueOptions> = {
   scope: true,
@@ -110,4 +110,19 @@ export function warnOfWorkflowReplace(
     `singleton: "replace" has no effect on the workflow "${service}", because a workflow runs once per key. ` +
     "Use an object, or a service with the option group.";
   if (isFirstWarning(recipient, message)) warn(message);
+}
+
+/**
+ * Ignores anything but a plain object, and warns once about it. A `Headers` object is not converted, because a program that
+ * passes the one of its own request would start to forward that request's content length, cookies and idempotency key.
+ */
+export function headersOption(
+  raw: Readonly<Record<string, string>> | undefined,
+  warn: (message: string) => void = warnOnConsole,
+): Readonly<Record<string, string>> | undefined {
+  if (isAbsent(raw)) return undefined;
+  if (typeof raw === "object" && !(Symbol.iterator in raw)) return raw;
+  const message = 'Ignoring the option "headers". Pass a plain object, such as { "x-tenant": "acme" }.';
+  if (isFirstWarning(warn, message)) warn(message);
+  return undefined;
 }

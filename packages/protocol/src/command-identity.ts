@@ -19,7 +19,7 @@ export function isInheritedEffect(message: Message): boolean {
   );
 }
 
-/** Identifies a command apart from its position. Returns undefined if it cannot be a `InheritedCommand`. Identities are stored. */
+/** Identifies a command apart from its position. Returns undefined if it cannot be an `InheritedCommand`. Identities are stored. */
 export function commandIdentity(command: Command): string | undefined {
   switch (command.type) {
     case MessageType.Run:

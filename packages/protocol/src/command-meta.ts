@@ -51,7 +51,7 @@ export type CommandMeta = {
   /** The command was issued through `ctx.cleanup`, so no cancellation affects it. Never part of the replay comparison. */
   readonly isCleanup?: true;
   /**
-   * The command matches a `InheritedCommand`, so it has no new effect. The SDK proposes the kept result of a step. The engine records
+   * The command matches an `InheritedCommand`, so it has no new effect. The SDK proposes the kept result of a step. The engine records
    * any other command without applying it. Never part of the replay comparison.
    */
   readonly isKept?: true;

@@ -102,3 +102,12 @@ export const ABORT_TIMEOUT = "abort timeout";
 export const ABORT_KILLED = "killed";
 /** Reason for `SdkSessionPort.abort` during a graceful shutdown. Running functions continue, and the next attempt uses their results. */
 export const ABORT_HANDOVER = "the server stops, and the next one continues";
+
+/**
+ * Formats a log entry for a console. The result may contain caller input, so pass it through `formatLine` before writing it
+ * to a terminal.
+ */
+export function formatLogLine({ service, handler, key, invocationId, message }: LogEntry): string {
+  const target = key === "" ? `${service}/${handler}` : `${service}/${key}/${handler}`;
+  return `[${target} ${invocationId}] ${message}`;
+}

@@ -1,4 +1,5 @@
-/** The names, limits and headers of events. */
+/** The names, limits and headers of events, and the failure of a wait whose event has expired. */
+import type { Failure } from "./failure.ts";
 
 export const EVENT_NAME_PATTERN = /^[A-Za-z][\w./:-]{0,199}$/;
 export const EVENT_NAME_RULE =
@@ -75,4 +76,24 @@ export function splitBatch(input: Uint8Array, lengths: readonly number[]): Uint8
     at += 1 + (length || NULL.length);
   }
   return at === input.length - 1 ? values : undefined;
+}
+
+const POSITION_KEY = "holdfast.position";
+
+/** Completes a request whose event has expired. The next request continues after `position`. */
+export function expiredEventFailure(name: string, position: number): Failure {
+  return {
+    code: 410,
+    message: `The event "${name}" arrived, but it expired before the handler waited for it. Start the wait earlier, or raise retention.events`,
+    metadata: [
+      ["holdfast.code", "event-expired"],
+      [POSITION_KEY, String(position)],
+    ],
+  };
+}
+
+/** Returns undefined for a failure that `expiredEventFailure` did not create. */
+export function expiredEventPosition({ metadata = [] }: Failure): number | undefined {
+  const text = metadata.find(([key]) => key === POSITION_KEY)?.[1];
+  return text === undefined ? undefined : Number(text);
 }

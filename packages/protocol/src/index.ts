@@ -2,7 +2,7 @@
 
 export { INCOMPATIBLE_CODE, JOURNAL_MISMATCH, PROTOCOL_VIOLATION } from "./attempt-error-codes.ts";
 export { countNoun, formatNumber, pluralize } from "./pluralize.ts";
-export { formatExecutionCount } from "./execution-count-text.ts";
+export { formatExecutionCount, invocationStatusNote } from "./invocation-text.ts";
 export { commandIdentity, isInheritedEffect, payloadIdentity, commandPayload } from "./command-identity.ts";
 export { hash32 } from "./hash32.ts";
 export type { InheritedCommand } from "./inherited-commands.ts";
@@ -111,14 +111,15 @@ export type {
   WorkflowRef,
 } from "./handler-ref.ts";
 export {
-  ABORT_TIMEOUT,
-  ENDPOINT_FACTORY,
-  DEV_MODE_OPTION,
   ABORT_HANDOVER,
   ABORT_KILLED,
+  ABORT_TIMEOUT,
+  DEV_MODE_OPTION,
+  ENDPOINT_FACTORY,
   type EndpointClock,
   type EndpointHost,
   type EngineSessionPort,
+  formatLogLine,
   type HandlerEndpoint,
   type LogEntry,
   type LogSink,
@@ -280,7 +281,6 @@ export {
   type TimeKind,
   timeSpent,
 } from "./time-breakdown.ts";
-export { formatLogLine } from "./log-line.ts";
 export { explainTlsError } from "./tls-errors.ts";
 export { formatBytes } from "./format-bytes.ts";
 export { formatSetting } from "./format-setting.ts";
@@ -343,7 +343,6 @@ export {
   stringifyExactJson,
 } from "./exact-json.ts";
 export { findRoundedInteger, roundedIntegerMessage } from "./rounded-integer.ts";
-export { invocationStatusNote } from "./invocation-status-note.ts";
 export { type ComparedSide, type ComparedStep, compareRuns, differenceText } from "./run-comparison.ts";
 export { HighChurnMap } from "./high-churn-map.ts";
 export { redactAddress, redactAddresses } from "./redact-address.ts";
@@ -447,19 +446,20 @@ export {
 export { shellQuote } from "./shell-quote.ts";
 export {
   BATCH_SIZE_MAX,
+  type BatchRule,
   EVENT_BYTES_MAX,
   EVENT_NAME_PATTERN,
   EVENT_NAME_RULE,
+  type EventHeader,
   eventProblem,
+  type EventRef,
   EVENTS_HEADER,
+  expiredEventFailure,
+  expiredEventPosition,
+  type InvalidEvent,
   joinBatch,
   splitBatch,
-  type BatchRule,
-  type EventHeader,
-  type EventRef,
-  type InvalidEvent,
 } from "./events.ts";
-export { expiredEventFailure, expiredEventPosition } from "./expired-event.ts";
 export {
   decodeListRange,
   decodeReceivedEvent,
@@ -525,9 +525,10 @@ export {
   durationOption,
   EVENT_OPTIONS,
   FLOW_OPTIONS,
-  readFlowOptions,
+  headersOption,
   idempotencyKeyOption,
   READ_STREAM_OPTIONS,
+  readFlowOptions,
   STREAM_TOKEN_OPTIONS,
   warnOfWorkflowReplace,
 } from "./client-options.ts";
@@ -543,7 +544,6 @@ export {
 export { ACTION_HELP } from "./admin/action-help.ts";
 export { closestName } from "./closest-name.ts";
 export { stringifyFiniteJson } from "./finite-json.ts";
-export { headersOption } from "./headers-option.ts";
 export { isFirstWarning, warnOfUnknownOptions, type OptionNames } from "./unknown-options.ts";
 export {
   ABANDONED_STEP_KEY,

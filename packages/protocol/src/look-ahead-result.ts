@@ -77,7 +77,7 @@ export type LookAheadFailure = {
 
 const ENDS: ReadonlySet<unknown> = new Set(["return", "error", "wait", "step"]);
 
-/** Validates an outlook that another program has sent. */
+/** Validates a look-ahead result that another program has sent. */
 export function isLookAheadResult(value: unknown): value is LookAheadResult {
   const fields = { ...(value as object) } as Record<string, unknown>;
   const { end, current, waits, ahead, untaken, failure, doubt, detour } = fields;

@@ -25,8 +25,7 @@ import { z } from "zod";
 
 import { openDataDirectory } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
-import { StoreCorruptError } from "./store/checkpoint-store.ts";
-import { rowSource } from "./store/row-source.ts";
+import { rowSource, StoreCorruptError } from "./store/checkpoint-store.ts";
 
 /** Every format that was ever released. */
 const FORMATS = [3, 4, 5, 6, 7, 8, 9];

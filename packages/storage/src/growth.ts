@@ -27,9 +27,8 @@ import {
   writePlaceholderStore,
   type StoredLayout,
 } from "./partition-layout.ts";
-import type { RowWrite } from "./store/checkpoint-store.ts";
+import { rowSource, type RowWrite } from "./store/checkpoint-store.ts";
 import { growPartitions, type NewPartition, type OldPartition } from "./store/repartition-stores.ts";
-import { rowSource } from "./store/row-source.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
 
 export { growPartitions, type NewPartition };

@@ -26,6 +26,7 @@ export {
   type InvocationHit,
   type InvocationOrder,
   type KeyQuery,
+  rowSource,
   type RowWrite,
   type SearchQuery,
   StoreCorruptError,
@@ -44,6 +45,5 @@ export {
 export { LabelMatches } from "./store/label-matches.ts";
 export { MemoryStore, StoreMemory } from "./store/memory-store.ts";
 export { mergeFailures, mergeTagCounts } from "./store/merge-counts.ts";
-export { rowSource } from "./store/row-source.ts";
 export { storeCorruptError } from "./store/store-damage.ts";
 export { tagSearchStrings, TagValueCounter } from "./store/tag-counts.ts";

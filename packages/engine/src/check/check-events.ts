@@ -7,8 +7,8 @@ import {
   splitCancelLinkKey,
 } from "../tables/cancel-lists.ts";
 import { eventIdKey, eventKey, pendingEventKey, splitTopicKey } from "../tables/event-tables.ts";
+import { scanPrefix } from "../tables/table.ts";
 import type { Tables } from "../tables/tables.ts";
-import { scanPrefix } from "./scan-prefix.ts";
 import type { SliceTimers } from "./slice-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;

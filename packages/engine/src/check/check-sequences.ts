@@ -3,8 +3,8 @@ import type { Invocation, ObjectRow } from "../rows.ts";
 import { remoteOwnerOfStream } from "../rules/streams/remote-streams.ts";
 import type { ListRow, Sequence, StreamRow } from "../sequence-rows.ts";
 import { listKey, pageKey } from "../tables/sequence-tables.ts";
+import { scanPrefix } from "../tables/table.ts";
 import type { Tables } from "../tables/tables.ts";
-import { scanPrefix } from "./scan-prefix.ts";
 import type { SliceTimers } from "./slice-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;

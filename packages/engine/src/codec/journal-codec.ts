@@ -36,7 +36,7 @@ export function journalChunkKey(invocationId: string, firstIndex: number): strin
 }
 
 /** The location of a result: `length` bytes at `offset` in the body of the entry at `index`. */
-type ResultLocation = {
+type ResultSpan = {
   readonly index: number;
   readonly body: Uint8Array;
   readonly offset: number;
@@ -87,10 +87,7 @@ export function encodeChunkParts(entries: readonly JournalEntry[], result?: Resu
  * Locates the result within the Output command. This works only if the result is a view into the command's bytes. A result
  * that is a separate copy is not found and is stored twice.
  */
-function locateResult(
-  entries: readonly JournalEntry[],
-  result: Result | undefined,
-): ResultLocation | undefined {
+function locateResult(entries: readonly JournalEntry[], result: Result | undefined): ResultSpan | undefined {
   if (result?.kind !== "value" || result.value.length < LEFT_OUT_BYTES_MIN) return undefined;
   const { buffer, byteOffset, length } = result.value;
   const index = entries.findLastIndex(({ type }) => type === MessageType.Output);

@@ -13,7 +13,7 @@ import type { LogRecord, RecordBody } from "../log-record.ts";
 import { evenLayout, partitionOfId, type PartitionLayout } from "../partition-placement.ts";
 import type { InvocationSource } from "../rows.ts";
 import { editObject } from "../rules/dispatch/object-locks.ts";
-import { NEXT_RUN_PROMISE } from "../rules/lifecycle/workflow-run-reservation.ts";
+import { NEXT_RUN_PROMISE } from "../rules/journal/durable-promises.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { StateMachine } from "../state-machine.ts";
 import { documentKey, Tables } from "../tables/tables.ts";

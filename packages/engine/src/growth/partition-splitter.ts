@@ -1,6 +1,5 @@
 /** Assigns each row of one old partition to new partitions. A row of an unknown kind is rejected, so none is lost. */
 import { must } from "../assert.ts";
-import { scanPrefix } from "../check/scan-prefix.ts";
 import { BATCH_CODEC, CANCEL_LINK_CODEC } from "../codec/event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
 import { journalChunkKey } from "../codec/journal-codec.ts";
@@ -32,6 +31,7 @@ import { CANCEL_LINK_PREFIX, cancelLink, cancelLinkKey, splitCancelLinkKey } fro
 import type { EventTables } from "../tables/event-tables.ts";
 import { invocationColumns } from "../tables/invocation-table.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
+import { scanPrefix } from "../tables/table.ts";
 import { documentKey, CALL_GROUP_PREFIX, splitObjectKey, type Tables } from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
 import type { QuiescedRows } from "./quiesced-rows.ts";

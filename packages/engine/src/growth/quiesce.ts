@@ -12,7 +12,7 @@ import type { PartitionLayout } from "../partition-placement.ts";
 import type { TimerRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { recordBudget } from "../rules/core/work-budget.ts";
-import { nextRunReservation } from "../rules/lifecycle/workflow-run-reservation.ts";
+import { nextRunReservation } from "../rules/journal/durable-promises.ts";
 import { closeStepOutput } from "../rules/streams/streams.ts";
 import { defaultApplySettings } from "../settings.ts";
 import { StateMachine } from "../state-machine.ts";

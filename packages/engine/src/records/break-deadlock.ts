@@ -5,7 +5,7 @@ import { waitTargets } from "../rules/calls/wait-chain-search.ts";
 import { hasWaiter } from "../rules/calls/waiters.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { UNCHANGED } from "../rules/core/rejections.ts";
-import { failWait } from "../rules/lifecycle/deferred-deadlock-search.ts";
+import { failWait } from "../rules/lifecycle/deadlock.ts";
 import { releaseCancelledCall } from "../rules/lifecycle/release-cancelled-call.ts";
 
 /** A repeated or outdated record changes nothing, because the target has lost its waiter or its own wait. */

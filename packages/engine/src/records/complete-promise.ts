@@ -8,15 +8,16 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { CompletePromiseRecord } from "../log-record.ts";
 import type { ApplyContext, Rejection } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import { latestWorkflowRun, settlePromise, type PromiseName } from "../rules/journal/durable-promises.ts";
+import {
+  latestWorkflowRun,
+  NEXT_RUN_PROMISE,
+  type PromiseName,
+  settlePromise,
+} from "../rules/journal/durable-promises.ts";
 import { removeReleasedRun } from "../rules/lifecycle/submit.ts";
-import { NEXT_RUN_PROMISE } from "../rules/lifecycle/workflow-run-reservation.ts";
 import type { ObjectName, Tables } from "../tables/tables.ts";
 
-export function completePromiseFromOutside(
-  context: ApplyContext,
-  record: CompletePromiseRecord,
-): ApplyOutcome {
+export function applyCompletePromise(context: ApplyContext, record: CompletePromiseRecord): ApplyOutcome {
   const { service, key } = record;
   const rejection = context.tables.hasBehavior("earlyPromises")
     ? rejectUnknown(context.tables, record)

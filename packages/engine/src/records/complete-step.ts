@@ -8,7 +8,7 @@ import { rejectCompleted, rejectNotFound, rejectRecord } from "../rules/core/rej
 import { appendNotification } from "../rules/journal/journal.ts";
 import { recordProgress } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
-import { resumeInvocation } from "./resume.ts";
+import { resumeInvocation } from "./pause-resume.ts";
 
 /**
  * Records the operator's result for the step. The step's own result cannot race with it, because messages from a paused

@@ -11,12 +11,10 @@ import type { ConfigureMessage } from "../partition-rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
+import { removeDeployment, updateDeployment } from "./change-deployment.ts";
 import { changeLimitRules } from "./change-limit-rules.ts";
-import { configureService } from "./configure-service.ts";
+import { configureService, setTagPaths } from "./configure-service.ts";
 import { registerDeployment } from "./register-deployment.ts";
-import { removeDeployment } from "./remove-deployment.ts";
-import { setTagPaths } from "./set-tag-paths.ts";
-import { updateDeployment } from "./update-deployment.ts";
 
 export function changeConfiguration(context: ApplyContext, record: ConfigurationRecord): ApplyOutcome {
   const { partitions } = context.tables;

@@ -10,7 +10,7 @@ import { cachedDigest } from "../rules/core/input-digest.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { hasStrictIdempotency } from "../rules/deployments/restate-compatibility.ts";
 import { rejectWrongPartition, rejectSplitGroup } from "../rules/dispatch/call-placement.ts";
-import { forwardSubmission } from "../rules/lifecycle/forward-submission.ts";
+import { forwardSubmission } from "../rules/lifecycle/new-invocation.ts";
 import { isRejection, resolveTarget, submitInvocation } from "../rules/lifecycle/submit.ts";
 import { rejectFullOutbox } from "../rules/partitions/partition-outbox.ts";
 

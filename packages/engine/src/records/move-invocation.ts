@@ -9,13 +9,13 @@ import type { Invocation } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNotFound, UNCHANGED } from "../rules/core/rejections.ts";
 import { checkDeployment } from "../rules/deployments/deployments.ts";
-import { pinToDeployment } from "../rules/dispatch/attempt-start.ts";
+import { pinInvocation } from "../rules/dispatch/attempt-start.ts";
 import { isInBacklog } from "../rules/dispatch/backlog.ts";
 import { releaseSlot } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
 import type { Tables } from "../tables/tables.ts";
-import { resumeInvocation } from "./resume.ts";
+import { resumeInvocation } from "./pause-resume.ts";
 
 export function moveInvocation(context: ApplyContext, record: MoveRecord): ApplyOutcome {
   const outcome = previewMove(context.tables, record);
@@ -26,7 +26,7 @@ export function moveInvocation(context: ApplyContext, record: MoveRecord): Apply
   // Each deployment has its own queues in the backlog.
   const changesQueue = isInBacklog(row);
   if (changesQueue) releaseSlot(context, row);
-  pinToDeployment(context, row, deployment);
+  pinInvocation(context, row, deployment);
   keepRequestedDeployment(context, row);
   if (changesQueue) startAttempt(context, row);
   return outcome;

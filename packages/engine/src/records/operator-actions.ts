@@ -6,16 +6,20 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecord, ActionRecords, MoveRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { Tables } from "../tables/tables.ts";
-import { abandonCalls, previewAbandonCalls } from "./abandon-calls.ts";
-import { cancelInvocation, previewCancel } from "./cancel.ts";
+import {
+  abandonCalls,
+  cancelInvocation,
+  killInvocation,
+  previewAbandonCalls,
+  previewCancel,
+  previewKill,
+} from "./cancel-kill.ts";
 import { completeStep, previewCompleteStep } from "./complete-step.ts";
-import { killInvocation, previewKill } from "./kill.ts";
 import { previewMove } from "./move-invocation.ts";
-import { pauseRunning, previewPause } from "./pause.ts";
-import { previewPurge, purgeInvocation } from "./purge.ts";
+import { pauseRunning, previewPause, previewResume, resumeInvocation } from "./pause-resume.ts";
+import { previewPurge, purgeInvocation } from "./remove-invocations.ts";
 import { previewReschedule, rescheduleInvocation } from "./reschedule.ts";
 import { previewRestart, restartInvocation } from "./restart.ts";
-import { previewResume, resumeInvocation } from "./resume.ts";
 import { previewStepOutcome, storeStepOutcome } from "./store-step-outcome.ts";
 
 type Rule<Body> = {
@@ -32,10 +36,7 @@ const RULES: { readonly [Kind in keyof ActionRecords]: Rule<ActionRecords[Kind]>
     preview: (tables, { id }) => previewKill(tables, id),
     apply: (context, { id }) => killInvocation(context, id),
   },
-  pause: {
-    preview: (tables, { id }) => previewPause(tables, id),
-    apply: (context, { id }) => pauseRunning(context, id),
-  },
+  pause: { preview: previewPause, apply: pauseRunning },
   resume: { preview: previewResume, apply: resumeInvocation },
   restart: { preview: previewRestart, apply: restartInvocation },
   purge: { preview: previewPurge, apply: purgeInvocation },

@@ -23,7 +23,7 @@ import { appendStreamItems, closeLocalStepOutput, endLocalStream } from "../rule
 import type { StreamMessage } from "../sequence-rows.ts";
 import { REPLY_BYTES_MAX } from "../settings.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
-import { applyRemoteReply } from "./attempt-messages/remote-call.ts";
+import { applyReply } from "./attempt-messages/remote-call.ts";
 import { applySignalMessage } from "./attempt-messages/signal.ts";
 import { applyConfigureMessage } from "./configuration.ts";
 import { acceptEvent } from "./emit-event.ts";
@@ -84,7 +84,7 @@ function applyMessage(
     case "lookup":
       return serveRemoteLookup(context, from, message);
     case "reply":
-      return applyRemoteReply(context, message);
+      return applyReply(context, message);
     case "permit-report":
       return applyPermitReport(context, from, message);
     case "permit-grant":

@@ -6,12 +6,11 @@ import { rejectFullInbox, submitInvocation, type Submission } from "../rules/lif
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { addAlias } from "../rules/partitions/remote-tasks.ts";
 import { applyRunReport } from "../rules/schedules/schedules.ts";
-import type { ScheduleRunReport } from "../schedule-rows.ts";
+import type { RunReport } from "../schedule-rows.ts";
 import { aliasKey } from "../tables/partition-tables.ts";
 import { documentKey } from "../tables/tables.ts";
-import { cancelInvocation } from "./cancel.ts";
+import { cancelInvocation, killInvocation } from "./cancel-kill.ts";
 import { applyInvoke } from "./invoke.ts";
-import { killInvocation } from "./kill.ts";
 import { findConflictingRun } from "./schedules-due.ts";
 import { storeDocuments } from "./store-documents.ts";
 
@@ -47,7 +46,7 @@ export function serveRemoteStart(
 function startRun(context: ApplyContext, from: number, id: string, call: Submission): void {
   const earlier = findConflictingRun(context.tables, call.target);
   const rejection = rejectFullInbox(context, call);
-  const report: ScheduleRunReport =
+  const report: RunReport =
     earlier !== undefined
       ? { why: "exists", detail: earlier }
       : rejection === undefined

@@ -1,7 +1,7 @@
 /** Changes the start time of a delayed invocation. */
 import type { ApplyOutcome } from "../effect.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectNotFound } from "../rules/core/rejections.ts";
+import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
 import { clearTimer, setTimer } from "../rules/core/timers.ts";
 import { notScheduledMessage } from "../rules/core/versioned-messages.ts";
 import { startDueInvocation } from "../rules/lifecycle/admission.ts";
@@ -16,7 +16,7 @@ export function rescheduleInvocation(context: ApplyContext, id: string, startAt:
   row.timer = "";
   row.modifiedAt = context.at;
   row.scheduledAt = Math.max(startAt, context.at);
-  if (startAt > context.at) row.timer = setTimer(context, startAt, { kind: "start", id, completionId: 0 });
+  if (startAt > context.at) row.timer = setTimer(context, startAt, "start", id);
   else startDueInvocation(context, row);
   return outcome;
 }
@@ -24,12 +24,7 @@ export function rescheduleInvocation(context: ApplyContext, id: string, startAt:
 export function previewReschedule(tables: Tables, id: string): ApplyOutcome {
   const known = tables.invocations.get(id);
   if (known === undefined) return rejectNotFound(id);
-  if (known.status !== "scheduled") {
-    return {
-      ok: false,
-      code: known.status === "completed" ? "invocation-completed" : "invocation-not-scheduled",
-      message: notScheduledMessage(tables.settings, id, known.status),
-    };
-  }
-  return { ok: true };
+  if (known.status === "scheduled") return { ok: true };
+  const code = known.status === "completed" ? "invocation-completed" : "invocation-not-scheduled";
+  return rejectRecord(code, notScheduledMessage(tables.settings, id, known.status));
 }

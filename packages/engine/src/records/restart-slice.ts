@@ -26,13 +26,7 @@ import { waitForCallee } from "./attempt-messages/call.ts";
 import { joinRemoteCallee } from "./attempt-messages/remote-call.ts";
 import { isSignal, markEndOfCopy } from "./restart-signals.ts";
 import { reopenWait } from "./restart-waits.ts";
-import {
-  appendCopiedEntries,
-  createRestart,
-  previewRestart,
-  checkRestart,
-  restartInvocation,
-} from "./restart.ts";
+import { copyEntries, createRestart, previewRestart, checkRestart, restartInvocation } from "./restart.ts";
 
 /** The number of buffered notifications per unit of a record's budget, and the size at which a slice stops taking more. */
 const DRAINED_PER_UNIT = 5;
@@ -109,7 +103,7 @@ function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
 
 function append(context: ApplyContext, { id, entries, calls, waits }: RestartPart): void {
   const row = context.tables.invocations.edit(id);
-  appendCopiedEntries(context, row, entries);
+  copyEntries(context, row, entries);
   row.modifiedAt = context.at;
   for (const index of waits) {
     const { type, body } = must(entries[index], "kept command");

@@ -11,7 +11,7 @@ import { setCallDeadline } from "../rules/calls/deadlines.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
-import { requestEventCommand } from "./attempt-messages/event.ts";
+import { awaitEvent } from "./attempt-messages/event.ts";
 import { waitForPromise } from "./attempt-messages/promise.ts";
 import { joinRemoteCallee } from "./attempt-messages/remote-call.ts";
 import { applyRun, applySleep } from "./attempt-messages/steps.ts";
@@ -57,7 +57,7 @@ export function reopenWait(
   if (command.type === MessageType.Run) applyRun(attempt, command);
   else if (command.type === MessageType.Sleep) applySleep(attempt, command);
   else if (command.type === MessageType.GetPromise) waitForPromise(attempt, command);
-  else if (command.type === MessageType.RequestEvent) requestEventCommand(attempt, command);
+  else if (command.type === MessageType.RequestEvent) awaitEvent(attempt, command);
   else if (
     command.type === MessageType.Call &&
     !joinRemoteCallee(context, row, command.completionId, callee ?? "")

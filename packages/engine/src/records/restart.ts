@@ -19,7 +19,7 @@ import { extractTags } from "../rules/core/tags.ts";
 import { checkDeployment } from "../rules/deployments/deployments.ts";
 import { rejectUnseeded, checkRestateVersion } from "../rules/deployments/restate-compatibility.ts";
 import { newestSchemaStamp } from "../rules/deployments/schema-stamp.ts";
-import { pinToDeployment } from "../rules/dispatch/attempt-start.ts";
+import { pinInvocation } from "../rules/dispatch/attempt-start.ts";
 import { rejectWrongPartition } from "../rules/dispatch/call-placement.ts";
 import { editObject } from "../rules/dispatch/object-locks.ts";
 import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
@@ -90,13 +90,13 @@ export function createRestart(
   if (row.target.kind === "run") editObject(context.tables, row.target).runId = row.id;
   const isEdited = (record.input ?? record.result) !== undefined;
   if (isPartial) setExtras(row, { partial: isEdited ? "edited" : "copy" });
-  appendCopiedEntries(context, row, entries);
+  copyEntries(context, row, entries);
   if (row.inherited?.state !== undefined) {
     if (isEdited) setExtras(row, { isEdited });
     if (!isPartial) markEndOfCopy(row);
   }
   if (record.deployment !== undefined) {
-    pinToDeployment(context, row, record.deployment);
+    pinInvocation(context, row, record.deployment);
     keepRequestedDeployment(context, row);
   }
   row.modifiedAt = context.at;
@@ -115,11 +115,7 @@ export function createRestart(
   return row;
 }
 
-export function appendCopiedEntries(
-  context: ApplyContext,
-  row: Invocation,
-  entries: readonly JournalEntry[],
-): void {
+export function copyEntries(context: ApplyContext, row: Invocation, entries: readonly JournalEntry[]): void {
   for (const entry of entries) {
     appendEntry(row, { ...entry, attempt: 0 });
     if (isCommandType(entry.type)) row.commandCount += 1;

@@ -15,7 +15,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { groupedRoutingKey } from "../rules/dispatch/call-placement.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { hasRunStarted } from "../rules/journal/unclaimed-promises.ts";
-import { forwardSubmission } from "../rules/lifecycle/forward-submission.ts";
+import { forwardSubmission } from "../rules/lifecycle/new-invocation.ts";
 import { isRejection, resolveTarget, submitInvocation, type Submission } from "../rules/lifecycle/submit.ts";
 import { rejectFullOutbox, sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { hasReleasedKey } from "../rules/restarts/failure-retention.ts";
@@ -37,8 +37,7 @@ import type {
 } from "../schedule-rows.ts";
 import { SCHEDULE_RUNS_MAX } from "../settings.ts";
 import { timerDue, type Tables } from "../tables/tables.ts";
-import { cancelInvocation } from "./cancel.ts";
-import { killInvocation } from "./kill.ts";
+import { cancelInvocation, killInvocation } from "./cancel-kill.ts";
 
 const utf8 = new TextEncoder();
 
@@ -90,23 +89,20 @@ function runOccurrences(
 ): void {
   if (late !== undefined) {
     const { first, ...several } = late;
-    const why = inactiveReason(row, late.last) ?? "late";
+    const why = notRunReason(row, late.last) ?? "late";
     recordNotRun(context, row, { due: first, why, ...(several.count > 1 ? { several } : {}) });
   }
   const isLate = context.tables.hasBehavior("scheduleRunKinds") && afterOutage === true;
   // The outage also delayed the runs that are in flight.
   if (isLate) for (const run of row.running) run.kind ??= "delayed";
   for (const time of times) {
-    const why = inactiveReason(row, time.due);
+    const why = notRunReason(row, time.due);
     if (why === undefined) admitRegular(context, row, time, isLate);
     else recordNotRun(context, row, { due: time.due, why });
   }
 }
 
-function inactiveReason(
-  { ended, paused, resumedAt = 0 }: ScheduleRow,
-  due: number,
-): NotRunReason | undefined {
+function notRunReason({ ended, paused, resumedAt = 0 }: ScheduleRow, due: number): NotRunReason | undefined {
   if (ended?.why === "undeclared") return "undeclared";
   return paused !== undefined || due < resumedAt ? "paused" : undefined;
 }

@@ -8,7 +8,7 @@ import { rejectCompleted, rejectNotFound, rejectRecord, UNCHANGED } from "../rul
 import { journalLimits, mayJournalBeFull } from "../rules/journal/journal-limits.ts";
 import { appendNotification, recordSignal } from "../rules/journal/journal.ts";
 import { inFlightSuccessor } from "../rules/restarts/restart-identity.ts";
-import { cancelInvocation } from "./cancel.ts";
+import { cancelInvocation } from "./cancel-kill.ts";
 
 export type SignalAddress = {
   readonly id: string;

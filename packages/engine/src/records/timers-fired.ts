@@ -19,7 +19,7 @@ import { startDueInvocation, expireUnstarted } from "../rules/lifecycle/admissio
 import { continueCalleeWait } from "../rules/lifecycle/callee-wait.ts";
 import { continueCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
 import { cancelCall, cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
-import { continueDeadlockSearches } from "../rules/lifecycle/deferred-deadlock-search.ts";
+import { continueDeadlockSearches } from "../rules/lifecycle/deadlock.ts";
 import { failOutdatedRestart } from "../rules/lifecycle/fail-outdated-restart.ts";
 import { runTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
 import { continueSubscriberStarts, startEventBatch } from "../rules/lifecycle/start-subscribers.ts";

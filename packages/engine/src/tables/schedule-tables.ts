@@ -116,15 +116,11 @@ export class ScheduleTables {
    * and each group is sorted by name.
    */
   *all(prefix = "", after?: string): Iterable<Readonly<ScheduleRow>> {
-    const behind = after === undefined ? "" : `${rowKey(after)}\u0000`;
-    for (const from of [DECLARED + prefix, CREATED + prefix])
-      for (const [, row] of scanInPages(
-        this.#rows,
-        behind > from ? behind : from,
-        from + AFTER_NAMES,
-        PAGE_ROWS,
-      ))
-        yield row;
+    const next = after === undefined ? "" : `${rowKey(after)}\u0000`;
+    for (const from of [DECLARED + prefix, CREATED + prefix]) {
+      const first = next > from ? next : from;
+      for (const [, row] of scanInPages(this.#rows, first, from + AFTER_NAMES, PAGE_ROWS)) yield row;
+    }
   }
 
   /** Returns history entry `n`, or undefined if it has been evicted. */

@@ -598,3 +598,15 @@ export function* scanInPages<Row>(
     from = page.length < pageRows ? to : `${page.at(-1)?.[0]}\u0000`;
   }
 }
+
+/** The number of rows that are in memory at a time. A row can have several megabytes. */
+const SCAN_ROWS = 32;
+
+/** Iterates over the rows whose keys start with a directory name, such as "streams". */
+export function* scanPrefix<Row>(
+  table: Table<Row>,
+  directory: string,
+): Generator<readonly [string, Readonly<Row>]> {
+  // "0" is the character after "/".
+  yield* scanInPages(table, `${directory}/`, `${directory}0`, SCAN_ROWS);
+}

@@ -396,6 +396,10 @@ export class Tables {
     return resolveSettings(handler, service, this.#settings);
   }
 
+  invocationSettings({ deployment, target }: Readonly<Invocation>): HandlerSettings {
+    return this.handlerSettings(deployment, target.service, target.handler);
+  }
+
   /** Returns the invocation unless it has completed. */
   inFlight(id: string): Readonly<Invocation> | undefined {
     const row = this.invocations.get(id);

@@ -198,3 +198,30 @@ export function acknowledgementText({ at, by, note }: IncidentAcknowledgement): 
   const who = by === undefined ? "" : ` by ${by}`;
   return `Acknowledged${who} at ${formatIncidentTime(Date.parse(at))}${note === undefined ? "" : `: ${note}`}`;
 }
+
+export const INCIDENT_EVENT_KINDS = [
+  "release",
+  "started",
+  "detected",
+  "severity",
+  "alert",
+  "acknowledged",
+  "unacknowledged",
+  "action",
+  "resolved",
+] as const;
+
+export type IncidentEvent = {
+  readonly at: string;
+  readonly kind: (typeof INCIDENT_EVENT_KINDS)[number];
+  /** A description of the event. It can contain text that an operator wrote. */
+  readonly text: string;
+  /** The name of the operator's admin token, if it has one. */
+  readonly by?: string;
+};
+
+/** `GET /incidents/{id}`: an incident with the recorded events of its history. */
+export type IncidentDetail = Incident & {
+  /** The events, oldest first. */
+  readonly timeline: readonly IncidentEvent[];
+};

@@ -13,7 +13,7 @@
  * - Keys are ordered by UTF-16 code units, like JavaScript's `<`, for the ASCII-safe keys that the engine creates.
  */
 
-import type { InvocationColumns, Tags, TagValues } from "@holdfast/engine";
+import type { InvocationColumns, RowSource, Tags, TagValues } from "@holdfast/engine";
 
 export const KEY_VALUE_TABLES = ["objects", "inbox", "promises", "timers", "deployments", "meta"] as const;
 export type StoreTable = "invocations" | "journal" | (typeof KEY_VALUE_TABLES)[number];
@@ -348,4 +348,12 @@ export class StoreCorruptError extends Error {
     super(message, options);
     this.report = report;
   }
+}
+
+/** Adapts the checkpoint store to the interface from which the engine's tables read. */
+export function rowSource(store: CheckpointStore): RowSource {
+  return {
+    get: (table, key) => store.get(table as StoreTable, key),
+    scan: (table, from, to, limit) => store.scan(table as ScannedTable, from, to, limit),
+  };
 }

@@ -27,7 +27,7 @@ const FREE_PAGES_MIN = 4096;
 /** The number of pages (4 MiB) released in one transaction. A commit may have to wait for that transaction. */
 const SHRINK_PAGES = 1024;
 /** The pages of one step on a nearly full disk, where each moved page needs space in the write-ahead log. */
-const ROOM_PAGES = 256;
+const LOW_DISK_PAGES = 256;
 const SQLITE_FULL = 13;
 
 const INSERT_INVOCATION = `
@@ -44,6 +44,7 @@ const DELETE_CHUNK = `
   DELETE FROM journal WHERE place = (SELECT ${chunkKeySql("number", "?")} FROM invocations WHERE id = ?)`;
 /** Deletes all chunks of an invocation, because SQLite may reuse the row's number. */
 const DELETE_JOURNAL = `DELETE FROM journal WHERE place >= ${chunkKeySql("?1", "0")} AND place < ${chunkKeySql("?1 + 1", "0")}`;
+const WRITE_STATE = "UPDATE store SET applied_position = ?, completed_bytes = ?, checksum = ?";
 const WRITE_GROUP = "INSERT OR REPLACE INTO invocation_groups VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
 
 type KeyValueTable = Exclude<StoreTable, "invocations" | "journal">;
@@ -107,7 +108,7 @@ export class StoreWriter {
   /** The groups of the current transaction. Undefined between transactions. */
   #groups: Groups | undefined;
   #completedBytes = 0;
-  #needsRoom = false;
+  #isDiskLow = false;
   #isShrinking = false;
   #copy: StoreCopy | undefined;
   /**
@@ -144,17 +145,10 @@ export class StoreWriter {
       else if (isChanged)
         this.#run(WRITE_GROUP, id, service, handler, status, deployment, result, reason, count);
     }
-    const state = {
-      appliedPosition,
-      completedBytes: this.#completedBytes,
-      groups: groups.all().filter(({ count }) => count > 0),
-    };
-    this.#run(
-      "UPDATE store SET applied_position = ?, completed_bytes = ?, checksum = ?",
-      state.appliedPosition,
-      state.completedBytes,
-      stateChecksum(state),
-    );
+    const completedBytes = this.#completedBytes;
+    const stored = groups.all().filter(({ count }) => count > 0);
+    const checksum = stateChecksum({ appliedPosition, completedBytes, groups: stored });
+    this.#run(WRITE_STATE, appliedPosition, completedBytes, checksum);
     this.#database.exec("COMMIT");
     this.#end();
   }
@@ -181,10 +175,10 @@ export class StoreWriter {
    * Runs `run` without waiting for locks. If a query holds an older snapshot, the work is retried after the next commit, by
    * which time the query has finished.
    */
-  #withoutWaiting(run: () => void): void {
+  #withoutWaiting<T>(run: () => T): T {
     this.#database.exec("PRAGMA busy_timeout = 0");
     try {
-      run();
+      return run();
     } finally {
       this.#database.exec(`PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}`);
     }
@@ -204,12 +198,8 @@ export class StoreWriter {
    */
   beginCopy(file: number): { readonly appliedPosition: number; readonly bytes: number } | undefined {
     this.endCopy();
-    let isWhole = false;
-    this.#withoutWaiting(() => {
-      const state = this.#moveLog();
-      isWhole = state.log === state.checkpointed;
-    });
-    if (!isWhole) return undefined;
+    const { log, checkpointed } = this.#withoutWaiting(() => this.#moveLog());
+    if (log !== checkpointed) return undefined;
     const state = parseStoreState(this.#statement(SELECT_STATE).all());
     if (state === undefined) throw this.#damage("store");
     const pages = this.#pages("page_count");
@@ -231,7 +221,7 @@ export class StoreWriter {
 
   /** Makes the next steps of `shrink` return all free pages, and keep the write-ahead log short. For a nearly full disk. */
   requestShrink(): void {
-    this.#needsRoom = true;
+    this.#isDiskLow = true;
   }
 
   /**
@@ -241,10 +231,10 @@ export class StoreWriter {
   shrink(): boolean {
     if (this.#groups !== undefined || this.#copy !== undefined) return false;
     const free = this.#pages("freelist_count");
-    if (this.#needsRoom) {
-      if (free > 0) this.#database.exec(`PRAGMA incremental_vacuum(${ROOM_PAGES})`);
-      this.#withoutWaiting(() => (this.#needsRoom = this.#moveLogIfPossible() && free > 0));
-      return this.#needsRoom;
+    if (this.#isDiskLow) {
+      if (free > 0) this.#database.exec(`PRAGMA incremental_vacuum(${LOW_DISK_PAGES})`);
+      this.#isDiskLow = this.#withoutWaiting(() => this.#moveLogIfPossible()) && free > 0;
+      return this.#isDiskLow;
     }
     const share = free / this.#pages("page_count");
     if (!this.#isShrinking && (share < FREE_SHARE_MAX || free < FREE_PAGES_MIN)) return false;
@@ -257,7 +247,7 @@ export class StoreWriter {
     }
     // The file shrinks only when the write-ahead log is moved into it. That move has to wait while a query holds an older
     // snapshot.
-    else this.#withoutWaiting(() => (this.#isShrinking = this.#moveLog().busy === 1));
+    else this.#isShrinking = this.#withoutWaiting(() => this.#moveLog()).busy === 1;
     return this.#isShrinking;
   }
 

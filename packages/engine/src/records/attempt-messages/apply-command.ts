@@ -5,10 +5,10 @@ import type { Rejection } from "../../rules/core/apply-context.ts";
 import { attachInvocation, getInvocationOutput } from "./attach.ts";
 import { callHandler, sendToHandler, takeProposedId } from "./call.ts";
 import { type CommandContext, recordCommand } from "./command-context.ts";
-import { emitEventCommand, requestEventCommand } from "./event.ts";
+import { emitEventCommand, awaitEvent } from "./event.ts";
 import { appendList, readList } from "./list.ts";
 import { completePromise, getPromise, peekPromiseCommand } from "./promise.ts";
-import { rescheduleCommand } from "./reschedule.ts";
+import { applyReschedule } from "./reschedule.ts";
 import { completeAwakeable, sendSignalCommand } from "./signal.ts";
 import {
   clearAllState,
@@ -67,7 +67,7 @@ export function applyCommand(attempt: CommandContext, message: Message): Rejecti
     case MessageType.GetInvocationOutput:
       return getInvocationOutput(attempt, message);
     case MessageType.Reschedule:
-      return rescheduleCommand(attempt, message);
+      return applyReschedule(attempt, message);
     case MessageType.WriteStream:
       return writeStream(attempt, message);
     case MessageType.AppendList:
@@ -77,7 +77,7 @@ export function applyCommand(attempt: CommandContext, message: Message): Rejecti
     case MessageType.EmitEvent:
       return emitEventCommand(attempt, message);
     case MessageType.RequestEvent:
-      return requestEventCommand(attempt, message);
+      return awaitEvent(attempt, message);
     case MessageType.CancelCalls:
     case MessageType.EndCalls:
       return stopCalls(attempt, message);

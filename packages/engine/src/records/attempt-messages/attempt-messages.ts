@@ -6,19 +6,21 @@
  * kept.
  */
 import {
-  INCOMPATIBLE_CODE,
-  JOURNAL_MISMATCH,
-  PROTOCOL_VIOLATION,
-  getCompletionId,
   decodeMessage,
   ErrorBehavior,
+  type ErrorMessage,
+  getCompletionId,
+  INCOMPATIBLE_CODE,
+  JOURNAL_MISMATCH,
+  type Message,
   MessageType,
   messageTypeName,
+  type ProposeSchemaNoteMessage,
+  PROTOCOL_VIOLATION,
   ProtocolError,
   type ProtocolErrorReason,
-  type ErrorMessage,
-  type Message,
   type Result,
+  SCHEMA_SIGNAL,
   type SuspensionMessage,
 } from "@holdfast/protocol";
 
@@ -33,18 +35,28 @@ import { timeAfter } from "../../rules/core/timers.ts";
 import { needlessSuspensionMessage } from "../../rules/core/versioned-messages.ts";
 import { recordBreakerResponse } from "../../rules/deployments/circuit-breaker.ts";
 import { countRecovery, countStall } from "../../rules/deployments/release-outcomes.ts";
-import { resumeLater } from "../../rules/dispatch/provisional-suspension.ts";
 import {
+  cleanupLimits,
   exceedsJournalLimits,
-  journalTooLong,
   journalLimits,
+  journalTooLong,
   mayJournalBeFull,
   openSteps,
   withLimitMargin,
 } from "../../rules/journal/journal-limits.ts";
-import { hasAwaitedNotification, hasNewEntries, recordRunResult } from "../../rules/journal/journal.ts";
-import { recordSchemaNote } from "../../rules/journal/schema-notes.ts";
-import { failAttempt, recordProgress, suspendInvocation } from "../../rules/lifecycle/attempt-end.ts";
+import {
+  appendNotification,
+  hasAwaitedNotification,
+  hasNewEntries,
+  recordRunResult,
+  recordSignal,
+} from "../../rules/journal/journal.ts";
+import {
+  failAttempt,
+  recordProgress,
+  resumeLater,
+  suspendInvocation,
+} from "../../rules/lifecycle/attempt-end.ts";
 import { completeInvocation } from "../../rules/lifecycle/completion.ts";
 import { failInvalidEvents } from "../../rules/lifecycle/invalid-events.ts";
 import { killEarly } from "../../rules/lifecycle/kill-tree.ts";
@@ -352,4 +364,23 @@ function classifyFailure({ tables }: ApplyContext, code: number): { code: string
   if (code === INCOMPATIBLE_CODE && tables.hasBehavior("incompatibleCodeFailure"))
     return { code: "incompatible-code", status: 500 };
   return { code: "handler-error", status: code >= 400 && code <= 599 ? code : 500 };
+}
+
+/**
+ * Records a schema note as a signal. The signal also confirms to the running attempt that the note is durable. A handler
+ * that suspends to wait for that confirmation resumes immediately. A note is checked against the higher journal limits that
+ * apply to undo steps, because an undo step may follow it.
+ */
+function recordSchemaNote(
+  context: ApplyContext,
+  row: Invocation,
+  { note, result }: ProposeSchemaNoteMessage,
+): Rejection | undefined {
+  const { settings } = context.tables;
+  const { entries, bytes } = withLimitMargin(cleanupLimits(settings));
+  if (row.journalLength >= entries || row.journalBytes >= bytes) return journalTooLong(settings, row);
+  const signal = { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result } as const;
+  recordSignal(row, signal);
+  appendNotification(context, row, signal, "handler");
+  return undefined;
 }

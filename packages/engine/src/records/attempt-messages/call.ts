@@ -17,7 +17,6 @@ import type { InvokeMessage } from "../../partition-rows.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
 import { findCallConflict, restartAncestors } from "../../rules/calls/call-conflicts.ts";
 import { getCallMode, setCallMode } from "../../rules/calls/call-ownership.ts";
-import { calleeExtras } from "../../rules/calls/callee-extras.ts";
 import { calleeQueueing, setCallDeadline } from "../../rules/calls/deadlines.ts";
 import { addWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
@@ -43,7 +42,7 @@ import { rejectFullOutbox } from "../../rules/partitions/partition-outbox.ts";
 import { findInheritedCall } from "../../rules/restarts/restart-identity.ts";
 import { KEY_LENGTH_MAX } from "../../settings.ts";
 import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
-import { joinRemoteCallee, sendRemoteRequest } from "./remote-call.ts";
+import { calleeExtras, joinRemoteCallee, sendRemoteRequest } from "./remote-call.ts";
 import { openOperation, rejectReusedId, rejectReusedIds } from "./steps.ts";
 import { rejectDuringCalleeWait } from "./stop-calls.ts";
 

@@ -53,10 +53,7 @@ export function emitEventCommand(attempt: CommandContext, command: EmitEventComm
   return undefined;
 }
 
-export function requestEventCommand(
-  attempt: CommandContext,
-  command: RequestEventCommand,
-): Rejection | undefined {
+export function awaitEvent(attempt: CommandContext, command: RequestEventCommand): Rejection | undefined {
   const { context, row } = attempt;
   const topic = commandTopic(command);
   const problem =

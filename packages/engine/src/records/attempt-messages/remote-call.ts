@@ -7,13 +7,14 @@ import { type CompletionType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
 import type { InvokeMessage, LookupMessage, ReplyMessage, RemoteRequester } from "../../partition-rows.ts";
-import type { Invocation } from "../../rows.ts";
+import type { Invocation, InvocationExtras } from "../../rows.ts";
 import { removeOperation } from "../../rules/calls/deadlines.ts";
 import type { ApplyContext } from "../../rules/core/apply-context.ts";
 import { appendNotification, completeCommand } from "../../rules/journal/journal.ts";
 import { recordLateReply } from "../../rules/journal/late-replies.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { forwardRemoteStops, forwardTask } from "../../rules/partitions/remote-tasks.ts";
+import type { Tables } from "../../tables/tables.ts";
 import type { CommandContext } from "./command-context.ts";
 import { openOperation } from "./steps.ts";
 
@@ -59,10 +60,7 @@ export function joinRemoteCallee(
   return true;
 }
 
-export function applyRemoteReply(
-  context: ApplyContext,
-  { requester, id, alias, result }: ReplyMessage,
-): void {
+export function applyReply(context: ApplyContext, { requester, id, alias, result }: ReplyMessage): void {
   // A pending stop names the alias, so a removal of the waiter that names the ID would not know that it must wait.
   if (alias !== undefined) forwardRemoteStops(context, alias);
   const { kind, completionId, resultId = completionId } = requester;
@@ -106,4 +104,28 @@ function confirm(row: Invocation, completionId: number, kind: RemoteRequester["k
     detail: id,
     timer: "",
   });
+}
+
+// Passes on what a remote callee cannot look up: the ingress principal, and the last event that its caller had seen.
+
+/** The maximum number of restarts that are followed to their original. */
+const RESTARTS_MAX = 100;
+
+/** Every callee gets these extras if there are several partitions, so that no call has to follow the chain of its callers. */
+export function calleeExtras(
+  tables: Tables,
+  caller: Readonly<Invocation>,
+  extras: InvocationExtras | undefined,
+): InvocationExtras | undefined {
+  if (tables.partitions.placement === undefined) return extras;
+  const principal = findPrincipal(tables, caller);
+  const eventsSeen = tables.events.log.position;
+  return principal === undefined ? { ...extras, eventsSeen } : { ...extras, eventsSeen, principal };
+}
+
+function findPrincipal({ invocations }: Tables, caller: Readonly<Invocation>): string | undefined {
+  let row: Readonly<Invocation> | undefined = caller;
+  for (let count = 0; row?.source.kind === "restart" && count < RESTARTS_MAX; count++)
+    row = invocations.get(row.source.id);
+  return row?.source.kind === "ingress" ? row.source.id || undefined : row?.extras?.principal;
 }

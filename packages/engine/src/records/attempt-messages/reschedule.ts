@@ -8,10 +8,7 @@ import { type CommandContext, completeNow, recordCommand } from "./command-conte
 import { sendRemoteRequest } from "./remote-call.ts";
 import { rejectReusedId } from "./steps.ts";
 
-export function rescheduleCommand(
-  attempt: CommandContext,
-  command: RescheduleCommand,
-): Rejection | undefined {
+export function applyReschedule(attempt: CommandContext, command: RescheduleCommand): Rejection | undefined {
   const { context, row } = attempt;
   const rejection = rejectReusedId(row, command.completionId);
   if (rejection !== undefined) return rejection;

@@ -43,16 +43,13 @@ function signal(context: ApplyContext, message: SignalMessage): void {
 
 export function applySignalMessage(context: ApplyContext, message: SignalMessage): void {
   const { id, index, name, result, sender } = message;
-  if (!isPassedOnAlready(context, message)) sendSignal(context, { id, index, name }, result, sender);
+  if (!wasForwarded(context, message)) sendSignal(context, { id, index, name }, result, sender);
 }
 
 /**
  * True if the callee has already been cancelled together with the caller. A second cancel would interrupt its cleanup.
  */
-function isPassedOnAlready(
-  { tables }: ApplyContext,
-  { id, sender, mayRepeatCancel }: SignalMessage,
-): boolean {
+function wasForwarded({ tables }: ApplyContext, { id, sender, mayRepeatCancel }: SignalMessage): boolean {
   const callee = mayRepeatCancel === true ? tables.invocations.get(id) : undefined;
   if (callee === undefined || callee.source.kind === "ingress") return false;
   return callee.source.id === sender && callee.cancelledInAttempt > 0;

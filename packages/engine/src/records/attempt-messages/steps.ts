@@ -65,11 +65,7 @@ export function applySleep(attempt: CommandContext, command: SleepCommand): Reje
   const rejection = rejectReusedId(row, command.completionId);
   if (rejection !== undefined) return rejection;
   recordCommand(attempt);
-  const timer = setTimer(context, command.wakeUpAt, {
-    kind: "sleep",
-    id: row.id,
-    completionId: command.completionId,
-  });
+  const timer = setTimer(context, command.wakeUpAt, "sleep", row.id, command.completionId);
   openOperation(row, command.completionId, {
     kind: "sleep",
     detail: command.name ?? "",

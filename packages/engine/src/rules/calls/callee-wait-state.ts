@@ -45,7 +45,7 @@ export function scheduleWaitProbe(context: ApplyContext, row: Invocation): void 
   });
 }
 
-/** Call this when an invocation with an `CalleeWait` completes. */
+/** Call this when an invocation with a `CalleeWait` completes. */
 export function clearCalleeWait(context: ApplyContext, row: Invocation): void {
   const { timer } = getCalleeWait(row);
   if (timer !== "") clearTimer(context, timer);
@@ -53,7 +53,7 @@ export function clearCalleeWait(context: ApplyContext, row: Invocation): void {
 }
 
 function setCalleeWaitTimer(context: ApplyContext, { id }: Invocation, delayMs: number): string {
-  return setTimer(context, timeAfter(context, delayMs), { kind: "ending", id, completionId: 0 });
+  return setTimer(context, timeAfter(context, delayMs), "ending", id);
 }
 
 export function getCalleeWait(row: Invocation): CalleeWait {

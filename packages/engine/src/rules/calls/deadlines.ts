@@ -23,7 +23,7 @@ export function setDeadline(context: ApplyContext, row: Invocation, timeoutMs: n
   const due = timeAfter(context, timeoutMs);
   if (row.extras?.deadline !== undefined && timerDue(row.extras.deadline) <= due) return;
   clearDeadline(context, row);
-  setExtras(row, { deadline: setTimer(context, due, { kind: "deadline", id: row.id, completionId: 0 }) });
+  setExtras(row, { deadline: setTimer(context, due, "deadline", row.id) });
 }
 
 export function clearDeadline(context: ApplyContext, row: Invocation): void {
@@ -43,7 +43,7 @@ export function setCallDeadline(context: ApplyContext, row: Invocation, command:
   const due = timeAfter(context, debounceMs + queueing.timeoutMs);
   row.open.set(completionId, {
     ...operation,
-    deadline: setTimer(context, due, { kind: "deadline", id: row.id, completionId }),
+    deadline: setTimer(context, due, "deadline", row.id, completionId),
   });
 }
 

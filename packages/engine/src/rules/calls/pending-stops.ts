@@ -6,9 +6,9 @@
 import type { Invocation, Waiter } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { Task } from "../../task-rows.ts";
-import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
 import { deferTasks } from "../core/deferred-tasks.ts";
-import { setTimer, timeAfter } from "../core/timers.ts";
+import { backOffUntil, timeAfter } from "../core/timers.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
 import { awaitsCancelSweep } from "../events/cancel-keys.ts";
 import { survivesCancel, propagateCancel } from "./call-ownership.ts";
@@ -104,17 +104,12 @@ function restateCreator(
  * lock and its slots, because releasing them would pass them along the whole queue in one record.
  */
 export function postponeForStop(context: ApplyContext, row: Invocation): boolean {
-  const stop = pendingStop(
-    context.tables,
-    row,
-    context.newCall?.callee === row.id ? context.newCall : undefined,
-  );
+  const { tables, newCall } = context;
+  const stop = pendingStop(tables, row, newCall?.callee === row.id ? newCall : undefined);
   // If the answer is unknown, postpone only a call that was queued or delayed, so that unrelated deep recursion continues.
   if (stop === undefined || (stop === "unknown" && (row.attempt > 0 || row.createdAt === context.at)))
     return false;
-  enterStatus(context, row, "backing-off");
-  row.nextRetryAt = timeAfter(context, POSTPONED_MS);
-  row.timer = setTimer(context, row.nextRetryAt, { kind: "retry", id: row.id, completionId: 0 });
+  backOffUntil(context, row, timeAfter(context, POSTPONED_MS));
   return true;
 }
 

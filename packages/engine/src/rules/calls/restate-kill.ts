@@ -89,9 +89,6 @@ export function finishJournalRead(context: ApplyContext, id: string): void {
   const { tables } = context;
   if (!tables.tasks.isPropagating(id)) return;
   const unread = tables.tasks.withdrawAll(journalTaskSubject(id)).toReversed();
-  deferTasks(
-    context,
-    unread.flatMap(({ task }) => runReadJournalTask(tables, task)),
-    { stopped: id },
-  );
+  const tasks = unread.flatMap(({ task }) => runReadJournalTask(tables, task));
+  deferTasks(context, tasks, { stopped: id });
 }

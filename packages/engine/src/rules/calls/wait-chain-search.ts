@@ -167,10 +167,10 @@ function blockedBy(tables: Tables, row: Readonly<Invocation>, allowance: Allowan
   const key = toObjectKey(row.target);
   const object = row.target.kind === "exclusive" ? tables.objects.get(key) : undefined;
   if (object?.holder !== row.id) return ids;
-  const places = object.inboxLength === 0 ? 0 : object.inboxTail - object.inboxHead;
-  if (places > allowance.budget || tables.deadlocks.hasAwaitedDelays(key)) return undefined;
-  allowance.budget -= places;
-  for (let index = 0; index < places; index++) {
+  const positions = object.inboxLength === 0 ? 0 : object.inboxTail - object.inboxHead;
+  if (positions > allowance.budget || tables.deadlocks.hasAwaitedDelays(key)) return undefined;
+  allowance.budget -= positions;
+  for (let index = 0; index < positions; index++) {
     const entry = tables.inbox.get(inboxKey(key, object.inboxHead + index));
     if (entry !== undefined) ids.push(entry.id);
   }

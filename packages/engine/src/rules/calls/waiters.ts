@@ -67,10 +67,9 @@ export function takeWaiters<Entry extends AnyWaiter>(waiters: Entry[]): Entry[] 
 }
 
 /** Runs a `leave` task. */
-export function runLeaveTask({ invocations }: Tables, { subject, source, number }: Task): void {
-  const known = invocations.get(subject);
-  if (known === undefined || known.status === "completed") return;
-  removeWaiter(invocations.edit(subject).waiters, source, number);
+export function runLeaveTask(tables: Tables, { subject, source, number }: Task): void {
+  if (tables.inFlight(subject) === undefined) return;
+  removeWaiter(tables.invocations.edit(subject).waiters, source, number);
 }
 
 /** Returns the operations that are still waiting for an invocation. */

@@ -15,15 +15,15 @@ export function addInvocationEvent(row: Invocation, event: InvocationEvent): voi
   if (row.events.length > INVOCATION_EVENTS_MAX) row.events.shift();
 }
 
-/**
- * Returns true if one event repeats the other. Failures of different commands are different events, even if they have the
- * same message, because operators need to know which command failed.
- */
 export function recordInvocationEvent(...args: Parameters<typeof newInvocationEvent>): void {
   const [, row] = args;
   addInvocationEvent(row, newInvocationEvent(...args));
 }
 
+/**
+ * Returns true if one event repeats the other. Failures of different commands are different events, even if they have the
+ * same message, because operators need to know which command failed.
+ */
 function isSame(one: InvocationEvent, other: InvocationEvent): boolean {
   return (
     one.kind === other.kind &&

@@ -50,11 +50,11 @@ function findField(bytes: Uint8Array, start: number, name: string): number {
   return NOWHERE;
 }
 
-function findItem(bytes: Uint8Array, start: number, place: string): number {
+function findItem(bytes: Uint8Array, start: number, part: string): number {
   let at = start;
   for (let index = 0; index === 0 || bytes[at] === COMMA; index++) {
     const value = skipSpaces(bytes, at + 1);
-    if (String(index) === place) return value;
+    if (String(index) === part) return value;
     at = skipSpaces(bytes, endOfValue(bytes, value));
   }
   return NOWHERE;

@@ -1,5 +1,11 @@
-/** Distinguishes cancellations, kills and displaced calls from failures. */
-import { readCancelReason, type CancelReason, type Failure } from "@holdfast/protocol";
+/** Distinguishes cancellations, kills, displaced calls and rejected inputs from other failures. */
+import {
+  type CancelReason,
+  type Failure,
+  INPUT_REJECTED,
+  readCancelReason,
+  type Result,
+} from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
 
@@ -51,4 +57,19 @@ export function wasDisplaced({ metadata = [] }: Failure): boolean {
 export function hasTimedOut(row: Ended): boolean {
   const reason = terminationReason(row);
   return reason === "timeout" || reason === "callee-timeout";
+}
+
+/**
+ * Restate's SDKs identify a rejected input only by its message. These are the messages of the TypeScript, Go, Python and Rust
+ * SDKs.
+ */
+const RESTATE_TEXT =
+  /^(?:\[\d+\] )?(?:Failed to deserialize input|request could not be decoded into handler input type|Unable to parse an input argument|Cannot decode input payload)/;
+
+/** Recognizes the failure that an SDK reports when it rejects a handler's input before calling the handler. */
+export function isInputRejection(result: Result | undefined, isRestate: boolean): boolean {
+  if (result?.kind !== "failure") return false;
+  const { code, message, metadata = [] } = result.failure;
+  if (isRestate) return RESTATE_TEXT.test(message);
+  return code === 400 && metadata.some(([key, value]) => key === "holdfast.code" && value === INPUT_REJECTED);
 }

@@ -3,7 +3,7 @@ import { DAY, parseStoredDuration } from "@holdfast/protocol";
 
 import type { Invocation, TimerRow } from "../../rows.ts";
 import { timerKey } from "../../tables/tables.ts";
-import { setExtras, type ApplyContext } from "./apply-context.ts";
+import { type ApplyContext, enterStatus, setExtras } from "./apply-context.ts";
 
 /** The latest possible due time, in epoch milliseconds. It is the largest value that sorts correctly in a timer key. */
 export const TIMER_DUE_MAX = Number.MAX_SAFE_INTEGER;
@@ -20,11 +20,17 @@ export function timeAfter(context: ApplyContext, ms: number): number {
 }
 
 /** Sets a timer and returns its key. */
-export function setTimer(context: ApplyContext, due: number, row: TimerRow): string {
+export function setTimer(
+  context: ApplyContext,
+  due: number,
+  kind: TimerRow["kind"],
+  id: string,
+  completionId = 0,
+): string {
   const seq = context.tables.takeNumber();
   const at = Math.min(Math.max(0, due), TIMER_DUE_MAX);
   const key = timerKey(at, seq);
-  context.tables.timers.insert(key, row, true);
+  context.tables.timers.insert(key, { kind, id, completionId }, true);
   context.effects.push({ kind: "set-timer", key, due: at });
   return key;
 }
@@ -32,6 +38,18 @@ export function setTimer(context: ApplyContext, due: number, row: TimerRow): str
 export function clearTimer(context: ApplyContext, key: string): void {
   context.tables.timers.delete(key);
   context.effects.push({ kind: "clear-timer", key });
+}
+
+/** Removes the timer of a row, if it has one. */
+export function clearRowTimer(context: ApplyContext, row: { timer: string }): void {
+  if (row.timer !== "") clearTimer(context, row.timer);
+  row.timer = "";
+}
+
+export function backOffUntil(context: ApplyContext, row: Invocation, due: number): void {
+  enterStatus(context, row, "backing-off");
+  row.nextRetryAt = due;
+  row.timer = setTimer(context, due, "retry", row.id);
 }
 
 /** Removes the timer that would expire an invocation that has not started. */

@@ -37,7 +37,7 @@ export function spendCopyBudget(context: ApplyContext, value: Uint8Array): void 
 
 /** Schedules the next slice of an operation, and returns the key of its timer. The slice gets at least one unit. */
 export function scheduleSlice(context: ApplyContext, kind: SliceKind, id: string): string {
-  return setTimer(context, context.at, { kind, id, completionId: 0 });
+  return setTimer(context, context.at, kind, id);
 }
 
 export function isSliceTimer(kind: TimerRow["kind"]): kind is SliceKind {

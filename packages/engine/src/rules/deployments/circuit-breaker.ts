@@ -7,7 +7,7 @@
  * An attempt counts as accepted unless it is rejected, because a handler can run for hours without sending a message. Every
  * interval has credit for at least one attempt, so recovery does not depend on the fate of any single probe.
  */
-import type { CircuitBreaker, AttemptThrottle } from "../../backlog-rows.ts";
+import type { CircuitBreaker, Throttle } from "../../backlog-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
@@ -32,10 +32,7 @@ function findBreaker(tables: Tables, deployment: string): CircuitBreaker | undef
   return undefined;
 }
 
-export function deploymentThrottle(
-  tables: Tables,
-  deployment: string,
-): Readonly<AttemptThrottle> | undefined {
+export function deploymentThrottle(tables: Tables, deployment: string): Readonly<Throttle> | undefined {
   return findBreaker(tables, deployment)?.throttle;
 }
 
@@ -129,8 +126,8 @@ function startInterval(
   context: ApplyContext,
   id: string,
   intervalMs: number,
-): Pick<AttemptThrottle, "timer" | "intervalMs"> {
-  const timer = setTimer(context, timeAfter(context, intervalMs), { kind: "probe", id, completionId: 0 });
+): Pick<Throttle, "timer" | "intervalMs"> {
+  const timer = setTimer(context, timeAfter(context, intervalMs), "probe", id);
   return { timer, intervalMs };
 }
 

@@ -47,11 +47,7 @@ export function withoutSinceNames(manifest: EndpointManifest): EndpointManifest 
  * Returns true if both manifests declare the same services and handlers. `certain` is ignored, because a newer runtime may
  * describe the same schema in more detail.
  */
-export function hasSameServices(
-  a: EndpointManifest,
-  b: EndpointManifest,
-  comparesSinceNames = false,
-): boolean {
+export function hasSameServices(a: EndpointManifest, b: EndpointManifest, withSinceNames = false): boolean {
   const text = ({ services }: EndpointManifest): string =>
     JSON.stringify(
       services.map((service) => ({
@@ -59,7 +55,7 @@ export function hasSameServices(
         handlers: service.handlers.map((handler) => ({ ...handler, certain: undefined })),
       })),
     );
-  return comparesSinceNames ? text(a) === text(b) : text(withoutSinceNames(a)) === text(withoutSinceNames(b));
+  return withSinceNames ? text(a) === text(b) : text(withoutSinceNames(a)) === text(withoutSinceNames(b));
 }
 
 /**
@@ -83,11 +79,11 @@ export function recordReleases(context: ApplyContext, change: DeploymentChange):
   const { tables } = context;
   if (!tables.hasBehavior("releaseHistory")) return;
   const { before, after, label, checksCalls, isReplaced = false } = change;
-  const comparesSinceNames = !tables.hasBehavior("registrationIgnoresSinceNames");
+  const withSinceNames = !tables.hasBehavior("registrationIgnoresSinceNames");
   const isOtherCode =
     isReplaced ||
     before === undefined ||
-    (after !== undefined && !hasSameServices(before.manifest, after.manifest, comparesSinceNames));
+    (after !== undefined && !hasSameServices(before.manifest, after.manifest, withSinceNames));
   const served = new Set(after?.manifest.services.map(({ name }) => name));
   for (const service of new Set([...served, ...(before?.manifest.services.map(({ name }) => name) ?? [])])) {
     const current = tables.service(service)?.deployment;

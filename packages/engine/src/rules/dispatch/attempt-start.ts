@@ -1,5 +1,11 @@
-/** Starts attempts. */
-import { pickFlowControl, usesStrictCancellation, MessageType, type StartMessage } from "@holdfast/protocol";
+/** Starts attempts, and builds their Start messages. */
+import {
+  isCommandType,
+  MessageType,
+  pickFlowControl,
+  type StartMessage,
+  usesStrictCancellation,
+} from "@holdfast/protocol";
 
 import { deriveRandomSeed } from "../../hash.ts";
 import type { Invocation, JournalEntry } from "../../rows.ts";
@@ -14,7 +20,6 @@ import { selectRestateVersion } from "../deployments/restate-compatibility.ts";
 import { schemasForOtherCode } from "../deployments/schema-stamp.ts";
 import { visibleState } from "../restarts/inherited-state.ts";
 import { addRestartIdentity } from "../restarts/restart-identity.ts";
-import { addAttemptProgress } from "./attempt-progress.ts";
 import { addInterruptions } from "./interrupted-attempts.ts";
 
 /** Starts an attempt of an invocation that already holds its lock and its slots. */
@@ -25,37 +30,24 @@ export function runAttempt(context: ApplyContext, row: Invocation): void {
   row.attempt += 1;
   if (row.startedAt === 0) row.startedAt = context.at;
   if (row.deployment === undefined)
-    pinToDeployment(context, row, context.tables.service(row.target.service)?.deployment);
+    pinInvocation(context, row, context.tables.service(row.target.service)?.deployment);
   // An invocation that has reached no handler may have moved to a deployment with another timeout.
-  if (row.attempt === 1 + (row.extras?.unreachedAttempts ?? 0)) {
-    const { manifest } = context.tables.handlerSettings(
-      row.deployment,
-      row.target.service,
-      row.target.handler,
-    );
-    setDeadline(context, row, manifest?.timeoutMs);
-  }
+  if (row.attempt === 1 + (row.extras?.unreachedAttempts ?? 0))
+    setDeadline(context, row, context.tables.invocationSettings(row).manifest?.timeoutMs);
   recordBreakerStart(context.tables, row.deployment ?? "");
   row.restateVersion = selectRestateVersion(context, row);
+  const start = addRestartIdentity(addInterruptions(startMessage(context, row), row), row);
   context.effects.push({
     kind: "start-attempt",
     id: row.id,
     attempt: row.attempt,
     deployment: row.deployment,
-    start: addTagsToStart(
-      context.tables,
-      addRestartIdentity(addInterruptions(startMessage(context, row), row), row),
-      row,
-    ),
+    start: addTagsToStart(context.tables, start, row),
   });
 }
 
 /** Pins an invocation to a deployment: all later attempts run there. */
-export function pinToDeployment(
-  context: ApplyContext,
-  row: Invocation,
-  deployment: string | undefined,
-): void {
+export function pinInvocation(context: ApplyContext, row: Invocation, deployment: string | undefined): void {
   if (row.deployment !== undefined && context.tables.deployments.get(row.deployment) !== undefined) {
     context.tables.deployments.edit(row.deployment).live -= 1;
   }
@@ -92,7 +84,7 @@ export function replayCheckStart(
 
 function startMessage(context: Pick<ApplyContext, "tables" | "at">, row: Readonly<Invocation>): StartMessage {
   const { tables } = context;
-  const settings = tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
+  const settings = tables.invocationSettings(row);
   const stepFailures: Array<readonly [number, number]> = [];
   const stepDelays: Array<readonly [number, number]> = [];
   for (const [completionId, { failures, nextTryAt }] of row.open) {
@@ -123,4 +115,36 @@ function startMessage(context: Pick<ApplyContext, "tables" | "at">, row: Readonl
     ...pickFlowControl(row.target),
     ...(tables.hasBehavior("callOwnership") && { endsCalls: true }),
   };
+}
+
+// Reports how far earlier attempts progressed after the last command. `ctx.since` needs this information. Waiting for a
+// signal or an awakeable is not a command, so the journal alone does not show that a handler reached such a wait.
+
+/** Results that may have arrived while no attempt was running, even if they have the same timestamp as the last command. */
+const FROM_OUTSIDE: ReadonlySet<number> = new Set([
+  MessageType.Signal,
+  MessageType.GetPromiseCompletion,
+  MessageType.RequestEventCompletion,
+]);
+
+/** Sets `passedEntries` and `givenEntries`. `journal` holds the entries that the attempt starts with. */
+export function addAttemptProgress(
+  start: Pick<StartMessage, "passedEntries" | "givenEntries">,
+  { breaks }: Pick<Invocation, "breaks">,
+  journal: readonly JournalEntry[],
+): void {
+  // The handler has seen all entries up to its last suspension, because an awaited notification would have ended the
+  // suspension. A suspension that ends within its first millisecond is not recorded as a break.
+  const suspended = breaks.findLast(({ why }) => why === "suspended");
+  const passed = suspended === undefined ? 0 : journal.findLastIndex(({ at }) => at <= suspended.from) + 1;
+  if (passed > 0) start.passedEntries = passed;
+
+  const last = journal.findLastIndex(({ type }) => isCommandType(type));
+  const command = journal[last];
+  // The input and the entries copied by a restart do not belong to any attempt.
+  if (command === undefined || command.attempt === 0) return;
+  const endedAt = breaks.find(({ from }) => from >= command.at)?.from ?? Number.POSITIVE_INFINITY;
+  const wasGiven = ({ attempt, at, type, cause }: JournalEntry): boolean =>
+    attempt === command.attempt && at <= endedAt && cause !== "admin" && !FROM_OUTSIDE.has(type);
+  start.givenEntries = Math.max(last, journal.findLastIndex(wasGiven)) + 1;
 }

@@ -14,9 +14,9 @@ import { endBreakerInterval, deploymentThrottle } from "../deployments/circuit-b
 import { findPauseRules, heldSlotBuckets } from "../limits/limit-buckets.ts";
 import { bucketConcurrency } from "../limits/limit-rules.ts";
 import { mayExceedLimit } from "../limits/partition-permits.ts";
-import { pinToDeployment } from "./attempt-start.ts";
+import { pinInvocation } from "./attempt-start.ts";
 import { freeCapacity, idInBacklog, joinBacklog, leaveBacklog } from "./backlog.ts";
-import { collectClosedBuckets, releaseSlot, startWaiting } from "./fair-scheduling.ts";
+import { addClosedBuckets, releaseSlot, startWaiting } from "./fair-scheduling.ts";
 import { startAttempt } from "./next-attempt.ts";
 
 type Step = "reroute" | "release-slots" | "skip" | "start";
@@ -107,9 +107,9 @@ export function startFromBacklog(context: ApplyContext, row: Invocation, deploym
   const isOverLimit = (bucket: string): boolean =>
     (tables.buckets.get(bucket)?.running ?? 0) > bucketConcurrency(tables.limitRules, bucket) ||
     mayExceedLimit(tables, bucket);
-  if (row.hasSlot) collectClosedBuckets(tables, row, opened);
+  if (row.hasSlot) addClosedBuckets(tables, row, opened);
   leaveBacklog(context, row);
-  if (deployment !== undefined) pinToDeployment(context, row, deployment);
+  if (deployment !== undefined) pinInvocation(context, row, deployment);
   if (heldSlotBuckets(row).some(isOverLimit)) releaseSlot(context, row);
   context.dequeued = row.id;
   startAttempt(context, row);

@@ -20,7 +20,7 @@ import { newInvocationEvent } from "../core/invocation-events.ts";
 import { clearExpiry } from "../core/timers.ts";
 import { DEPLOYMENT_UNAVAILABLE, deploymentThrottle } from "../deployments/circuit-breaker.ts";
 import { emptyQueueRange, reserveStart, heldSlotBuckets } from "../limits/limit-buckets.ts";
-import { pinToDeployment } from "./attempt-start.ts";
+import { pinInvocation } from "./attempt-start.ts";
 import { replacementDeployment } from "./undelivered-attempts.ts";
 
 /**
@@ -97,7 +97,7 @@ export function joinBacklog(context: ApplyContext, row: Invocation, wasRejected 
   // `expireAfter` limits only the wait for locks and limits. An outage must not drop calls that were admitted.
   clearExpiry(context, row);
   const isNew = row.deployment === undefined;
-  if (isNew) pinToDeployment(context, row, targetDeployment(tables, row));
+  if (isNew) pinInvocation(context, row, targetDeployment(tables, row));
   const queue = editQueueFor(tables, row, isNew);
   const position = [queue.id, queue.tail] as const;
   queue.tail += 1;
@@ -160,6 +160,6 @@ export function leaveBacklog(context: ApplyContext, row: Invocation): void {
   if (queue.length === 0) queues.splice(index, 1);
   else if (queue.head === position[1])
     queue.head = nextOccupiedSeq(tables, backlogInbox(queue.id), queue.head + 1, queue.tail);
-  if (queue.isNew) pinToDeployment(context, row, undefined);
+  if (queue.isNew) pinInvocation(context, row, undefined);
   reserveStart(context, heldSlotBuckets(row), -1);
 }

@@ -128,7 +128,7 @@ export function releaseSlot(context: ApplyContext, row: Invocation): void {
   const isQueued = row.status === "ready" && row.inboxSeq !== 0;
   const opened: OpenedBuckets = [];
   if (isInBacklog(row)) {
-    collectClosedBuckets(context.tables, row, opened);
+    addClosedBuckets(context.tables, row, opened);
     leaveBacklog(context, row);
   }
   if (!row.hasSlot && !isQueued) return;
@@ -138,14 +138,16 @@ export function releaseSlot(context: ApplyContext, row: Invocation): void {
     !context.tables.hasBehavior("leavingKeepsRoundRobinPosition") &&
     row.extras?.handlerBucket === undefined &&
     row.extras?.expiry === undefined;
-  if (isQueued) leave(context, row, costsTurn, opened);
-  else releaseHeldSlots(context.tables, row, opened);
+  if (isQueued) {
+    dropClaim(context, row, opened);
+    leaveQueue(context.tables, row, costsTurn);
+  } else releaseHeldSlots(context.tables, row, opened);
   setHandlerBucket(row, undefined);
   startWaiting(context, opened);
 }
 
 function releaseHeldSlots(tables: Tables, row: Invocation, opened: OpenedBuckets): void {
-  collectClosedBuckets(tables, row, opened);
+  addClosedBuckets(tables, row, opened);
   returnSlots(tables, heldSlotBuckets(row));
   row.hasSlot = false;
 }
@@ -154,7 +156,7 @@ function releaseHeldSlots(tables: Tables, row: Invocation, opened: OpenedBuckets
  * Adds to `opened` the buckets that the upcoming change might open: the invocation's handler bucket, and the highest closed
  * bucket of its scope.
  */
-export function collectClosedBuckets(
+export function addClosedBuckets(
   tables: Tables,
   { target, extras }: Invocation,
   opened: OpenedBuckets,
@@ -162,12 +164,6 @@ export function collectClosedBuckets(
   const closed = scopeBuckets(target).find((bucket) => !isBucketOpen(tables, bucket));
   if (closed !== undefined) opened.push(closed);
   if (extras?.handlerBucket !== undefined) opened.push(extras.handlerBucket);
-}
-
-/** Takes a ready invocation out of the queues without starting it. */
-function leave(context: ApplyContext, row: Invocation, costsTurn: boolean, opened: OpenedBuckets): void {
-  dropClaim(context, row, opened);
-  leaveQueue(context.tables, row, costsTurn);
 }
 
 /** Ends an invocation's claim, if it has one. The invocation keeps its position in its handler's queue. */
@@ -179,7 +175,7 @@ export function dropClaim(
 ): void {
   const claim = row.extras?.claim;
   if (claim === undefined) return;
-  collectClosedBuckets(context.tables, row, opened);
+  addClosedBuckets(context.tables, row, opened);
   if (row.hasSlot) {
     reserveStart(context, heldSlotBuckets(row), -1);
     releaseHeldSlots(context.tables, row, opened);
@@ -325,18 +321,15 @@ function startClaimed(
 ): void {
   // Recheck the closed buckets afterward. Counting the reserved start also updates the debt for the elapsed time, which may
   // allow more starts.
-  collectClosedBuckets(context.tables, row, opened);
+  addClosedBuckets(context.tables, row, opened);
   const held = heldSlotBuckets(row);
   endClaim(context.tables, row, claim, true);
   leaveQueue(context.tables, row, false);
   reserveStart(context, held, -1);
   row.modifiedAt = context.at;
   const buckets = invocationBuckets(row.target, row.extras?.handlerBucket);
-  start(
-    context,
-    row,
-    buckets.filter((bucket) => !held.includes(bucket)),
-  );
+  const missing = buckets.filter((bucket) => !held.includes(bucket));
+  start(context, row, missing);
 }
 
 /** Returns true if the invocation's start deadline has passed, but its expiry timer has not fired yet. */

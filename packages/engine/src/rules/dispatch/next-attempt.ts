@@ -3,7 +3,7 @@ import { assert } from "../../assert.ts";
 import type { Invocation } from "../../rows.ts";
 import { suspendFailed } from "../calls/callee-wait-state.ts";
 import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
-import { clearTimer } from "../core/timers.ts";
+import { clearRowTimer } from "../core/timers.ts";
 import { holdIfOutdated } from "../restarts/state-validation.ts";
 import { closeStepOutput } from "../streams/streams.ts";
 import { runAttempt } from "./attempt-start.ts";
@@ -22,8 +22,7 @@ export function startAttempt(context: ApplyContext, row: Invocation): void {
   if (row.extras?.ending?.failure !== undefined) return suspendFailed(context, row);
   // An operator action can replace a running attempt.
   if (row.status === "running") closeStepOutput(context, row, "withdrawn");
-  if (row.timer !== "") clearTimer(context, row.timer);
-  row.timer = "";
+  clearRowTimer(context, row);
   row.awaiting = undefined;
   row.nextRetryAt = 0;
   row.modifiedAt = context.at;

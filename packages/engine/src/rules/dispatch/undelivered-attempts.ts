@@ -7,7 +7,7 @@ import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { checkDeployment } from "../deployments/deployments.ts";
-import { pinToDeployment } from "./attempt-start.ts";
+import { pinInvocation } from "./attempt-start.ts";
 
 /** The code of an attempt that the server did not send, because the call is incompatible with the deployment. */
 export const START_REJECTED = "incompatible-code";
@@ -42,6 +42,6 @@ export function replacementDeployment(tables: Tables, row: Readonly<Invocation>)
 export function moveToReplacement(context: ApplyContext, row: Invocation): void {
   const current = replacementDeployment(context.tables, row);
   if (current === undefined || current === row.deployment) return;
-  pinToDeployment(context, row, current);
+  pinInvocation(context, row, current);
   row.restateVersion = 0;
 }

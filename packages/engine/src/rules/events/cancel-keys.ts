@@ -69,13 +69,9 @@ export function withCancelKey(
   extras: InvocationExtras | undefined,
 ): InvocationExtras | undefined {
   if (cancelOnOption(tables, target) === undefined) return extras;
-  const cancelKey = deriveCancelKey(
-    tables,
-    target,
-    extras?.queueing?.group,
-    currentCutoff(tables),
-    toPredecessor(sender, command),
-  );
+  const key = extras?.queueing?.group;
+  const predecessor = toPredecessor(sender, command);
+  const cancelKey = deriveCancelKey(tables, target, key, currentCutoff(tables), predecessor);
   if (cancelKey === undefined) return extras;
   // The event that cancels the caller must not interrupt its cleanup.
   const isExempt = command.type === MessageType.Call && command.isCleanup === true;

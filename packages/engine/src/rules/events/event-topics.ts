@@ -172,5 +172,5 @@ function markExpired({ tables, at }: ApplyContext, topic: string, position: numb
 }
 
 function expireAfter(context: ApplyContext, topic: string, ms: number): void {
-  setTimer(context, timeAfter(context, ms), { kind: "event", id: topic, completionId: 0 });
+  setTimer(context, timeAfter(context, ms), "event", topic);
 }

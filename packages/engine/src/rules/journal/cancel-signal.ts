@@ -33,12 +33,8 @@ export function deliverCancel(
   if (context.tables.hasBehavior("cancelTracking")) setExtras(row, { cancelledAt: context.at });
   countCancel(context, row);
   const signal = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } } as const;
-  appendNotification(
-    context,
-    row,
-    reason === "request" || usesRestateSdk(row) ? signal : { ...signal, reason },
-    CAUSE,
-  );
+  const omitsReason = reason === "request" || usesRestateSdk(row);
+  appendNotification(context, row, omitsReason ? signal : { ...signal, reason }, CAUSE);
 }
 
 /** Call this for each cancel signal that is added to the journal. */
@@ -104,23 +100,23 @@ export function deliverDeferredCancel(context: ApplyContext, row: Invocation): v
 /** Returns a test of whether an operation started after the last cancel. It reads the journal only if the times cannot tell. */
 function startedAfterCancel(context: ApplyContext, row: Invocation): (completionId: number) => boolean {
   const at = row.extras?.cancelledAt;
-  let begun: ReadonlySet<number | undefined> | undefined;
+  let started: ReadonlySet<number | undefined> | undefined;
   return (completionId) => {
     const since = row.open.get(completionId)?.since;
     if (at !== undefined && since !== undefined && since !== at) return since > at;
-    begun ??= startedSinceCancel(context, row);
-    return begun.has(completionId);
+    started ??= startedSinceCancel(context, row);
+    return started.has(completionId);
   };
 }
 
 /** Returns the completion ids of the commands issued after the last cancel. */
 function startedSinceCancel({ tables }: ApplyContext, row: Invocation): ReadonlySet<number | undefined> {
-  const begun = new Set<number | undefined>();
+  const started = new Set<number | undefined>();
   for (const { type, body } of tables.journalFromEnd(row)) {
     if (type !== MessageType.Signal && !isCommandType(type)) continue;
     const message = decodeMessage(type, body);
-    if (message.type !== MessageType.Signal) begun.add(getCompletionId(message));
+    if (message.type !== MessageType.Signal) started.add(getCompletionId(message));
     else if (message.index === CANCEL_SIGNAL) break;
   }
-  return begun;
+  return started;
 }

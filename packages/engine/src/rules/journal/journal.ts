@@ -17,7 +17,6 @@ import { closeCalleeWait, countEndedCall } from "../calls/callee-wait-state.ts";
 import { removeOperation } from "../calls/deadlines.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
-import { encodeStepFailures } from "./step-failure-count.ts";
 
 /** Approximate size of an entry without its body, in bytes. */
 const ENTRY_OVERHEAD = 16;
@@ -128,13 +127,9 @@ export function completeOperation(
   const source = operation.kind === "sleep" ? operation.timer : operation.detail;
   if (source !== awaited.source) return;
   const row = context.tables.invocations.edit(id);
+  const { type, result, cause } = completion;
   removeOperation(context, row, completionId);
-  appendNotification(
-    context,
-    row,
-    { type: completion.type, completionId, result: completion.result },
-    completion.cause,
-  );
+  appendNotification(context, row, { type, completionId, result }, cause);
 }
 
 /** Records the proposed result of a step. The running attempt gets an acknowledgement instead of the completion. */
@@ -184,4 +179,19 @@ export function recordSignal(row: Invocation, signal: SignalNotification): void 
   if (index !== undefined) row.settledSignals.add(index);
   else if (signalName !== undefined)
     row.namedSignals.set(signalName, (row.namedSignals.get(signalName) ?? 0) + 1);
+}
+
+// Encodes and decodes the `cause` of a step result. The cause includes the number of earlier executions that failed and were
+// retried under the step's own `retry` policy. Failures that ended an attempt are not counted.
+
+const HANDLER = "handler";
+
+function encodeStepFailures(failures: number): string {
+  return failures === 0 ? HANDLER : `${HANDLER}:${failures}`;
+}
+
+/** Returns the number of failed executions, or undefined if the result did not come from a handler. */
+export function parseStepFailures(cause: string): number | undefined {
+  if (cause === HANDLER) return 0;
+  return cause.startsWith(`${HANDLER}:`) ? Number(cause.slice(HANDLER.length + 1)) : undefined;
 }

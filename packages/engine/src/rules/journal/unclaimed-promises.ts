@@ -9,10 +9,10 @@ import type { Invocation, ObjectRow, PromiseRow } from "../../rows.ts";
 import { toObjectKey, splitObjectKey, type ObjectName, type Tables } from "../../tables/tables.ts";
 import { hasBehavior } from "../../versions.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
+import { isInputRejection } from "../core/termination-reason.ts";
 import { setTimer, TIMER_DUE_MAX } from "../core/timers.ts";
 import { dropEmptyObject, editObject } from "../dispatch/object-locks.ts";
 import { clearLists } from "../streams/state-lists.ts";
-import { isInputRejection } from "./rejected-input.ts";
 
 const DAY_MS = 24 * 3_600_000;
 /** Number of rows that are read at a time. */
@@ -129,7 +129,7 @@ function setTimerForFirst(context: ApplyContext, key: string, { promises }: Read
   let first: number | undefined;
   for (const promise of promises.values())
     if (isSettled(promise)) first = Math.min(first ?? TIMER_DUE_MAX, expiresAt(promise, keptMs));
-  if (first !== undefined) setTimer(context, first, { kind: "promises", id: key, completionId: 0 });
+  if (first !== undefined) setTimer(context, first, "promises", key);
 }
 
 function isSettled({ result }: Readonly<PromiseRow>): boolean {

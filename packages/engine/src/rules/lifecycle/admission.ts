@@ -2,12 +2,13 @@
  * Admission control for new calls. The delay and the debounce apply first. When the call is due, its group's singleton
  * policy applies and its expiry timer starts. A call that itself sets `singleton: "replace"` also replaces calls on acceptance.
  */
-import type { Failure, Queueing } from "@holdfast/protocol";
+import type { Queueing } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
 import type { Invocation } from "../../rows.ts";
 import { setDeadline } from "../calls/deadlines.ts";
 import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { codedFailure } from "../core/rejections.ts";
 import { setTimer, timeAfter } from "../core/timers.ts";
 import { droppedMessage, expiredMessage } from "../core/versioned-messages.ts";
 import { isInBacklog } from "../dispatch/backlog.ts";
@@ -48,7 +49,7 @@ export function admitInvocation(
   }
   if (queueing === undefined) enterStatus(context, row, "scheduled");
   row.scheduledAt = startAt;
-  row.timer = setTimer(context, startAt, { kind: "start", id: row.id, completionId: 0 });
+  row.timer = setTimer(context, startAt, "start", row.id);
 }
 
 /**
@@ -136,8 +137,7 @@ export function startDueInvocation(context: ApplyContext, row: Invocation): void
     expireUnstarted(context, row);
     return;
   }
-  const timer = { kind: "expiry", id: row.id, completionId: 0 } as const;
-  setExtras(row, { expiry: setTimer(context, timeAfter(context, waitMs), timer) });
+  setExtras(row, { expiry: setTimer(context, timeAfter(context, waitMs), "expiry", row.id) });
 }
 
 /**
@@ -180,6 +180,5 @@ export function expireUnstarted(context: ApplyContext, row: Invocation): void {
 }
 
 function end(context: ApplyContext, row: Invocation, code: number, name: string, message: string): void {
-  const failure: Failure = { code, message, metadata: [["holdfast.code", name]] };
-  completeInvocation(context, row, { kind: "failure", failure });
+  completeInvocation(context, row, { kind: "failure", failure: codedFailure(code, name, message) });
 }

@@ -5,9 +5,9 @@ import { assert } from "../../assert.ts";
 import { hashText } from "../../hash.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../../rows.ts";
 import { defaultApplySettings } from "../../settings.ts";
-import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
+import { type ApplyContext, enterStatus } from "../core/apply-context.ts";
 import { addInvocationEvent, newInvocationEvent, recordInvocationEvent } from "../core/invocation-events.ts";
-import { clearTimer, setTimer, timeAfter } from "../core/timers.ts";
+import { backOffUntil, clearRowTimer, setTimer, timeAfter } from "../core/timers.ts";
 import { countRecovery, countStall, countSuspension } from "../deployments/release-outcomes.ts";
 import { joinBacklog } from "../dispatch/backlog.ts";
 import { releaseSlot } from "../dispatch/fair-scheduling.ts";
@@ -86,11 +86,7 @@ export function failAttempt(context: ApplyContext, row: Invocation, failure: Att
     pauseInvocation(context, row, failure.code, failure.message);
     return;
   }
-  const { retryPolicy } = context.tables.handlerSettings(
-    row.deployment,
-    row.target.service,
-    row.target.handler,
-  );
+  const { retryPolicy } = context.tables.invocationSettings(row);
   const { awaiting } = failure;
   // The awaited notification arrived while the failure message was in flight.
   const isWoken =
@@ -160,22 +156,18 @@ function stopRetrying(
   if (how === "kill") {
     failAfterCallees(context, row, { code: failure.status, message: failure.message });
   } else {
-    pauseInvocation(
-      context,
-      row,
-      failure.code,
-      `Paused after ${row.retryCount} failed attempts: ${failure.message}`,
-    );
+    const message = `Paused after ${row.retryCount} failed attempts: ${failure.message}`;
+    pauseInvocation(context, row, failure.code, message);
     // The handler may be racing the failing step against other operations, so those operations can still wake it.
     row.awaiting = failure.awaiting;
   }
 }
 
 /** The retry delay without and with jitter, in milliseconds. */
-type RetryDelay = { readonly baseMs: number; readonly spreadMs: number };
+type RetryDelay = { readonly baseMs: number; readonly delayMs: number };
 
 function retryDelay(row: Invocation, failure: AttemptFailure, policy: RetryPolicy): RetryDelay {
-  if (failure.retryDelayMs >= 0) return { baseMs: failure.retryDelayMs, spreadMs: failure.retryDelayMs };
+  if (failure.retryDelayMs >= 0) return { baseMs: failure.retryDelayMs, delayMs: failure.retryDelayMs };
   const failures = failure.counted ? row.retryCount : row.lostAttempts;
   const capMs = failure.counted ? policy.maxIntervalMs : Math.min(policy.maxIntervalMs, LOST_RETRY_MS_MAX);
   const policyMs = Math.min(policy.initialIntervalMs * power(policy.factor, failures - 1), capMs);
@@ -183,7 +175,7 @@ function retryDelay(row: Invocation, failure: AttemptFailure, policy: RetryPolic
   const baseMs = Number.isNaN(policyMs) ? defaultApplySettings.retryPolicy.initialIntervalMs : policyMs;
   // Use a hash for the jitter, because the state machine must not use random numbers.
   const spread = (hashText(`${row.id}/${row.attempt}`) % 1000) / 1000;
-  return { baseMs, spreadMs: Math.ceil(baseMs * (1 + JITTER_SHARE * spread)) };
+  return { baseMs, delayMs: Math.ceil(baseMs * (1 + JITTER_SHARE * spread)) };
 }
 
 /** Computes a power by multiplication, because the result of `**` can differ between runtimes. The result is finite. */
@@ -200,26 +192,23 @@ function power(base: number, exponent: number): number {
 function scheduleRetry(
   context: ApplyContext,
   row: Invocation,
-  { baseMs, spreadMs }: RetryDelay,
+  { baseMs, delayMs }: RetryDelay,
   awaiting: AwaitingSet | undefined,
 ): void {
-  if (spreadMs === 0) {
+  if (delayMs === 0) {
     startAttempt(context, row);
     return;
   }
   if (baseMs > SLOT_KEPT_MS) releaseSlot(context, row);
-  enterStatus(context, row, "backing-off");
+  backOffUntil(context, row, timeAfter(context, delayMs));
   row.awaiting = awaiting;
-  row.nextRetryAt = timeAfter(context, spreadMs);
-  row.timer = setTimer(context, row.nextRetryAt, { kind: "retry", id: row.id, completionId: 0 });
 }
 
 /** Pauses an invocation. It resumes at an operator's request, or when an operation that it is still waiting for completes. */
 export function pauseInvocation(context: ApplyContext, row: Invocation, code: string, message: string): void {
   closeStepOutput(context, row, "withdrawn");
   releaseSlot(context, row);
-  if (row.timer !== "") clearTimer(context, row.timer);
-  row.timer = "";
+  clearRowTimer(context, row);
   row.nextRetryAt = 0;
   enterStatus(context, row, "paused");
   row.awaiting = undefined;
@@ -253,4 +242,22 @@ export function suspendInvocation(context: ApplyContext, row: Invocation, awaiti
   enterStatus(context, row, "suspended");
   row.modifiedAt = context.at;
   deliverDeferredCancel(context, row);
+}
+
+/** The bounds of the delay for a handler that was suspended early, and may not need any of the notifications that it listed. */
+const RESUME_MS_MIN = 1_000;
+const RESUME_MS_MAX = 3_600_000;
+
+/**
+ * Sets the timer that starts the next attempt of a suspended invocation. The delay is the age of the last journal entry plus
+ * jitter, so it at least doubles with each attempt that makes no progress. A blocked handler rarely needs the timer, so it
+ * gets the maximum delay.
+ */
+export function resumeLater(context: ApplyContext, row: Invocation, isBlocked: boolean): void {
+  const [last] = context.tables.journalFromEnd(row);
+  // Entries that a restart has copied are older than the invocation.
+  const ageMs = context.at - Math.max(last?.at ?? 0, row.createdAt);
+  const delayMs = isBlocked ? RESUME_MS_MAX : Math.min(Math.max(ageMs, RESUME_MS_MIN), RESUME_MS_MAX);
+  const jitterMs = hashText(`${row.id}/${row.attempt}`) % delayMs;
+  row.timer = setTimer(context, timeAfter(context, delayMs + jitterMs), "retry", row.id);
 }

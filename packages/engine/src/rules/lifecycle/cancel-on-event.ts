@@ -70,12 +70,7 @@ export function applyCancelEvents(context: ApplyContext, row: Invocation): void 
   const event = cancellingEvent(context.tables, row.target, cancelKey);
   if (event === undefined) return;
   setExtras(row, { cancelKey: { ...cancelKey, appliedUpTo: context.tables.events.log.position } });
-  recordInvocationEvent(
-    context,
-    row,
-    "cancel-requested",
-    "cancelled",
-    `Cancelled by the event ${event.name} ${event.id}`,
-  );
+  const message = `Cancelled by the event ${event.name} ${event.id}`;
+  recordInvocationEvent(context, row, "cancel-requested", "cancelled", message);
   cancelCallTree(context, row.id, "");
 }

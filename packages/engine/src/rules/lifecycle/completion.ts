@@ -13,7 +13,7 @@ import { finishJournalRead, removeJournal } from "../calls/restate-kill.ts";
 import { currentWaiters, runLeaveTask, removeWaitersOf, takeWaiters } from "../calls/waiters.ts";
 import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, isDeliveryTask } from "../core/deferred-tasks.ts";
-import { clearExpiry, clearTimer, timeAfter } from "../core/timers.ts";
+import { clearExpiry, clearRowTimer, clearTimer, timeAfter } from "../core/timers.ts";
 import { spendBudget } from "../core/work-budget.ts";
 import { countCompletion } from "../deployments/release-outcomes.ts";
 import { leaveCallGroup } from "../dispatch/call-groups.ts";
@@ -94,8 +94,7 @@ function isCall({ kind }: Task): boolean {
  * would accumulate waiters that have already completed.
  */
 function stopWaiting(context: ApplyContext, row: Invocation): void {
-  if (row.timer !== "") clearTimer(context, row.timer);
-  row.timer = "";
+  clearRowTimer(context, row);
   row.nextRetryAt = 0;
   clearExpiry(context, row);
   clearDeadline(context, row);
@@ -166,7 +165,7 @@ function leavePromises(
 
 /** Sets how long the journal and the outcome are retained. */
 function retain(context: ApplyContext, row: Invocation): void {
-  const settings = context.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
+  const settings = context.tables.invocationSettings(row);
   const journalMs = journalRetention(context.tables, row, settings);
   const keyRetention =
     row.target.kind === "run"
@@ -175,7 +174,7 @@ function retain(context: ApplyContext, row: Invocation): void {
         ? "idempotencyRetentionMs"
         : undefined;
   const keptMs = keyRetention === undefined ? journalMs : settings[keyRetention];
-  if (keptMs === 0 && !mayBeAwaitedByRestart(context, row)) {
+  if (keptMs === 0 && !restartMayAwait(context, row)) {
     removeCompleted(context, row);
     return;
   }
@@ -194,10 +193,7 @@ function retain(context: ApplyContext, row: Invocation): void {
  * A restart that is still copying its journal may have yet to attach to this callee. Retention removes the callee after the last
  * slice. A key must be free at once, so an invocation that has one is not kept.
  */
-function mayBeAwaitedByRestart(
-  { tables }: ApplyContext,
-  { source, target, idempotencyKey }: Invocation,
-): boolean {
+function restartMayAwait({ tables }: ApplyContext, { source, target, idempotencyKey }: Invocation): boolean {
   if (tables.restarts.ids.length === 0 || !tables.hasBehavior("retainCalleesDuringRestartCopy")) return false;
   return (
     (source.kind === "invocation" || source.kind === "restart") &&

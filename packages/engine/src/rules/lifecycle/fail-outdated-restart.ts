@@ -3,6 +3,7 @@ import type { Failure } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { codedFailure } from "../core/rejections.ts";
 import { changedStateReads } from "../restarts/state-validation.ts";
 import { completeInvocation } from "./completion.ts";
 
@@ -17,10 +18,8 @@ export function failOutdatedRestart(context: ApplyContext, row: Invocation): voi
   setExtras(row, { isOutdated: true });
   if (source.kind === "restart") {
     setExtras(row, { partial: isEdited ? "edited" : "copy" });
-    if (
-      invocations.get(source.id)?.events.some(({ kind, code }) => kind === "restarted" && code === id) ===
-      true
-    )
+    const events = invocations.get(source.id)?.events ?? [];
+    if (events.some(({ kind, code }) => kind === "restarted" && code === id))
       setExtras(invocations.edit(source.id), { outdatedRestart: { id, isEdited } });
   }
   completeInvocation(context, row, { kind: "failure", failure: outdatedFailure(row, isEdited) });
@@ -34,11 +33,8 @@ function outdatedFailure(row: Readonly<Invocation>, isEdited: boolean): Failure 
     .map((name) => (name === "" ? "the set of keys" : JSON.stringify(name.slice(0, NAME_LENGTH_MAX))));
   if (changed.length > NAMES_MAX) names.push(`${changed.length - NAMES_MAX} more`);
   const remedy = isEdited ? `restart ${source.id} with the same edit and` : "restart with";
-  return {
-    code: 409,
-    message:
-      `The restart did not run, because state that the original invocation read has changed: ${names.join(", ")}. ` +
-      `If the kept results do not depend on that state, ${remedy} --reread-state`,
-    metadata: [["holdfast.code", "restart-unsafe"]],
-  };
+  const message =
+    `The restart did not run, because state that the original invocation read has changed: ${names.join(", ")}. ` +
+    `If the kept results do not depend on that state, ${remedy} --reread-state`;
+  return codedFailure(409, "restart-unsafe", message);
 }

@@ -23,8 +23,7 @@ import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { wasDisplaced } from "../core/termination-reason.ts";
 import { spendCopyBudget } from "../core/work-budget.ts";
 import { startOrQueue, takeOverPosition } from "../dispatch/object-locks.ts";
-import { forwardSubmission } from "./forward-submission.ts";
-import { createInvocation, type Submission } from "./new-invocation.ts";
+import { createInvocation, forwardSubmission, type Submission } from "./new-invocation.ts";
 
 /** Longer metadata values are omitted, because the failure shares one message with the input. */
 const METADATA_LENGTH_MAX = 65_536;
@@ -33,7 +32,7 @@ const METADATA_LENGTH_MAX = 65_536;
 export function startFailureHandler(context: ApplyContext, row: Invocation, failure: Failure): void {
   const { tables } = context;
   const { service, handler, key } = row.target;
-  const { manifest } = tables.handlerSettings(row.deployment, service, handler);
+  const { manifest } = tables.invocationSettings(row);
   if (manifest?.onFailure === undefined || (row.attempt === 0 && wasDisplaced(failure))) return;
   // The original invocation has already reported this failure.
   if (row.extras?.isOutdated === true) return;

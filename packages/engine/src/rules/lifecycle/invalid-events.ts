@@ -5,16 +5,15 @@
  */
 import {
   decodeMessage,
-  encodeMessage,
+  type EventHeader,
   EVENTS_HEADER,
   INPUT_REJECTED,
-  joinBatch,
-  MessageType,
-  splitBatch,
-  type EventHeader,
   type InputCommand,
   type InvalidEvent,
+  joinBatch,
+  MessageType,
   type Result,
+  splitBatch,
 } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
@@ -28,6 +27,7 @@ import { eventStartPosition } from "../journal/event-waits.ts";
 import { appendEntry } from "../journal/journal.ts";
 import { completeInvocation } from "./completion.ts";
 import { createInvocation } from "./new-invocation.ts";
+import { encodeEventInput } from "./start-subscribers.ts";
 
 type Item = { readonly header: EventHeader; readonly value: Uint8Array };
 
@@ -76,11 +76,8 @@ function readItems({ tables }: ApplyContext, row: Invocation): readonly Item[] {
   const { headers, value } = decodeMessage(MessageType.Input, first.body) as InputCommand;
   const events = JSON.parse(headers.find(([name]) => name === EVENTS_HEADER)?.[1] ?? "[]") as EventHeader[];
   if (events[0]?.[3] === undefined) return [];
-  const values =
-    splitBatch(
-      value,
-      events.map(([, , , bytes = 0]) => bytes),
-    ) ?? [];
+  const lengths = events.map(([, , , bytes = 0]) => bytes);
+  const values = splitBatch(value, lengths) ?? [];
   return values.map((each, index) => ({ header: must(events[index], "event header"), value: each }));
 }
 
@@ -88,11 +85,7 @@ function encodeInput(context: ApplyContext, items: readonly Item[], isBatch: boo
   const value = isBatch ? joinBatch(items.map((item) => item.value)) : must(items[0], "event").value;
   spendCopyBudget(context, value);
   const described = items.map(({ header }) => (isBatch ? header : header.slice(0, 3)));
-  return encodeMessage({
-    type: MessageType.Input,
-    headers: [[EVENTS_HEADER, JSON.stringify(described)]],
-    value,
-  });
+  return encodeEventInput(described, value);
 }
 
 function itemSource({ header: [name, , id] }: Item): InvocationSource {

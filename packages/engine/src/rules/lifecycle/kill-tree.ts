@@ -61,8 +61,7 @@ export function killEarly(context: ApplyContext, start: Readonly<Invocation>): v
   }
   const stack: TaskStack = { top: "" };
   for (const id of [...rows.keys()].toReversed())
-    if ((tables.invocations.get(id)?.status ?? "completed") !== "completed")
-      killAndPush(context, stack, tables.invocations.edit(id));
+    if (tables.inFlight(id) !== undefined) killAndPush(context, stack, tables.invocations.edit(id));
   scheduleTasks(context, stack);
 }
 

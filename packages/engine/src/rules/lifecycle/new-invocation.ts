@@ -1,6 +1,7 @@
-/** Creates the row of an invocation. `submit.ts` decides whether a call gets one, and when it starts. */
+/** Creates the row of an invocation, or forwards it to its partition. `submit.ts` decides whether a call gets a row. */
 import { MessageType } from "@holdfast/protocol";
 
+import type { InvokeMessage } from "../../partition-rows.ts";
 import type {
   RestartInheritance,
   Invocation,
@@ -16,6 +17,7 @@ import { newestSchemaStamp } from "../deployments/schema-stamp.ts";
 import { editObject } from "../dispatch/object-locks.ts";
 import { withEventsSeen } from "../events/event-broadcast.ts";
 import { appendEntry } from "../journal/journal.ts";
+import { sendToPartition } from "../partitions/partition-outbox.ts";
 import { deriveSeedId } from "../restarts/restart-identity.ts";
 
 export type Submission = {
@@ -54,8 +56,8 @@ export function createInvocation(context: ApplyContext, submission: Submission):
  * caller chose, or if the request may arrive twice. The ingress marks such a request by setting its input hash.
  */
 export function hasDerivedId({ idempotencyKey, target, source, inputHash }: Submission): boolean {
-  const mayComeAgain = source.kind === "ingress" && inputHash !== 0;
-  return idempotencyKey !== undefined || target.kind === "run" || mayComeAgain;
+  const mayRepeat = source.kind === "ingress" && inputHash !== 0;
+  return idempotencyKey !== undefined || target.kind === "run" || mayRepeat;
 }
 
 function inputEntry(context: ApplyContext, { input, target }: Submission): JournalEntry {
@@ -127,4 +129,19 @@ export function newInvocation(context: ApplyContext, identity: Identity): Invoca
     storing: 0,
     chunks: [],
   };
+}
+
+/**
+ * Sends a submission to the partition that owns its ID, which submits it exactly once and does not reply. Returns false if
+ * the ID is local, in which case the caller must submit it. The caller checks `rejectFullOutbox` when it accepts the work.
+ */
+export function forwardSubmission(
+  context: ApplyContext,
+  submission: Submission & Pick<InvokeMessage, "replyTo" | "replyIf">,
+): boolean {
+  const to = context.tables.partitions.remoteOwnerOf(submission.id);
+  if (to === undefined) return false;
+  const { input: bytes, ...fields } = submission;
+  sendToPartition(context, to, { kind: "invoke", ...fields, bytes });
+  return true;
 }

@@ -15,7 +15,7 @@ import { scheduleSlice, spendBudget, spendCopyBudget } from "../core/work-budget
 import { deriveCancelKey, cancellingEvent, cancelOnOption } from "../events/cancel-keys.ts";
 import { reportEventPressure } from "../events/event-broadcast.ts";
 import { handlersCancelledBy } from "../events/event-topics.ts";
-import { forwardSubmission } from "./forward-submission.ts";
+import { forwardSubmission } from "./new-invocation.ts";
 import { submitInvocation, type Submission } from "./submit.ts";
 
 export function queueSubscriberStarts(context: ApplyContext, event: PendingEventRow): void {
@@ -70,13 +70,8 @@ function cancelKeyOfStart(
     ...predecessor,
     events: predecessor.events.filter(({ name }) => name !== event.name),
   };
-  return deriveCancelKey(
-    tables,
-    target,
-    event.key,
-    { after: event.position, ...(clock && { clock }) },
-    inherited,
-  );
+  const cutoff = { after: event.position, ...(clock && { clock }) };
+  return deriveCancelKey(tables, target, event.key, cutoff, inherited);
 }
 
 /** Removes the events that a `cancelOn` event cancels from the batches that have not started. */
@@ -125,11 +120,7 @@ function addToBatch(
   if (open !== undefined && (open.bytes + bytes > BATCH_BYTES_MAX || open.events.length >= size))
     startEventBatch(context, key);
   if (batches.get(key) === undefined) {
-    const timer = setTimer(context, timeAfter(context, withinMs), {
-      kind: "batch",
-      id: key,
-      completionId: 0,
-    });
+    const timer = setTimer(context, timeAfter(context, withinMs), "batch", key);
     batches.insert(key, { id, target, timer, bytes: 0, events: [] });
   }
   const batch = batches.edit(key);
@@ -147,14 +138,10 @@ export function startEventBatch(context: ApplyContext, key: string): void {
   // A batch with several keys has no cancel key, because its cancellation would lose the events of the other keys.
   const first = batch.events[0]?.key;
   const common = batch.events.every((event) => event.key === first) ? first : undefined;
-  startHandler(
-    context,
-    batch,
-    batch.events,
-    true,
-    // The clock is omitted, because it can cover an event that was sent after those of the batch.
-    deriveCancelKey(context.tables, batch.target, common, { after: context.tables.events.log.position }),
-  );
+  // The clock is omitted, because it can cover an event that was sent after those of the batch.
+  const cutoff = { after: context.tables.events.log.position };
+  const cancelKey = deriveCancelKey(context.tables, batch.target, common, cutoff);
+  startHandler(context, batch, batch.events, true, cancelKey);
 }
 
 function startHandler(
@@ -190,9 +177,10 @@ export function eventInput(
   );
   const value = isBatch ? joinBatch(events.map((event) => event.value)) : must(events.at(-1), "event").value;
   onValue?.(value);
-  return encodeMessage({
-    type: MessageType.Input,
-    headers: [[EVENTS_HEADER, JSON.stringify(described)]],
-    value,
-  });
+  return encodeEventInput(described, value);
+}
+
+export function encodeEventInput(events: readonly unknown[], value: Uint8Array): Uint8Array {
+  const headers = [[EVENTS_HEADER, JSON.stringify(events)] as const];
+  return encodeMessage({ type: MessageType.Input, headers, value });
 }

@@ -282,12 +282,7 @@ function nextQueued(tables: Tables, bucket: string, row: Readonly<BucketRow>): s
 }
 
 /** Returns the effective time since which an invocation has been waiting, adjusted for its priority. */
-export function effectiveWaitStart({
-  attempt,
-  createdAt,
-  scheduledAt,
-  extras,
-}: Readonly<Invocation>): number {
+export function waitingSince({ attempt, createdAt, scheduledAt, extras }: Readonly<Invocation>): number {
   if (attempt > 0) return Number.MIN_SAFE_INTEGER;
   return Math.max(createdAt, scheduledAt) - (extras?.queueing?.priority ?? 0) * PRIORITY_STEP_MS;
 }
@@ -295,7 +290,7 @@ export function effectiveWaitStart({
 /** Orders by age. On a tie, an invocation with a claim comes first. */
 export function compareByAge(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
   const claims = Number(b.extras?.claim !== undefined) - Number(a.extras?.claim !== undefined);
-  return effectiveWaitStart(a) - effectiveWaitStart(b) || claims || (a.id < b.id ? -1 : 1);
+  return waitingSince(a) - waitingSince(b) || claims || (a.id < b.id ? -1 : 1);
 }
 
 /** Yields a bucket and the descendants that are in its round-robin, in round-robin order. */
@@ -313,11 +308,8 @@ export function queuedIds(tables: Tables, buckets: Iterable<string>, what: "plac
   for (const bucket of buckets) {
     for (const [line, { head, tail }] of bucketQueues(must(tables.buckets.get(bucket), bucket))) {
       if ((line === CLAIMS_QUEUE) !== (what === "claims")) continue;
-      for (
-        let seq = head;
-        seq < tail;
-        seq = nextOccupiedSeq(tables, bucketInbox(bucket, line), seq + 1, tail)
-      )
+      const inbox = bucketInbox(bucket, line);
+      for (let seq = head; seq < tail; seq = nextOccupiedSeq(tables, inbox, seq + 1, tail))
         ids.push(must(queuedId(tables, { bucket, line, seq }), `a position in the bucket ${bucket}`));
     }
   }

@@ -18,7 +18,7 @@ import type {
 } from "../../permit-rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { clearTimer, setTimer } from "../core/timers.ts";
+import { clearRowTimer, setTimer } from "../core/timers.ts";
 import { bucketConcurrency, bucketRate, bucketWeight } from "./limit-rules.ts";
 import { limitedBuckets } from "./partition-permits.ts";
 import { lateStartCredit, decayedDebt } from "./rate-limits.ts";
@@ -81,12 +81,8 @@ export function decayLedgerDebts(
   );
   for (const [bucket, debt] of Object.entries(debts)) {
     const rate = bucketRate(tables.limitRules, bucket) ?? debt.rate;
-    const amount = decayedDebt(
-      debt,
-      rate,
-      at,
-      isLate || reserved.has(bucket) ? 0 - lateStartCredit(rate) : 0,
-    );
+    const least = isLate || reserved.has(bucket) ? 0 - lateStartCredit(rate) : 0;
+    const amount = decayedDebt(debt, rate, at, least);
     if (amount === 0 && !reserved.has(bucket)) delete debts[bucket];
     else debts[bucket] = { amount, at, rate };
   }
@@ -147,9 +143,9 @@ export function grantPermits(
   if (ledger.partitions.includes("unknown")) return grants;
   const above = totalsLookup(context.tables, ledger);
   const waitMs = serveAccounts(context, ledger, above);
-  if (ledger.timer !== "") clearTimer(context, ledger.timer);
-  const timer = { kind: "permit-grants", id: service, completionId: 0 } as const;
-  ledger.timer = Number.isFinite(waitMs) ? setTimer(context, context.at + waitMs, timer) : "";
+  clearRowTimer(context, ledger);
+  if (Number.isFinite(waitMs))
+    ledger.timer = setTimer(context, context.at + waitMs, "permit-grants", service);
   for (const account of ledger.accounts) {
     const { partition, bucket, unsent, slots } = account;
     const mode = permitMode(account, above(account));

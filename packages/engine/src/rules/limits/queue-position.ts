@@ -19,7 +19,7 @@ import {
   bucketQueues,
   OWN_QUEUES_ENTRY,
   queuePosition,
-  effectiveWaitStart,
+  waitingSince,
   type QueuePosition,
 } from "./limit-queues.ts";
 import {
@@ -165,7 +165,7 @@ function positionInLines(
     }
     const isAhead = (seq: number): boolean => {
       const other = tables.invocations.get(queuedId(tables, { ...own, line, seq }) ?? "");
-      return other !== undefined && effectiveWaitStart(other) < effectiveWaitStart(row);
+      return other !== undefined && waitingSince(other) < waitingSince(row);
     };
     let [from, to] = line === own.line ? [own.seq, own.seq] : [head, tail];
     // Each line is sorted by age, so a binary search finds the invocations that are ahead of this one.

@@ -28,7 +28,7 @@ const SUFFIX_MARK = ".";
  * The number of possible starting indexes for the awakeables of an invocation with a suffix. SDKs treat indexes as 31-bit
  * integers.
  */
-const AWAKEABLE_PLACES = 2 ** 30;
+const AWAKEABLE_OFFSETS = 2 ** 30;
 
 type RequestedCall = {
   readonly id: string;
@@ -74,7 +74,7 @@ export function addRestartIdentity(start: StartMessage, row: Readonly<Invocation
   const kept = row.inherited && inheritedCommands(row.inherited);
   if (kept !== undefined && kept.length > 0) start.kept = kept;
   if (row.seedId.includes(SUFFIX_MARK))
-    start.firstAwakeable = FIRST_AWAKEABLE_SIGNAL + (hashText(row.seedId) % AWAKEABLE_PLACES);
+    start.firstAwakeable = FIRST_AWAKEABLE_SIGNAL + (hashText(row.seedId) % AWAKEABLE_OFFSETS);
   return start;
 }
 

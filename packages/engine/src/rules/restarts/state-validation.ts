@@ -5,11 +5,14 @@
  * The failure is left to a timer that is due immediately. Otherwise, one record would pass the lock along a whole queue of
  * outdated restarts, and would complete an invocation that is still being created.
  */
-import type { Invocation } from "../../rows.ts";
-import { toObjectKey } from "../../tables/tables.ts";
-import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
-import { setTimer } from "../core/timers.ts";
-import { changedState } from "./expected-state.ts";
+import { hashBytes, hashText } from "../../hash.ts";
+import type { ExpectedState } from "../../restart-inheritance.ts";
+import type { Invocation, ObjectRow } from "../../rows.ts";
+import type { ListRow } from "../../sequence-rows.ts";
+import { listKey } from "../../tables/sequence-tables.ts";
+import { type Tables, toObjectKey } from "../../tables/tables.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { backOffUntil } from "../core/timers.ts";
 
 /** Stores which entries have changed, and returns true if the invocation must not start. */
 export function checkOutdatedState({ tables }: ApplyContext, row: Invocation): boolean {
@@ -30,8 +33,47 @@ export function changedStateReads({ inherited }: Readonly<Invocation>): readonly
 /** Returns true if the invocation is outdated. It then keeps its lock until the timer calls `failOutdatedRestart`. */
 export function holdIfOutdated(context: ApplyContext, row: Invocation): boolean {
   if (!checkOutdatedState(context, row)) return false;
-  enterStatus(context, row, "backing-off");
-  row.nextRetryAt = context.at;
-  row.timer = setTimer(context, context.at, { kind: "retry", id: row.id, completionId: 0 });
+  backOffUntil(context, row, context.at);
   return true;
+}
+
+// Compares the state of an object with the state that a restart expects. Digests are stored, so they must not change.
+
+/** A copy of an object from another partition brings its lists along. */
+type ObjectState = Readonly<ObjectRow> & { readonly listRows?: ReadonlyMap<string, Readonly<ListRow>> };
+
+export function digestStateValue(value: Uint8Array | undefined): string {
+  return value === undefined ? "" : `${value.length}:${hashBytes(value).toString(36)}`;
+}
+
+export function digestStateKeys(names: Iterable<string>): string {
+  return hashText(JSON.stringify([...names].toSorted())).toString(36);
+}
+
+/** Returns the names of the entries that differ. */
+export function changedState(
+  tables: Tables,
+  object: ObjectState | undefined,
+  expected: readonly ExpectedState[],
+): readonly string[] {
+  return [
+    ...new Set(expected.filter((each) => !matchesExpected(tables, object, each)).map(({ name }) => name)),
+  ];
+}
+
+function matchesExpected(tables: Tables, object: ObjectState | undefined, expected: ExpectedState): boolean {
+  // Clearing an entry also deletes a list of that name.
+  if (expected.kind === "value" && expected.digest === "" && object?.lists?.has(expected.name) === true)
+    return false;
+  if (expected.kind === "value")
+    return digestStateValue(object?.state.get(expected.name)) === expected.digest;
+  if (expected.kind === "keys") return digestStateKeys(object?.state.keys() ?? []) === expected.digest;
+  const { id = 0, next = 0 } = (object && findList(tables, object, expected.name)) ?? {};
+  return next === expected.length && (expected.id === 0 || expected.id === id);
+}
+
+function findList({ sequences }: Tables, object: ObjectState, name: string): Readonly<ListRow> | undefined {
+  if (object.listRows !== undefined) return object.listRows.get(name);
+  const id = object.lists?.get(name);
+  return id === undefined ? undefined : sequences.lists.get(listKey(id));
 }

@@ -11,8 +11,8 @@ import { COORDINATOR } from "../../partition-placement.ts";
 import type { Invocation } from "../../rows.ts";
 import type {
   NotRunReason,
-  ScheduleRunEnd,
-  ScheduleRunReport,
+  RunEnd,
+  RunReport,
   ScheduleEntryRow,
   ScheduleRow,
   ScheduleRun,
@@ -110,15 +110,14 @@ export function replanSchedule(context: ApplyContext, row: ScheduleRow): void {
 
 /** Sets the timer for the schedule's next action. Call after each change of `next`, `ended`, `running` or `waiting`. */
 export function setScheduleTimer(context: ApplyContext, row: ScheduleRow): void {
-  const canGoOn = row.waiting.length > 0 && row.running.length === 0;
+  const canStartWaiting = row.waiting.length > 0 && row.running.length === 0;
   const isUnplanned = row.next === undefined && (row.ended === undefined || row.earlier !== undefined);
-  const due = canGoOn || isUnplanned ? context.at : row.next?.at;
+  const due = canStartWaiting || isUnplanned ? context.at : row.next?.at;
   if (row.timer !== "") {
     if (timerDue(row.timer) === due) return;
     clearTimer(context, row.timer);
   }
-  row.timer =
-    due === undefined ? "" : setTimer(context, due, { kind: "schedule", id: row.name, completionId: 0 });
+  row.timer = due === undefined ? "" : setTimer(context, due, "schedule", row.name);
 }
 
 export function countOccurrences(
@@ -199,7 +198,7 @@ export function pauseSchedule(context: ApplyContext, row: ScheduleRow, reason: s
 export function endScheduledRun(context: ApplyContext, run: Readonly<Invocation>): void {
   const failure = run.result?.kind === "failure" ? run.result.failure : undefined;
   const result = failure === undefined ? "succeeded" : endedByRequest(run) ? "cancelled" : "failed";
-  const report: ScheduleRunEnd = {
+  const report: RunEnd = {
     result,
     message: truncateText(failure?.message ?? "", MESSAGE_LENGTH_MAX),
   };
@@ -208,12 +207,7 @@ export function endScheduledRun(context: ApplyContext, run: Readonly<Invocation>
   else sendToPartition(context, COORDINATOR, { kind: "run-report", schedule: source.id, id, report });
 }
 
-export function applyRunReport(
-  context: ApplyContext,
-  name: string,
-  id: string,
-  report: ScheduleRunReport,
-): void {
+export function applyRunReport(context: ApplyContext, name: string, id: string, report: RunReport): void {
   const { schedules } = context.tables;
   // The schedule may have been deleted or renamed, and its name may belong to a new one.
   const hasRun = ({ running }: Readonly<ScheduleRow>): boolean => running.some((run) => run.id === id);

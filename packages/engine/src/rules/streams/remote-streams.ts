@@ -2,7 +2,7 @@
  * Sends a writer's items and outcomes to the partition that owns the stream. They all pass through one outbox, so the owner
  * applies them in the writer's order. The writer's row lists its open executions, so that it closes only those.
  */
-import type { StreamWrite } from "@holdfast/protocol";
+import { concatBytes, type StreamWrite } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
 import type { ExecutionEnd, StreamJoinedMessage, WrittenStream } from "../../sequence-rows.ts";
@@ -42,12 +42,7 @@ export function forwardStreamWrite(
   if (step !== 0 && !steps.includes(step)) putWritten(row, { ...written, steps: [...steps, step] });
   else if (known === undefined) putWritten(row, written);
   const lengths = items.map(({ length }) => length);
-  const bytes = new Uint8Array(lengths.reduce((sum, length) => sum + length, 0));
-  let at = 0;
-  for (const item of items) {
-    bytes.set(item, at);
-    at += item.length;
-  }
+  const bytes = concatBytes(items);
   const write = { key, writer: row.id, step, request, retentionMs, bytesMax, lengths, bytes };
   sendToPartition(context, to, {
     kind: "stream-write",

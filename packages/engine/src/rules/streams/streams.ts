@@ -23,7 +23,7 @@ import { firstOffset, isStreamKey, streamKey } from "../../tables/sequence-table
 import { timerDue } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
 import { endedByRequest } from "../core/termination-reason.ts";
-import { clearTimer, setTimer } from "../core/timers.ts";
+import { clearRowTimer, clearTimer, setTimer } from "../core/timers.ts";
 import { spendBudget } from "../core/work-budget.ts";
 import { rejectFullOutbox, sendToPartition } from "../partitions/partition-outbox.ts";
 import {
@@ -167,10 +167,7 @@ export function endLocalStream(
   finishAppending(context, key, stream);
 }
 
-export function streamOutcome(
-  row: Readonly<Invocation>,
-  result: Result,
-): "succeeded" | "failed" | "cancelled" {
+export function streamOutcome(row: Readonly<Invocation>, result: Result): StreamOutcome {
   if (result.kind !== "failure") return "succeeded";
   return endedByRequest({ ...row, result }) ? "cancelled" : "failed";
 }
@@ -208,7 +205,7 @@ export function deleteStreamEntries(context: ApplyContext, key: string): void {
   if (stream.writers.size > 0) return;
   if (stream.createdAt < context.at) streams.delete(key);
   // A successor that was created in this millisecond would reuse the positions of the deleted entries.
-  else stream.timer = setTimer(context, context.at + 1, { kind: "stream", id: key, completionId: 0 });
+  else stream.timer = setTimer(context, context.at + 1, "stream", key);
 }
 
 /** Reuses the key of the invocation's newest stream if it matches, because hashing a new key costs more than an append. */
@@ -235,8 +232,7 @@ function setLimits(
   if (bytesMax !== 0) stream.bytesMax = bytesMax;
   if (retentionMs === 0 || retentionMs === stream.retentionMs) return;
   stream.retentionMs = retentionMs;
-  if (stream.timer !== "") clearTimer(context, stream.timer);
-  stream.timer = "";
+  clearRowTimer(context, stream);
 }
 
 function streamRetention({ tables }: Pick<ApplyContext, "tables">, stream: StreamRow): number {
@@ -286,5 +282,5 @@ function trimDue(context: Pick<ApplyContext, "tables" | "at">, stream: StreamRow
 }
 
 function setTrimTimer(context: ApplyContext, key: string, stream: StreamRow): void {
-  stream.timer = setTimer(context, trimDue(context, stream), { kind: "stream", id: key, completionId: 0 });
+  stream.timer = setTimer(context, trimDue(context, stream), "stream", key);
 }

@@ -1,4 +1,4 @@
-/** Resumes an invocation, on its own deployment or on another one. */
+/** Pauses an invocation for an operator, and resumes it on its own deployment or on another one. */
 import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
@@ -13,13 +13,39 @@ import {
 } from "../rules/core/rejections.ts";
 import { allowAttempt } from "../rules/deployments/circuit-breaker.ts";
 import { checkDeployment } from "../rules/deployments/deployments.ts";
-import { pinToDeployment } from "../rules/dispatch/attempt-start.ts";
+import { pinInvocation } from "../rules/dispatch/attempt-start.ts";
 import { startFromBacklog } from "../rules/dispatch/backlog-drain.ts";
 import { isInBacklog } from "../rules/dispatch/backlog.ts";
 import { releaseSlot } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
+import { pauseInvocation } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
+
+/**
+ * Pauses an invocation and aborts its running attempt. Recorded results are kept. A step that was running will be executed
+ * again.
+ */
+export function pauseRunning(context: ApplyContext, record: ActionRecords["pause"]): ApplyOutcome {
+  const { id } = record;
+  const outcome = previewPause(context.tables, record);
+  if (!outcome.ok || outcome.detail?.unchanged === true) return outcome;
+  const row = context.tables.invocations.edit(id);
+  if (row.status === "running")
+    context.effects.push({ kind: "abort-attempt", id, attempt: row.attempt, reason: "paused" });
+  pauseInvocation(context, row, "paused", "Paused by request");
+  return outcome;
+}
+
+export function previewPause(tables: Tables, { id }: ActionRecords["pause"]): ApplyOutcome {
+  const known = tables.invocations.get(id);
+  if (known === undefined) return rejectNotFound(id);
+  if (known.status === "paused") return UNCHANGED;
+  if (known.status === "completed") return rejectCompleted(id);
+  return known.attempt === 0 && !isInBacklog(known)
+    ? rejectNotStarted(known, "there is nothing to pause yet")
+    : { ok: true };
+}
 
 /** Starts an attempt now, for a paused, suspended or backing-off invocation. */
 export function resumeInvocation(context: ApplyContext, record: ActionRecords["resume"]): ApplyOutcome {
@@ -32,7 +58,7 @@ export function resumeInvocation(context: ApplyContext, record: ActionRecords["r
   row.lostAttempts = 0;
   if (deployment !== undefined && deployment !== row.deployment) {
     if (isInBacklog(row)) releaseSlot(context, row);
-    pinToDeployment(context, row, deployment);
+    pinInvocation(context, row, deployment);
   }
   if (deployment !== undefined) keepRequestedDeployment(context, row);
   const message = deployment === undefined ? "Resumed" : `Resumed on ${deployment}`;

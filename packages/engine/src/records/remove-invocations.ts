@@ -1,14 +1,15 @@
-/** Removes completed invocations when their retention has passed, or to free space. */
+/** Removes completed invocations or their journals: after their retention, to free space, or at an operator's request. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { ExpireRecord } from "../log-record.ts";
+import type { ActionRecords, ExpireRecord } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
 import { removeJournal } from "../rules/calls/restate-kill.ts";
-import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectRecord } from "../rules/core/rejections.ts";
+import { type ApplyContext, setExtras } from "../rules/core/apply-context.ts";
+import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
 import { timeAfter } from "../rules/core/timers.ts";
 import { removeCompleted } from "../rules/lifecycle/completion.ts";
 import { inFlightSuccessor } from "../rules/restarts/restart-identity.ts";
 import { SUCCESSOR_RETENTION_MS } from "../settings.ts";
+import type { Tables } from "../tables/tables.ts";
 
 export function expireInvocations(context: ApplyContext, record: ExpireRecord): ApplyOutcome {
   // Finding out whether a restart still needs an invocation would require a search of its call tree.
@@ -61,4 +62,28 @@ function extendRetention(context: ApplyContext, id: string): Readonly<Invocation
   row.keptUntil = timeAfter(context, SUCCESSOR_RETENTION_MS);
   row.nextRemovalAt = row.keptUntil;
   return row;
+}
+
+export function purgeInvocation(context: ApplyContext, record: ActionRecords["purge"]): ApplyOutcome {
+  const outcome = previewPurge(context.tables, record);
+  const known = context.tables.invocations.get(record.id);
+  if (!outcome.ok || known === undefined) return outcome;
+  if (record.journalOnly) removeJournal(context, record.id);
+  else removeCompleted(context, known);
+  return outcome;
+}
+
+export function previewPurge(tables: Tables, { id }: ActionRecords["purge"]): ApplyOutcome {
+  const known = tables.invocations.get(id);
+  if (known === undefined) return rejectNotFound(id);
+  if (known.status !== "completed") {
+    return rejectRecord("invocation-not-completed", `The invocation ${id} is ${known.status}`);
+  }
+  if (tables.restarts.isCopying(id)) {
+    return rejectRecord(
+      "invocation-not-completed",
+      `The invocation ${id} is being restarted: retry when its journal has been copied`,
+    );
+  }
+  return { ok: true };
 }

@@ -1,0 +1,58 @@
+/** Cancels and kills invocations, and ends their waits for cancelled callees. */
+import type { ApplyOutcome } from "../effect.ts";
+import type { ActionRecords } from "../log-record.ts";
+import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectCompleted, rejectNotFound, UNCHANGED } from "../rules/core/rejections.ts";
+import { neverReachedHandler } from "../rules/dispatch/undelivered-attempts.ts";
+import { endCalleeWait } from "../rules/journal/journal.ts";
+import { cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
+import { killCallTree } from "../rules/lifecycle/kill-tree.ts";
+import type { Tables } from "../tables/tables.ts";
+
+/** Cancels an invocation. If the cancel comes from a handler, `by` is the id of the cancelling invocation. */
+export function cancelInvocation(context: ApplyContext, id: string, by = ""): ApplyOutcome {
+  const outcome = previewCancel(context.tables, id);
+  if (!outcome.ok) return outcome;
+  cancelCallTree(context, id, by);
+  return outcome;
+}
+
+export function previewCancel(tables: Tables, id: string): ApplyOutcome {
+  const outcome = previewKill(tables, id);
+  const row = tables.invocations.get(id);
+  const hasStarted = row === undefined || !neverReachedHandler(row);
+  return outcome.ok && hasStarted ? { ok: true, detail: { pending: true } } : outcome;
+}
+
+/**
+ * Terminates an invocation without notifying its handler, and also terminates the callees that the invocation is waiting
+ * for. For Restate handlers, the invocations started by sends are terminated too.
+ */
+export function killInvocation(context: ApplyContext, id: string): ApplyOutcome {
+  const outcome = previewKill(context.tables, id);
+  if (outcome.ok) killCallTree(context, id);
+  return outcome;
+}
+
+export function previewKill(tables: Tables, id: string): ApplyOutcome {
+  const known = tables.invocations.get(id);
+  if (known === undefined) return rejectNotFound(id);
+  if (known.status !== "completed") return { ok: true };
+  return rejectCompleted(id);
+}
+
+/** Ends the wait of a failed invocation for its cancelled callees. */
+export function abandonCalls(context: ApplyContext, record: ActionRecords["abandon-calls"]): ApplyOutcome {
+  const outcome = previewAbandonCalls(context.tables, record);
+  if (outcome.ok && outcome.detail?.unchanged !== true)
+    endCalleeWait(context, context.tables.invocations.edit(record.id));
+  return outcome;
+}
+
+export function previewAbandonCalls(tables: Tables, { id }: ActionRecords["abandon-calls"]): ApplyOutcome {
+  const known = tables.invocations.get(id);
+  if (known === undefined) return rejectNotFound(id);
+  if (known.status === "completed") return rejectCompleted(id);
+  return isWaitingForCallees(known) ? { ok: true } : UNCHANGED;
+}
