@@ -126,7 +126,7 @@ export const stateMachineMutants: readonly Mutant[] = [
     breaks: "An invocation with a full journal cannot undo its steps.",
     file: `${RULES}journal/journal-limits.ts`,
     find: "return { entries: 2 * entries, bytes: 2 * bytes };",
-    replace: "return limits;",
+    replace: "return baseLimits(settings);",
   },
   {
     name: "cancel-passed-to-the-attached",
