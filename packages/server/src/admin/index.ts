@@ -21,6 +21,7 @@ export { EngineHistory, stepSeriesName } from "./operations/history/engine-histo
 export {
   BASELINE_CALLS_MIN,
   compareFailureRates,
+  logLikelihood,
   TERMINAL_TOLERANCE,
 } from "./operations/history/failure-rate.ts";
 export { type HandlerHealth, mayBeFailing, totalOutcomes } from "./operations/history/handler-health.ts";

@@ -1,6 +1,11 @@
 /** Determines whether the failure rate in the latest intervals is significantly above normal, and since when. */
 
-import { BASELINE_CALLS_MIN, compareFailureRates, TERMINAL_TOLERANCE } from "../../admin/index.ts";
+import {
+  BASELINE_CALLS_MIN,
+  compareFailureRates,
+  logLikelihood,
+  TERMINAL_TOLERANCE,
+} from "../../admin/index.ts";
 
 /**
  * Fewer than `SURGE_FAILURES_MIN` failures are not reported. A rate is computed from at least `ENDED_MIN` calls, if that many have
@@ -8,6 +13,8 @@ import { BASELINE_CALLS_MIN, compareFailureRates, TERMINAL_TOLERANCE } from "../
  */
 export const SURGE_FAILURES_MIN = 5;
 const ENDED_MIN = 20;
+/** Every incident check repeats the comparison for every handler, so the test is stricter than for a release. */
+const SURGE_TOLERANCE = { ...TERMINAL_TOLERANCE, failuresMin: SURGE_FAILURES_MIN, statisticMin: 20 };
 
 export type IntervalCounts = { readonly at: number; readonly ended: number; readonly failed: number };
 export type FailureSurge = IntervalCounts & {
@@ -37,10 +44,10 @@ export function detectSurge(
   expectsSuccess: boolean,
   known = Infinity,
 ): FailureSurge | undefined {
-  const rateWithoutBaseline = expectsSuccess
-    ? TERMINAL_TOLERANCE.margin
-    : TERMINAL_TOLERANCE.rateWithoutBaseline;
-  const tolerance = { ...TERMINAL_TOLERANCE, failuresMin: SURGE_FAILURES_MIN, rateWithoutBaseline };
+  const tolerance = {
+    ...SURGE_TOLERANCE,
+    ...(expectsSuccess && { rateWithoutBaseline: SURGE_TOLERANCE.margin }),
+  };
   for (let from = recent.length - 1; from >= 0; from--) {
     const { at, ended, failed } = sumIntervals(recent.slice(from));
     const pastOf = (since: number): IntervalCounts =>
@@ -93,10 +100,4 @@ function onsetOf(
       candidates.push({ at: after.at, fit: logLikelihood(before) + logLikelihood(after) });
   }
   return candidates.toSorted((a, b) => b.fit - a.fit)[0]?.at;
-}
-
-/** Returns the log-likelihood of these outcomes, assuming that all calls had the same probability of failing. */
-function logLikelihood({ ended, failed }: IntervalCounts): number {
-  const term = (count: number): number => (count > 0 ? count * Math.log(count / ended) : 0);
-  return term(failed) + term(ended - failed);
 }

@@ -11,6 +11,8 @@ export type FailureTolerance = {
   readonly margin: number;
   /** The lowest abnormal rate if there is no baseline. */
   readonly rateWithoutBaseline: number;
+  /** The lowest significant value of the G-test. By default, chance reaches it in one of 4,000 comparisons. */
+  readonly statisticMin?: number;
 };
 
 /** Terminal errors are often business outcomes, so more of them are tolerated. */
@@ -19,14 +21,13 @@ export const STALL_TOLERANCE: FailureTolerance = { failuresMin: 3, margin: 0.05,
 
 /** Fewer calls do not replace an earlier baseline, and their rate is not reported as the normal one. */
 export const BASELINE_CALLS_MIN = 10;
-/** This is high because every incident check repeats the comparison for every handler. */
-const STANDARD_ERRORS = 5;
+const STATISTIC_MIN = 12;
 
 /** The result is "insufficient-data" if the rate has risen by the margin, but chance could explain the increase. */
 export function compareFailureRates(
   { ended, failed }: FailureCounts,
   baseline: FailureCounts | undefined,
-  { failuresMin, margin, rateWithoutBaseline }: FailureTolerance,
+  { failuresMin, margin, rateWithoutBaseline, statisticMin = STATISTIC_MIN }: FailureTolerance,
 ): RateComparison {
   if (failed < failuresMin) return "not-worse";
   const isShort = (baseline?.ended ?? 0) < 2 * BASELINE_CALLS_MIN;
@@ -35,7 +36,14 @@ export function compareFailureRates(
   // A short baseline may have had few failures by chance, so two failures and two successes are added (Agresti-Coull).
   const normal = isShort ? (baseline.failed + 2) / (baseline.ended + 4) : baseline.failed / baseline.ended;
   if (failed < ended * (normal + margin)) return "not-worse";
-  // The baseline is a sample too, so its size limits the precision.
-  const standardError = Math.sqrt((normal * (1 - normal)) / Math.min(ended, 4 * baseline.ended));
-  return failed >= ended * (normal + STANDARD_ERRORS * standardError) ? "worse" : "insufficient-data";
+  // The G-test measures how much better two rates explain the samples than one. Unlike a z-test, it suits rare failures.
+  const pooled = { ended: ended + baseline.ended, failed: failed + baseline.failed };
+  const statistic = 2 * (logLikelihood({ ended, failed }) + logLikelihood(baseline) - logLikelihood(pooled));
+  return statistic >= statisticMin ? "worse" : "insufficient-data";
+}
+
+/** Returns the log-likelihood of these outcomes, assuming that all calls had the same probability of failing. */
+export function logLikelihood({ ended, failed }: FailureCounts): number {
+  const term = (count: number): number => (count > 0 ? count * Math.log(count / ended) : 0);
+  return term(failed) + term(ended - failed);
 }
