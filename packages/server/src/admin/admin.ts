@@ -56,7 +56,6 @@ import { deleteTag, listTags, putTags } from "./routes/configuration/tags.ts";
 import { checkCode, sendJournals, checkTriggers } from "./routes/deployments/check-route.ts";
 import * as deployments from "./routes/deployments/deployments.ts";
 import { listReleases, getService, listServices } from "./routes/deployments/services.ts";
-import { rollBackService, getUnserved, listSinceNames } from "./routes/deployments/version-routes.ts";
 import {
   withInspection,
   type AdminExchange,
@@ -132,8 +131,8 @@ const ROUTES: readonly Row[] = [
   ["GET", "/changes", "viewer", "merged", getChanges],
   ["GET", "/deployments", "viewer", "merged", deployments.listDeployments],
   ["POST", "/deployments", "operator", "merged", registerInEitherApi],
-  ["GET", "/deployments/since", "viewer", "merged", listSinceNames],
-  ["GET", "/deployments/unserved", "viewer", "merged", getUnserved],
+  ["GET", "/deployments/since", "viewer", "merged", deployments.listSinceNames],
+  ["GET", "/deployments/unserved", "viewer", "merged", deployments.getUnserved],
   ["GET", "/deployments/:id", "viewer", "merged", deployments.getDeployment],
   ["PATCH", "/deployments/:id", "operator", "merged", updateInEitherApi],
   // With `force`, in-flight invocations can lose their deployment.
@@ -153,7 +152,7 @@ const ROUTES: readonly Row[] = [
   ["GET", "/services/:service", "viewer", "merged", getService],
   ["GET", "/services/:service/releases", "viewer", "merged", listReleases],
   ["POST", "/deployments/:id/activate", "operator", "merged", deployments.activateDeployment],
-  ["POST", "/services/:service/roll-back", "operator", "merged", rollBackService],
+  ["POST", "/services/:service/roll-back", "operator", "merged", deployments.rollBackService],
   // This route forwards the request itself.
   [
     "POST",

@@ -3,13 +3,11 @@
 export { createAdmin, STREAMED_PATHS } from "./admin.ts";
 export type { OperatorAction } from "./operations/access/operator-actions.ts";
 export { adminAuthenticator, readAdminTokens } from "./operations/access/operator-auth.ts";
-export { performActionById } from "./operations/actions/move-verdicts.ts";
-export { wasMoveRejected } from "./operations/actions/rejected-moves.ts";
+export { performActionById, wasMoveRejected } from "./operations/actions/move-verdicts.ts";
 export { openBackupLocation, openCheckpointFiles } from "./operations/backup/backup-location.ts";
-export { backUp, throttleChunks } from "./operations/backup/engine-backup.ts";
+export { backUp, readableOnce, throttleChunks } from "./operations/backup/engine-backup.ts";
 export { directoryOwner, ownedBackups, type RecordingEngine } from "./operations/backup/owned-backups.ts";
 export { type BackedUpPartition, PartitionBackups } from "./operations/backup/partition-backup.ts";
-export { readableOnce } from "./operations/backup/readable-once.ts";
 export type { S3Options } from "./operations/backup/s3-address.ts";
 export { type BackupState, ScheduledBackups } from "./operations/backup/scheduled-backups.ts";
 export { isUnresponsive } from "./operations/deployments/deployment-probe.ts";

@@ -30,11 +30,7 @@ import { LIST_DECISIONS } from "./operations/invocations/decisions.ts";
 import { LIST_NEXT_STARTS } from "./operations/invocations/delayed-invocations.ts";
 import { GROUP_FAILURES } from "./operations/invocations/failure-groups.ts";
 import { COUNT_GROUPS, COUNT_TAGS } from "./operations/invocations/invocation-counts.ts";
-import {
-  FIND_ID_CANDIDATES,
-  USED_DEPLOYMENTS,
-  EXPAND_ID,
-} from "./operations/invocations/invocation-lookup.ts";
+import { FIND_ID_MATCHES, USED_DEPLOYMENTS, EXPAND_ID } from "./operations/invocations/invocation-lookup.ts";
 import { READ_STEP_OUTPUT } from "./operations/invocations/step-output.ts";
 import { READ_RULE_USAGE } from "./operations/limits/limit-rule-usage.ts";
 import { serveCalleeRestarts } from "./operations/restart/perform-restart.ts";
@@ -49,7 +45,7 @@ import { FIND_OBJECTS } from "./operations/search/object-search.ts";
 import { SEARCH_PARTITION } from "./operations/search/partition-search.ts";
 import { SINCE_USES_JOB } from "./operations/versions/since-names.ts";
 import { CHANGE_INVOCATIONS } from "./restate/invocations.ts";
-import { unservedJob } from "./routes/deployments/version-routes.ts";
+import { unservedJob } from "./routes/deployments/deployments.ts";
 import type { AdminScope } from "./routes/exchange.ts";
 import { LIST_INVOCATIONS } from "./routes/invocations/invocations.ts";
 import { READ_FINGERPRINTS } from "./routes/monitoring/change-feed.ts";
@@ -65,7 +61,7 @@ const PROCEDURES: ReadonlyArray<Procedure<never, unknown>> = [
   PING,
   READ_FINGERPRINTS,
   READ_COUNTS,
-  FIND_ID_CANDIDATES,
+  FIND_ID_MATCHES,
   USED_DEPLOYMENTS,
   EXPAND_ID,
   FIND_AUDIT_LINKS,

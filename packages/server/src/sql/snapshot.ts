@@ -16,7 +16,6 @@ import { decodeCallerId } from "./caller-sql.ts";
 import { toCell, type Cell } from "./cell.ts";
 import { JournalReader, type LazyJournal } from "./journal-reader.ts";
 import { QueryAuthorizer } from "./query-authorizer.ts";
-import type { SnapshotRows } from "./snapshot-rows.ts";
 import { defineHelpers } from "./sql-functions.ts";
 import { STATEMENT_LENGTH_MAX } from "./statement.ts";
 import { defineTimeFunctions } from "./time-comparisons.ts";
@@ -28,6 +27,7 @@ import {
   type UsedFilters,
   viewFunctionName,
 } from "./view-sql.ts";
+import type { SnapshotRows } from "./view.ts";
 import { numbersBelow } from "./views/journal-views.ts";
 import { isExclusive } from "./views/lock-views.ts";
 import { objectKeyPart, listEntryNames } from "./views/object-views.ts";

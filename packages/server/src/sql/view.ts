@@ -1,8 +1,18 @@
 /** Defines a view: its columns, their meaning and how each is computed. `docs/reference/sql.md` is generated from the definitions. */
 
+import type { Invocation, Tables } from "@holdfast/engine";
+
 import { truncateForDetail } from "../base/truncation.ts";
 import type { ColumnType, CellInput } from "./cell.ts";
-import type { SnapshotRows } from "./snapshot-rows.ts";
+import type { LazyJournal } from "./journal-reader.ts";
+
+/** The engine's rows as of one commit. View columns are computed from them. */
+export interface SnapshotRows {
+  readonly tables: Tables;
+  /** Returns an invocation by its row number in the store. */
+  invocation(number: number): Readonly<Invocation>;
+  journal(number: number): LazyJournal;
+}
 
 export type ViewColumn<Row> = {
   readonly name: string;
@@ -87,4 +97,10 @@ export function defineView<Row>(view: ViewDefinition<Row>): SqlView {
       return typeof value === "string" && !isWhole ? truncateForDetail(value) : value;
     },
   };
+}
+
+/** Asserts that a row that the statement has just read still exists. */
+export function requireRow<Value>(value: Value | undefined): Value {
+  if (value === undefined) throw new Error("A row was removed from the store while the query was reading it");
+  return value;
 }

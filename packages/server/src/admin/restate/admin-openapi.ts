@@ -4,13 +4,7 @@ import { documentedPath } from "../../base/index.ts";
 import { ARROW_STREAM_TYPE } from "../../sql/index.ts";
 import type { ApiVersion } from "./exchange.ts";
 import { INVOCATION_CHANGES } from "./invocation-changes.ts";
-import {
-  ERROR_REFERENCE,
-  jsonContent,
-  OPENAPI_SCHEMAS,
-  type Schema,
-  type SchemaName,
-} from "./openapi-schemas.ts";
+import { ERROR_REF, jsonContent, OPENAPI_SCHEMAS, type Schema, type SchemaName } from "./openapi-schemas.ts";
 
 /** The parameters and responses of a route. All errors have the same form. */
 export type RouteDescription = {
@@ -103,8 +97,8 @@ function operationOf(pattern: string, { summary, query = [], body, responses }: 
   const parameters = [...pathParameters(pattern), ...query.map(queryParameter)];
   const isOffered = Object.keys(responses).length > 0;
   const rejections = isOffered
-    ? { "4XX": ERROR_REFERENCE, "5XX": ERROR_REFERENCE }
-    : { "501": ERROR_REFERENCE, "4XX": ERROR_REFERENCE };
+    ? { "4XX": ERROR_REF, "5XX": ERROR_REF }
+    : { "501": ERROR_REF, "4XX": ERROR_REF };
   return {
     summary,
     ...(parameters.length === 0 ? {} : { parameters }),

@@ -1,12 +1,35 @@
 /** The `/deployments` routes of Restate's admin API. */
 
-import { findDeploymentByUrl, type DeploymentRow, type Tables } from "@holdfast/engine";
-import { isRestateEndpoint, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
+import { setImmediate as nextTurn } from "node:timers/promises";
 
-import { anyValue, boolean, normalizeHeaders, record, required, text } from "../../base/index.ts";
+import { type DeploymentRow, findDeploymentByUrl, IN_PROCESS_SCHEME, type Tables } from "@holdfast/engine";
+import {
+  type EndpointManifest,
+  HoldfastError,
+  isRestateEndpoint,
+  parseDeploymentId,
+  type ServiceManifest,
+} from "@holdfast/protocol";
+
+import {
+  anyValue,
+  boolean,
+  invalidRequest,
+  known,
+  list,
+  normalizeHeaders,
+  record,
+  required,
+  text,
+} from "../../base/index.ts";
 import { rejectionError } from "../../ingress/index.ts";
+import type { EngineAccess } from "../../runtime/index.ts";
 import { allDeployments, requireDeployment } from "../operations/deployments/deployment-lookup.ts";
-import { proposeRemoval, usageBeforeRemoval } from "../operations/deployments/deployment-usage.ts";
+import {
+  type DeploymentUsage,
+  proposeRemoval,
+  usageBeforeRemoval,
+} from "../operations/deployments/deployment-usage.ts";
 import { readUrl, requireHeaders } from "../operations/deployments/registration.ts";
 import { protocolVersionRange, restateDeployment } from "../operations/restate-views/deployment-view.ts";
 import {
@@ -14,10 +37,9 @@ import {
   restateServiceType,
   type ServiceRevision,
 } from "../operations/restate-views/service-view.ts";
-import { param } from "../routes/exchange.ts";
-import type { RestateResponse, RestateExchange } from "./exchange.ts";
-import { queryFlag, readRequest } from "./request.ts";
-import { RestateRefusal, unsupportedError } from "./restate-errors.ts";
+import { type AdminExchange, jsonBody, param } from "../routes/exchange.ts";
+import { queryFlag, readRequest, type RestateExchange, type RestateResponse } from "./exchange.ts";
+import { messageWithHint, RestateRefusal, unsupportedError } from "./restate-errors.ts";
 
 export type RestateRegistration = {
   readonly url: string;
@@ -168,4 +190,166 @@ function dryRunServices(tables: Tables, manifest: EndpointManifest, deployment: 
     const revision = (tables.service(service.name)?.revision ?? 0) + 1;
     return restateService(tables, { manifest: service, deployment, revision, usesRestateSdk });
   });
+}
+
+// `POST /deployments/bulk-delete`: removes each deployment separately, like `DELETE /deployments/{id}`.
+
+/** The maximum number of deployments in one request. */
+const REMOVED_MAX = 1_000;
+/** The number of removals proposed at a time, so that other requests are served in between. */
+const SLICE = 50;
+
+const readRemoval = known({ deployment_ids: list(text), force: boolean });
+
+type Failed = {
+  readonly deployment_id: string;
+  readonly reason: "not_found" | "in_use";
+  readonly error: string;
+};
+
+export async function removeDeployments(exchange: RestateExchange): Promise<RestateResponse> {
+  const { engine } = exchange;
+  // This route returns 400 for an invalid body, whereas the other Restate routes return 422.
+  const { deployment_ids: input, force = false } = readRemoval(jsonBody(exchange), "");
+  const ids = required(input, "deployment_ids");
+  if (ids.length > REMOVED_MAX)
+    throw invalidRequest(`"deployment_ids" has ${ids.length} IDs; the maximum is ${REMOVED_MAX}`);
+  for (const id of ids) {
+    if (parseDeploymentId(id) === undefined)
+      throw new HoldfastError("deployment-id-invalid", { deploymentId: id.slice(0, 100) });
+  }
+  const unique = [...new Set(ids)];
+  const failed: Failed[] = [];
+  const use = await usageBeforeRemoval(engine, force);
+  for (let at = 0; at < unique.length; at += SLICE) {
+    const slice = unique.slice(at, at + SLICE);
+    const results = await Promise.all(slice.map((id) => removeOne(engine, use, id, force)));
+    failed.push(...results.filter((result) => result !== undefined));
+    await nextTurn();
+  }
+  const kept = new Set(failed.map((failure) => failure.deployment_id));
+  return { body: { succeeded: unique.filter((id) => !kept.has(id)), failed } };
+}
+
+async function removeOne(
+  engine: EngineAccess,
+  use: DeploymentUsage,
+  id: string,
+  force: boolean,
+): Promise<Failed | undefined> {
+  const outcome = await proposeRemoval(engine, use, id, force);
+  if (outcome.ok) return undefined;
+  return {
+    deployment_id: id,
+    reason: outcome.code === "deployment-not-found" ? "not_found" : "in_use",
+    error: messageWithHint(rejectionError(outcome, { deploymentId: id })),
+  };
+}
+
+// `PATCH /deployments/{id}`: changes the address and headers of a deployment. It is meant for pinned invocations that cannot
+// continue at the old address. New code needs a new deployment.
+
+const UPDATE_FIELDS = {
+  uri: text,
+  additional_headers: record(text),
+  use_http_11: boolean,
+  use_lambda: boolean,
+  overwrite: boolean,
+  dry_run: boolean,
+};
+
+export async function updateDeployment(exchange: RestateExchange): Promise<RestateResponse> {
+  const { tables } = exchange.engine;
+  const { id } = requireMovable(tables, param(exchange, "id"));
+  const shown = await changeDeployment(exchange, id, readUpdate(exchange));
+  return { body: { ...restateDeployment(shown), services: deploymentServices(tables, shown) } };
+}
+
+/** Updates the deployment and returns the new row. A dry run returns the row without storing it. */
+export async function changeDeployment(
+  { engine, deployments }: Pick<AdminExchange, "engine" | "deployments">,
+  idOrPrefix: string,
+  input: DeploymentUpdate,
+): Promise<Readonly<DeploymentRow>> {
+  const { tables } = engine;
+  const { id } = requireMovable(tables, idOrPrefix);
+  return deployments.change(
+    () => requireMovable(tables, id),
+    async (row) => {
+      const { url = row.url, headers = row.headers, isOverwriting } = input;
+      const found = await engine.discover(url, headers, {
+        http11Only: input.http11Only,
+        isLambda: input.isLambda ?? row.manifest.restate?.lambda !== undefined,
+      });
+      rejectOtherProtocol(row, found);
+      if (!isOverwriting) rejectLostHandlers(row, found);
+      // The services stay as registered, but the protocol is taken from the endpoint's response.
+      const manifest = isOverwriting ? found : { ...found, services: row.manifest.services };
+      return async () => {
+        if (isOverwriting) rejectChangedTypes(tables, found);
+        if (input.isDryRun) return { ...row, url, headers, manifest };
+        const outcome = await engine.propose({ kind: "update-deployment", id, url, headers, manifest });
+        if (!outcome.ok) throw rejectionError(outcome, { deploymentId: id, url });
+        return requireDeployment(tables, id);
+      };
+    },
+  );
+}
+
+export type DeploymentUpdate = {
+  /** In this and the following fields, undefined means unchanged. */
+  readonly url: string | undefined;
+  readonly headers: Readonly<Record<string, string>> | undefined;
+  readonly http11Only: boolean;
+  readonly isLambda: boolean | undefined;
+  readonly isOverwriting: boolean;
+  readonly isDryRun: boolean;
+};
+
+function readUpdate(exchange: RestateExchange): DeploymentUpdate {
+  return readRequest(exchange, UPDATE_FIELDS, ({ uri, additional_headers: headers, ...input }) => ({
+    url: uri === undefined ? undefined : readUrl(uri, "uri", true),
+    headers: headers === undefined ? undefined : readHeaders(headers),
+    http11Only: input.use_http_11 ?? false,
+    isLambda: input.use_lambda,
+    isOverwriting: input.overwrite ?? false,
+    isDryRun: input.dry_run ?? false,
+  }));
+}
+
+function requireMovable(tables: Tables, id: string): Readonly<DeploymentRow> {
+  const row = requireDeployment(tables, id);
+  if (row.url.startsWith(IN_PROCESS_SCHEME))
+    throw invalidRequest(`${row.id} runs in the server process and has no address to change`);
+  return row;
+}
+
+/** Rejects a different protocol, because existing journals were written with the old one. */
+function rejectOtherProtocol({ id, manifest }: Readonly<DeploymentRow>, found: EndpointManifest): void {
+  const [before, now] = [protocolVersionRange(manifest), protocolVersionRange(found)];
+  const isSame =
+    before.min_protocol_version === now.min_protocol_version &&
+    before.max_protocol_version === now.max_protocol_version &&
+    isRestateEndpoint(manifest) === isRestateEndpoint(found);
+  if (isSame) return;
+  throw new RestateRefusal(
+    400,
+    `${id} supports protocol versions ${before.min_protocol_version} to ${before.max_protocol_version}, but the new endpoint supports ${now.min_protocol_version} to ${now.max_protocol_version}. Register the endpoint as a separate deployment`,
+    "META0016",
+  );
+}
+
+/** Rejects the change if handlers are missing, because invocations may be pinned to them. */
+function rejectLostHandlers({ id, manifest }: Readonly<DeploymentRow>, found: EndpointManifest): void {
+  for (const service of manifest.services) {
+    const now = found.services.find(({ name, kind }) => name === service.name && kind === service.kind);
+    const lost = service.handlers.find(
+      ({ name, kind }) => now?.handlers.some((each) => each.name === name && each.kind === kind) !== true,
+    );
+    if (lost === undefined) continue;
+    throw new RestateRefusal(
+      409,
+      `The new endpoint does not have ${service.name}/${lost.name}, which ${id} serves. Set "overwrite" to update the deployment anyway`,
+    );
+  }
 }

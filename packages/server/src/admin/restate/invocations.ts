@@ -17,7 +17,7 @@ import {
 import type { Operator } from "../operations/access/operator-auth.ts";
 import { loadPlanGraph, planBulk } from "../operations/bulk/bulk-plan.ts";
 import { param, queryCount, queryText } from "../routes/exchange.ts";
-import type { RestateResponse, RestateExchange, RestateRoute } from "./exchange.ts";
+import { readRequest, type RestateExchange, type RestateResponse, type RestateRoute } from "./exchange.ts";
 import {
   CHANGE_ACTIONS,
   changeInvocation,
@@ -26,7 +26,6 @@ import {
   type InvocationChange,
   isInvocationChange,
 } from "./invocation-changes.ts";
-import { readRequest } from "./request.ts";
 import { messageWithHint } from "./restate-errors.ts";
 
 /** The maximum number of invocations in one request. */

@@ -16,8 +16,7 @@ import {
 import { ANY_RULE_VERSION, changeRules } from "../../runtime/index.ts";
 import { descriptionField, patternField, putLimitRule } from "../routes/configuration/limit-rules.ts";
 import { jsonBody, type AdminRoute } from "../routes/exchange.ts";
-import { asAdminRoute, type RestateResponse, type RestateExchange } from "./exchange.ts";
-import { readItems } from "./request.ts";
+import { asAdminRoute, readItems, type RestateExchange, type RestateResponse } from "./exchange.ts";
 
 const NO_RULE = 0;
 

@@ -32,7 +32,7 @@ function ref(name: SchemaName): Schema {
   return { $ref: `#/components/schemas/${name}` };
 }
 
-export const ERROR_REFERENCE: Schema = { $ref: "#/components/responses/error" };
+export const ERROR_REF: Schema = { $ref: "#/components/responses/error" };
 
 export function jsonContent(schema: string): object {
   return { "application/json": { schema: { $ref: `#/components/schemas/${schema}` } } };

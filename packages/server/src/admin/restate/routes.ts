@@ -9,19 +9,23 @@ import { Router } from "../../base/index.ts";
 import type { PartitionRouting, RouteOptions, RouteDeclaration } from "../routes/exchange.ts";
 import * as kafkaRoutes from "../routes/triggers/kafka-routes.ts";
 import { adminOpenApi, type DescribedRoute, type RouteDescription } from "./admin-openapi.ts";
-import { removeDeployments } from "./deployment-removals.ts";
-import { updateDeployment } from "./deployment-update.ts";
 import {
   getRestateDeployment,
   listRestateDeployments,
   registerRestateDeployment,
+  removeDeployments,
   removeRestateDeployment,
+  updateDeployment,
 } from "./deployments.ts";
-import type { RestateExchange, RestateResponse, RestateRoute } from "./exchange.ts";
+import {
+  asUnprocessable,
+  type RestateExchange,
+  type RestateResponse,
+  type RestateRoute,
+} from "./exchange.ts";
 import type { InvocationChange } from "./invocation-changes.ts";
 import { changeInvocations, deleteInvocation, patchInvocationRoute } from "./invocations.ts";
 import { deleteRules, upsertRules } from "./limit-rules.ts";
-import { asUnprocessable } from "./request.ts";
 import { unsupportedError } from "./restate-errors.ts";
 import { convertValue } from "./serdes.ts";
 import { getClusterHealth, getRestateHealth, getRestateVersion } from "./server-info.ts";
@@ -31,9 +35,9 @@ import {
   getRestateService,
   listHandlers,
   listRestateServices,
+  modifyState,
   patchService,
 } from "./services.ts";
-import { modifyState } from "./state.ts";
 
 type Row = DescribedRoute & RouteDeclaration<RestateRoute>;
 

@@ -6,8 +6,73 @@
 import type { HandlerManifest } from "@holdfast/protocol";
 
 import type { ServiceRevision } from "../operations/restate-views/service-view.ts";
-import { RESULT_PATHS, RESULT_SCHEMAS } from "./openapi-result-paths.ts";
-import { ERROR_REFERENCE, jsonContent } from "./openapi-schemas.ts";
+import { ERROR_REF, jsonContent } from "./openapi-schemas.ts";
+
+// The paths that every service's OpenAPI document has for fetching invocation results, by id or by target.
+const UNFINISHED = { $ref: "#/components/responses/unfinished" };
+const RESULT = { description: "The handler's result." };
+
+const text = { type: "string" };
+const ID = { name: "invocationId", in: "path", required: true, schema: text };
+
+/** The operations, keyed by the path segment after `/restate`. */
+const OPERATIONS = {
+  attach: {
+    id: "attachInvocation",
+    summary: "Wait for the result of an invocation",
+    responses: { "200": RESULT },
+  },
+  output: {
+    id: "getInvocationOutput",
+    summary: "Get the result of an invocation, if it has completed",
+    responses: { "200": RESULT, "470": UNFINISHED },
+  },
+  status: {
+    id: "getInvocationStatus",
+    summary: "Get the status of an invocation",
+    responses: {
+      "200": { description: "The status of the invocation.", content: jsonContent("InvocationStatus") },
+    },
+  },
+};
+
+const RESULT_PATHS: Readonly<Record<string, object>> = Object.fromEntries(
+  Object.entries(OPERATIONS).flatMap(([segment, { id, summary, responses }]): Array<[string, object]> => {
+    const about = { summary, tags: ["invocations"], responses: { ...responses, default: ERROR_REF } };
+    const requestBody = { required: true, content: jsonContent("InvocationTarget") };
+    return [
+      [`/restate/${segment}/{invocationId}`, { get: { operationId: id, ...about, parameters: [ID] } }],
+      [`/restate/${segment}`, { post: { operationId: `${id}ByTarget`, ...about, requestBody } }],
+    ];
+  }),
+);
+
+const RESULT_SCHEMAS = {
+  InvocationTarget: {
+    oneOf: [
+      target("invocation", ["invocationId"]),
+      target("workflow", ["workflowName", "workflowKey"], ["scope"]),
+      target("idempotentInvocation", ["service", "handler", "idempotencyKey"], ["key", "scope"]),
+    ],
+  },
+  InvocationStatus: {
+    type: "object",
+    required: ["stage"],
+    properties: {
+      stage: { type: "string", enum: ["created", "started", "completed"] },
+      error: { $ref: "#/components/schemas/Error" },
+    },
+  },
+};
+
+function target(name: string, required: readonly string[], optional: readonly string[] = []): object {
+  const fields = [...required, ...optional].map((field) => [field, text] as const);
+  return {
+    type: "object",
+    required: ["target", ...required],
+    properties: { target: { type: "string", enum: [name] }, ...Object.fromEntries(fields) },
+  };
+}
 
 type Schema = unknown;
 type Operation = {
@@ -75,7 +140,7 @@ function callOf(row: ServiceRevision, handler: HandlerManifest): Operation {
     ...aboutOf(row, handler, "", `Call ${handler.name} and wait for its result`),
     parameters: parametersOf(row, handler),
     ...requestOf(row, handler),
-    responses: { "200": outputOf(row, handler), default: ERROR_REFERENCE },
+    responses: { "200": outputOf(row, handler), default: ERROR_REF },
   };
 }
 
@@ -87,7 +152,7 @@ function sendOf(row: ServiceRevision, handler: HandlerManifest): Operation {
     ...requestOf(row, handler),
     responses: {
       "202": { description: "The call was accepted, or had already been accepted.", content },
-      default: ERROR_REFERENCE,
+      default: ERROR_REF,
     },
   };
 }
@@ -116,7 +181,7 @@ function resultOf(row: ServiceRevision, handler: HandlerManifest, mode: "Attach"
     responses: {
       "200": outputOf(row, handler),
       ...(mode === "Output" ? { "470": { $ref: "#/components/responses/unfinished" } } : {}),
-      default: ERROR_REFERENCE,
+      default: ERROR_REF,
     },
   };
 }

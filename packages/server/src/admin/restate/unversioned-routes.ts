@@ -17,13 +17,12 @@ import {
   type AdminResponse,
   type AdminExchange,
 } from "../routes/exchange.ts";
-import { changeDeployment, updateDeployment } from "./deployment-update.ts";
-import { registerRestateDeployment as registerRestates } from "./deployments.ts";
+import { changeDeployment, registerRestateDeployment, updateDeployment } from "./deployments.ts";
 import { asAdminRoute } from "./exchange.ts";
 import { RestateRefusal } from "./restate-errors.ts";
 import { restateVersion } from "./server-info.ts";
 
-const registerViaRestate = asAdminRoute(registerRestates);
+const registerViaRestate = asAdminRoute(registerRestateDeployment);
 const updateViaRestate = asAdminRoute(updateDeployment);
 
 /** Holdfast requests have "url". Restate requests have "uri" or "arn". */

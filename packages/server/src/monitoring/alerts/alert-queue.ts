@@ -6,9 +6,9 @@
  * the first queued alert, and the incident of the alert in flight.
  */
 
+import type { AlertThread } from "./alert-store.ts";
 import type { Alert } from "./alert.ts";
 import type { AlertReceiver } from "./receivers.ts";
-import type { AlertThread } from "./stored-alerts.ts";
 
 /**
  * Above this number of alerts, the queue drops the oldest incidents that were opened and resolved before the receiver was

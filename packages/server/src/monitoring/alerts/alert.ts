@@ -11,7 +11,7 @@ export const ALERT_EVENTS = [
   "test",
 ] as const;
 
-/** Alerts are stored in queues (see `stored-alerts.ts`). Generic receivers get these fields, with `text` in place of `lines`. */
+/** Alerts are stored in queues (see `alert-store.ts`). Generic receivers get these fields, with `text` in place of `lines`. */
 export type Alert = {
   /** The same in every attempt to deliver this alert. */
   readonly id: string;

@@ -14,11 +14,10 @@ import { HoldfastError, type AlertTestReport, type HealthInfo } from "@holdfast/
 import { toIso } from "../../base/index.ts";
 import type { AlertQueue } from "./alert-queue.ts";
 import { AlertSender, type AlertSenderOptions } from "./alert-sender.ts";
-import { AlertStore, type AlertEngine } from "./alert-store.ts";
+import { type AlertEngine, AlertStore, type LegacyAlertState } from "./alert-store.ts";
 import type { Alert } from "./alert.ts";
 import { openAlertQueues, type RemovedReceiver } from "./open-queues.ts";
 import { DEFAULT_RECEIVER, type AlertReceiver } from "./receivers.ts";
-import type { LegacyAlertState } from "./stored-alerts.ts";
 
 export type AlertsOptions = AlertSenderOptions & {
   readonly receivers: readonly AlertReceiver[];

@@ -4,9 +4,8 @@ import { countNoun, DAY, type HealthInfo } from "@holdfast/protocol";
 
 import { toIso } from "../../base/index.ts";
 import { AlertQueue } from "./alert-queue.ts";
-import type { AlertStore } from "./alert-store.ts";
+import type { AlertStore, AlertThread } from "./alert-store.ts";
 import type { AlertReceiver } from "./receivers.ts";
-import type { AlertThread } from "./stored-alerts.ts";
 
 const RETENTION_MS = 7 * DAY;
 const REPORTED_MS = DAY;

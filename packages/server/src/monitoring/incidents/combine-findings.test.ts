@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { HOUR } from "@holdfast/protocol";
 
 import { combineFindings, withoutPropagated, withRemoteCauses } from "./combine-findings.ts";
-import { pastImpact } from "./past-impact.ts";
+import { pastImpact } from "./finding.ts";
 import { bulkAction, cancelAction } from "./suggested-actions.ts";
 
 const BANK = { service: "bank", handler: "charge" };

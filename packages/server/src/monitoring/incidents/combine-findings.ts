@@ -4,8 +4,14 @@ import { countNoun, formatIncidentTime, type IncidentAction } from "@holdfast/pr
 
 import { FAILED_UNDOS_MAX } from "../../base/index.ts";
 import { addTags } from "./failed-undos.ts";
-import { failingIdentity, mergeFindings, worstFirst, worstSeverity, type Finding } from "./finding.ts";
-import { reportsCompletedWork } from "./past-impact.ts";
+import {
+  failingIdentity,
+  type Finding,
+  mergeFindings,
+  reportsCompletedWork,
+  worstFirst,
+  worstSeverity,
+} from "./finding.ts";
 import { PERSISTENT_FAILURE_MS } from "./stopped-rows.ts";
 import { bulkAction } from "./suggested-actions.ts";
 import { awaitedBy, type WaitsById } from "./wait-cycles.ts";

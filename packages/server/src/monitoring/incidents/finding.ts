@@ -1,11 +1,12 @@
 /** The result type of an incident check, and the helpers that all detectors share. */
 
 import {
+  countNoun,
+  type Incident,
   INCIDENT_SEVERITIES,
+  type IncidentSeverity,
   shellQuote,
   truncateText,
-  type Incident,
-  type IncidentSeverity,
 } from "@holdfast/protocol";
 
 import { FINE_STEP_MS } from "../../admin/index.ts";
@@ -175,4 +176,22 @@ export function mostCommon<Item>(items: readonly Item[], name: (item: Item) => s
  */
 export function exactFailureStart({ kind, since, firstFailureAt }: Finding): number | undefined {
   return firstFailureAt ?? (kind === "failing" && since % FINE_STEP_MS !== 0 ? since : undefined);
+}
+
+// Describes the impact of an incident that has ended.
+
+/** The stored sentence is kept if it reports completed work. A sentence about in-flight calls is no longer true. */
+export function pastImpact(finding: Finding): Pick<Finding, "impact"> {
+  const { kind, impact, calls } = finding;
+  if (impact === undefined) return {};
+  if (reportsCompletedWork(finding)) return { impact };
+  const unit = kind === "schedule" ? "occurrence" : "call";
+  return { impact: `${countNoun(calls, `${unit} was`, `${unit}s were`)} affected at the peak` };
+}
+
+/** The impact of such a finding must be worded so that it is still true after the incident has ended. */
+export function reportsCompletedWork({ kind, state, requiresAcknowledgement }: Finding): boolean {
+  return (
+    kind === "rejected" || kind === "slowdown" || state?.isFinal === true || requiresAcknowledgement === true
+  );
 }

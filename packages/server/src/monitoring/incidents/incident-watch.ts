@@ -19,7 +19,7 @@ import { incidentUrl, toAlert, currentAlertsOf } from "./alert-message.ts";
 import { Detectors, type DetectorSources, type FindingSource, type TakeFindings } from "./detectors.ts";
 import { MERGED_INCIDENT_PREFIX } from "./ledger-entry.ts";
 import { IncidentLedger, type LedgerUpdate } from "./ledger.ts";
-import { MergedFindings } from "./merged-findings.ts";
+import { MergedFindings } from "./partition-findings.ts";
 import { alertEvent } from "./timeline.ts";
 
 /**

@@ -28,11 +28,12 @@ import { toIso } from "../../base/index.ts";
 import { listDocuments } from "../../runtime/index.ts";
 import {
   exactFailureStart,
-  mergeFindings,
-  severityRank,
-  worstFirst,
   type Finding,
   type KnownIncident,
+  mergeFindings,
+  pastImpact,
+  severityRank,
+  worstFirst,
 } from "./finding.ts";
 import {
   firstFailureOf,
@@ -43,7 +44,6 @@ import {
   type LedgerEntry,
 } from "./ledger-entry.ts";
 import { markAnnounced, takeNewCauses } from "./new-causes.ts";
-import { pastImpact } from "./past-impact.ts";
 import { acknowledgedEvent, timelineEvents, recordEvent, severityEvent } from "./timeline.ts";
 
 const COUNTS_AFTER_MS = MINUTE;

@@ -41,10 +41,10 @@ test("calls that fail after the last search for unserved calls are not a second 
   await client.send(geo.find);
   await harness.after(0);
   const report = await findUnserved(engine, {
-    places: [],
-    unfit: new Map(),
+    missing: [],
+    incompatible: new Map(),
     away: unreachable,
-    listsAway: false,
+    listsUnreachable: false,
   });
   await repeat(3, () => client.send(geo.find));
   await harness.after(2);
@@ -63,10 +63,10 @@ test("the list of unserved calls suggests a move only if there is a later deploy
   const advice = async () =>
     (
       await findUnserved(harness.past.engine, {
-        places: [],
-        unfit: new Map(),
+        missing: [],
+        incompatible: new Map(),
         away: unreachable,
-        listsAway: true,
+        listsUnreachable: true,
       })
     ).groups[0].edit;
   assert.doesNotMatch(await advice(), /invocations move/);

@@ -54,12 +54,12 @@ test("calls whose handler a rollback has removed name the rollback", async (t) =
   const { from } = (await rollBack({ breaking: true })).releases;
   const { engine } = harness.past;
   await engine.checkpoint();
-  const places = await missingHandlers(engine);
+  const missing = await missingHandlers(engine);
   harness.unserved = await findUnserved(engine, {
-    places,
-    unfit: new Map(),
+    missing,
+    incompatible: new Map(),
     away: new Set(),
-    listsAway: false,
+    listsUnreachable: false,
   });
   const { title, outlook } = await incident();
   assert.equal(title, `Calls to plain/remind cannot run on release-1, after the rollback from ${from.name}`);

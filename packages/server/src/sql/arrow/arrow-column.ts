@@ -87,10 +87,6 @@ function bitmap(length: number, isSet: (index: number) => boolean): Uint8Array {
 }
 
 /** Returns the bytes of a typed array in native byte order, which is little-endian on all Node platforms. */
-function bytesOf(numbers: {
-  readonly buffer: ArrayBuffer;
-  readonly byteOffset: number;
-  readonly byteLength: number;
-}) {
+function bytesOf(numbers: ArrayBufferView): Uint8Array {
   return new Uint8Array(numbers.buffer, numbers.byteOffset, numbers.byteLength);
 }

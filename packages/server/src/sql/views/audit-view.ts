@@ -3,8 +3,7 @@
 import type { AuditEntry } from "@holdfast/protocol";
 
 import { AUDIT_KEY_PREFIX, decodeAuditEntry } from "../../runtime/engine/audit-entry.ts";
-import { column, defineView } from "../view.ts";
-import { requireRow } from "./require-row.ts";
+import { column, defineView, requireRow } from "../view.ts";
 
 export const auditView = defineView<AuditEntry>({
   name: "sys_audit",

@@ -20,8 +20,7 @@ import {
   type CellInput,
 } from "../cell.ts";
 import { entryKind } from "../entry-json.ts";
-import type { SnapshotRows } from "../snapshot-rows.ts";
-import { sqlColumn, type ViewColumn, type ViewDefinition } from "../view.ts";
+import { type SnapshotRows, sqlColumn, type ViewColumn, type ViewDefinition } from "../view.ts";
 import { documentationCode, formatFailure } from "./failure-columns.ts";
 import { idPartitionKey } from "./partition-key.ts";
 

@@ -4,8 +4,7 @@ import { ROOT_BUCKET, bucketName, findBucketRule, type BucketRow, type LimitRule
 import { toRuleOptions, formatLimitRule } from "@holdfast/protocol";
 
 import { instantCell } from "../cell.ts";
-import { column, defineView, sqlColumn } from "../view.ts";
-import { requireRow } from "./require-row.ts";
+import { column, defineView, requireRow, sqlColumn } from "../view.ts";
 
 type Bucket = {
   readonly parts: readonly string[];

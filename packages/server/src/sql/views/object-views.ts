@@ -4,11 +4,9 @@ import { splitObjectKey, type ObjectName, type ObjectRow, type PromiseRow } from
 
 import { truncateForDetail } from "../../base/truncation.ts";
 import { truncateSql } from "../cell.ts";
-import type { SnapshotRows } from "../snapshot-rows.ts";
-import { column, defineView, sqlColumn, type ViewColumn } from "../view.ts";
+import { column, defineView, requireRow, type SnapshotRows, sqlColumn, type ViewColumn } from "../view.ts";
 import { formatFailure } from "./failure-columns.ts";
 import { partitionKeyColumn } from "./partition-key.ts";
-import { requireRow } from "./require-row.ts";
 
 type Keyed = ObjectName & { readonly row: Readonly<ObjectRow> };
 type Named = Keyed & { readonly name: string };

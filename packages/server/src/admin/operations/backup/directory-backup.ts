@@ -11,7 +11,7 @@ import {
 } from "@holdfast/storage/backup";
 
 import packageJson from "../../../../package.json" with { type: "json" };
-import { readableOnce } from "./readable-once.ts";
+import { readableOnce } from "./engine-backup.ts";
 
 /**
  * Returns a backup of a data directory. The directory stays locked until you dispose of the backup.

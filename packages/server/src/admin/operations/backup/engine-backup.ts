@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 
 import { errorMessage, HoldfastError } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
-import { packBackup, type BackupFile, type PackedBackup } from "@holdfast/storage/backup";
+import { type BackupFile, packBackup, type PackedBackup } from "@holdfast/storage/backup";
 
 import packageJson from "../../../../package.json" with { type: "json" };
 
@@ -75,4 +75,22 @@ export async function* throttleChunks(
     const waitMs = free - performance.now();
     if (waitMs > 1) await new Promise((resolve) => setTimeout(resolve, waitMs));
   }
+}
+
+/**
+ * Wraps a backup so that reading `contents` a second time throws. Without this check, two readers would each get some of the
+ * chunks, and silently store corrupt backups.
+ */
+export function readableOnce(backup: PackedBackup): PackedBackup {
+  let isRead = false;
+  const read = (): AsyncIterator<Uint8Array> => {
+    if (isRead) throw new TypeError("The contents of a backup can be read only once. Request a new backup.");
+    isRead = true;
+    return backup.contents[Symbol.asyncIterator]();
+  };
+  return {
+    bytes: backup.bytes,
+    contents: { [Symbol.asyncIterator]: read },
+    [Symbol.asyncDispose]: () => backup[Symbol.asyncDispose](),
+  };
 }

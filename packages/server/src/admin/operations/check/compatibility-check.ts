@@ -15,15 +15,15 @@ import {
 
 import type { DeployedCode, EngineAccess, PartitionJob, ReplayChecker } from "../../../runtime/index.ts";
 import { eachMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
-import { batchCases } from "./batch-cases.ts";
 import { ReplayBaselines } from "./replay-baselines.ts";
 import {
-  replayBytes,
+  batchCases,
   invocationCase,
-  runReplayCheck,
-  scheduleCases,
+  replayBytes,
   type ReplayCase,
   type ReplayInput,
+  runReplayCheck,
+  scheduleCases,
 } from "./replay-cases.ts";
 
 export { checkedInvocation } from "./replay-cases.ts";

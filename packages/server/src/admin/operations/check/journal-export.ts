@@ -10,10 +10,15 @@ import {
 
 import { type EngineAccess, type PartitionJob, partitionNumbers, streamJob } from "../../../runtime/index.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
-import { batchCases } from "./batch-cases.ts";
 import { eachOpenInvocation, HTTP_CHECKS_MAX } from "./compatibility-check.ts";
 import { ReplayBaselines } from "./replay-baselines.ts";
-import { invocationCase, scheduleCases, replayStartMessage, type ReplayCase } from "./replay-cases.ts";
+import {
+  batchCases,
+  invocationCase,
+  type ReplayCase,
+  replayStartMessage,
+  scheduleCases,
+} from "./replay-cases.ts";
 
 /** Lines are sent in chunks of about this many characters. */
 const CHUNK_LENGTH: number = 64 * 1024;

@@ -1,40 +1,43 @@
 /** Builds the input of replay checks, for in-flight invocations and for the next runs of schedules. */
 
 import {
-  scheduledRunKey,
-  toObjectKey,
   deriveRandomSeed,
-  scheduleSettings,
-  replayCheckStart,
-  withListItems,
-  usesRestateSdk,
+  type EventBatchRow,
+  eventInput,
+  type HandlerTarget,
   type Invocation,
   type JournalEntry,
+  replayCheckStart,
+  scheduledRunKey,
   type ScheduleRow,
+  scheduleSettings,
   type Tables,
-  type HandlerTarget,
+  toObjectKey,
+  usesRestateSdk,
+  withListItems,
 } from "@holdfast/engine";
 import {
+  type CheckedInvocation,
   encodeMessage,
   EVENT_LOOKUP_ROUNDS_MAX,
   FIRST_AWAKEABLE_SIGNAL,
-  pickFlowControl,
   formatInvocationId,
-  MISSING_EVENTS_FINDING,
+  type Header,
   MessageType,
+  MISSING_EVENTS_FINDING,
+  pickFlowControl,
   RAW_INVOCATION_ID_BYTES,
+  type ReplayCheckSubject,
+  type Result,
   SCHEDULE_DUE_HEADER,
   SCHEDULE_HEADER,
-  type CheckedInvocation,
-  type Header,
-  type Result,
   type StartMessage,
-  type ReplayCheckSubject,
   type Verdict,
 } from "@holdfast/protocol";
 
 import type { EngineAccess, ReplayChecker } from "../../../runtime/index.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import { openBatches } from "../triggers/inventory.ts";
 import { EventLookups, listTails, REPLAY_DATA_BYTES_MAX } from "./retained-data.ts";
 
 /** A placeholder for the id of a schedule's next run. */
@@ -252,5 +255,50 @@ export function firstStartMessage(
     takesSchemaNotes: true,
     endsCalls: true,
     isTrial: true,
+  };
+}
+
+// Builds the input of replay checks for open batches, which are checked as the invocations that they will become.
+
+/**
+ * Yields the open batches that match the filter. A filter with conditions other than service, handler, key and IDs matches
+ * none. Read the batches before the invocations, so that a batch that starts in the meantime is not missed.
+ */
+export async function* batchCases(
+  engine: EngineAccess,
+  { service, handler, key, ids, ...others }: ParsedFilter,
+): AsyncGenerator<ReplayCase, void, void> {
+  if (Object.values(others).some((value) => value !== undefined)) return;
+  for await (const batch of openBatches(engine)) {
+    const { id, target } = batch;
+    const isMatch =
+      (service ?? target.service) === target.service &&
+      (handler ?? target.handler) === target.handler &&
+      (key ?? target.key) === target.key;
+    if (isMatch && (ids?.includes(id) ?? true)) yield batchCase(engine, batch);
+  }
+}
+
+function batchCase(engine: EngineAccess, { id, target, events }: Readonly<EventBatchRow>): ReplayCase {
+  const { tables } = engine;
+  const { service, handler, kind, key } = target;
+  const now = engine.now();
+  return {
+    subject: { service, handler, kind, usesRestateSdk: false, isBatch: true },
+    invocation: { id, ...(kind === "plain" ? {} : { key }) },
+    current: tables.service(service)?.deployment,
+    createdAt: now,
+    input() {
+      const body = eventInput(events, true);
+      const journal = [{ type: MessageType.Input, body, at: now, attempt: 0, deployment: "", cause: "" }];
+      const start = {
+        ...firstStartMessage(target, id),
+        invocationId: id,
+        ...pickFlowControl(target),
+        ...lookAheadData(tables, target, now),
+      };
+      const reader = { createdAt: now, extras: { eventsAfter: events.at(-1)?.position ?? 0 } };
+      return { start, journal, events: new EventLookups(() => engine.tables, reader) };
+    },
   };
 }

@@ -6,7 +6,7 @@
  * assigns the counts to that interval. An idle server therefore wakes only every five minutes.
  */
 
-import type { DocumentChange, Tables } from "@holdfast/engine";
+import { type DocumentChange, releaseHistory, type Tables } from "@holdfast/engine";
 import {
   type HistoryInfo,
   type HistorySeries,
@@ -15,6 +15,7 @@ import {
   maskMessageValues,
   MINUTE,
   type ObjectInfo,
+  type ReleaseMarker,
   type SeriesKind,
 } from "@holdfast/protocol";
 
@@ -31,7 +32,7 @@ import { documentText, type Engine, serveJob } from "../../../runtime/index.ts";
 import { SERIES_NAME_LENGTH_MAX, seriesSelector, seriesInfo, type HistoryQuery } from "./history-query.ts";
 import type { SeriesName } from "./interval.ts";
 import { INTERVALS_JOB, localIntervals, readMergedHistory, HISTORY_STATUS_JOB } from "./merged-history.ts";
-import { releaseMarks } from "./release-marks.ts";
+import { nameOfRelease } from "./releases.ts";
 import { LIVE_TIER, intervalStart } from "./resolution-tiers.ts";
 import type { SeriesSelector } from "./series-reader.ts";
 import { FINE_STEP_MS, TimeSeriesStore } from "./time-series-store.ts";
@@ -292,4 +293,43 @@ function totalsOf({ accepted, ended, attempts, steps, durations }: HandlerMeter)
     ended: counts.reduce((total, count) => total + count, 0),
     endedMs: sum * 1_000,
   };
+}
+
+// The times at which services changed their release, for the charts.
+
+/**
+ * The key of a document in which Holdfast 0.1.0 stored sampled release times. It is no longer written, but is still read
+ * because its times are more accurate than reconstructed ones.
+ */
+const SAMPLED_KEY = "history/releases";
+
+const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<ReleaseMarker, "name">> }>({
+  name: "list of release times",
+  shape: shape.object({
+    marks: shape.array(shape.object({ at: shape.number, service: shape.string, deployment: shape.string })),
+  }),
+  upgrades: [(marks: unknown) => ({ marks })],
+});
+
+/** Returns the release changes, oldest first. */
+function releaseMarks(tables: Tables): readonly ReleaseMarker[] {
+  const read = sampledDocument.tryRead(SAMPLED_KEY, documentText(tables, SAMPLED_KEY) ?? "[]");
+  // If the document is unreadable, fall back to the reconstructed times.
+  const sampled = read instanceof HoldfastError ? [] : read.marks;
+  const hasSampled = new Set(sampled.map(({ service }) => service));
+  const marks: ReleaseMarker[] = sampled.map(({ at, service, deployment }) => {
+    const release = releaseHistory(tables, service)?.releases.findLast(
+      (each) => each.deployment === deployment && each.registeredAt <= at,
+    );
+    return { at, service, deployment, ...(release && { name: nameOfRelease(release) }) };
+  });
+  for (const service of tables.services.keys()) {
+    const { releases = [], changes = [] } = releaseHistory(tables, service) ?? {};
+    for (const { at, release: number, cause } of changes) {
+      const release = releases.find((each) => each.number === number);
+      if (release === undefined || (cause === "reconstructed" && hasSampled.has(service))) continue;
+      marks.push({ at, service, deployment: release.deployment, name: nameOfRelease(release) });
+    }
+  }
+  return marks.toSorted((a, b) => a.at - b.at);
 }

@@ -23,13 +23,13 @@ import {
 import { toIso } from "../../../base/index.ts";
 import { callAllPartitions, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
 import {
+  currentColumns,
   eachMatch,
   needsRow,
-  withReasons,
   type ParsedFilter,
   type SearchFilter,
+  withReasons,
 } from "./invocation-search.ts";
-import { currentColumns } from "./wait-reason-context.ts";
 
 type CountedBy = (typeof COUNT_GROUP_FIELDS)[number];
 type Counted = Pick<InvocationColumns, CountedBy>;

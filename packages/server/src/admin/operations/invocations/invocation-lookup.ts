@@ -34,7 +34,7 @@ export function requireInvocation(engine: EngineAccess, input: string): Readonly
 
 type Candidate = { readonly id: string; readonly target: string; readonly status: string };
 
-export const FIND_ID_CANDIDATES: Procedure<string, readonly Candidate[]> = {
+export const FIND_ID_MATCHES: Procedure<string, readonly Candidate[]> = {
   name: "admin.candidates",
   run: candidatesOf,
 };
@@ -68,7 +68,7 @@ function onlyCandidate(prefix: string, candidates: readonly Candidate[]): string
 /** Expands an id prefix by searching all partitions. Any other text, and a prefix without a match, is left unchanged. */
 export async function resolveInvocationId(engine: EngineAccess, input: string): Promise<string> {
   if (input.length >= ID_LENGTH || !PREFIX.test(input)) return input;
-  const found = (await gatherPartitions(engine, FIND_ID_CANDIDATES, input)).flat();
+  const found = (await gatherPartitions(engine, FIND_ID_MATCHES, input)).flat();
   return found.length === 0 ? input : onlyCandidate(input, found);
 }
 

@@ -4,13 +4,15 @@
  */
 
 import {
-  invocationColumns,
+  type AwaitingSet,
+  deriveWaitReason,
   failureGroupId,
-  observedFailure,
+  type Invocation,
+  invocationColumns,
+  type InvocationColumns,
   mayHaveFailed,
   newestFailure,
-  type Invocation,
-  type InvocationColumns,
+  observedFailure,
   type Tables,
 } from "@holdfast/engine";
 import {
@@ -34,13 +36,14 @@ import {
 import {
   compareInvocations,
   comparePositions,
+  type InvocationConditions,
+  type InvocationCursor,
+  type InvocationOrder,
   meetsConditions,
+  type SearchQuery,
   sortPosition,
   tagSearchStrings,
-  type InvocationConditions,
-  type InvocationOrder,
-  type InvocationCursor,
-  type SearchQuery,
+  withCurrentReason,
 } from "@holdfast/storage";
 
 import {
@@ -58,7 +61,6 @@ import {
 import type { EngineAccess, WaitContext } from "../../../runtime/index.ts";
 import { mergePartitionPages, type PartitionPage } from "../pagination/merge-pages.ts";
 import { waitContextOf } from "./invocation-view.ts";
-import { currentColumns, loadReasonContext, type WaitReasonContext } from "./wait-reason-context.ts";
 
 /** A filter with times and durations in milliseconds. */
 export type ParsedFilter = Omit<InvocationFilter, ReadAsNumber> & {
@@ -515,4 +517,37 @@ function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor 
 export function tagName(name: string, field: string): string {
   if (TAG_NAME_PATTERN.test(name)) return name;
   throw invalidRequest(`"${truncateText(name, 100)}" is not a valid tag name: ${TAG_NAME_RULE}`, { field });
+}
+
+// The data, besides the row, that is needed to compute why an invocation is waiting: the reachable deployments, and the
+// waits that running handlers report.
+
+export type WaitReasonContext = {
+  readonly reachable: readonly string[];
+  readonly awaited: ReadonlyMap<string, AwaitingSet>;
+};
+
+async function loadReasonContext(engine: EngineAccess): Promise<WaitReasonContext> {
+  const awaited = await engine.askWhatFor();
+  const unreachable = new Set(engine.health().deploymentsUnreachable);
+  const reachable: string[] = [];
+  for (const [id, row] of engine.tables.deployments.loaded())
+    if (row !== undefined && !unreachable.has(id)) reachable.push(id);
+  return { reachable, awaited };
+}
+
+/** Returns the columns of an invocation. Without a context, the reason is the stored one. */
+export function currentColumns(
+  {
+    reachable,
+    awaited,
+  }: { readonly [Part in keyof WaitReasonContext]?: WaitReasonContext[Part] | undefined },
+  row: Readonly<Invocation>,
+): InvocationColumns {
+  const columns = invocationColumns(row);
+  const awaiting = awaited?.get(row.id);
+  return withCurrentReason(
+    awaiting === undefined ? columns : { ...columns, reason: deriveWaitReason(row, awaiting) },
+    reachable,
+  );
 }

@@ -66,14 +66,14 @@ export function* planInheritance(
 ): PausableWork<InheritedWork> {
   const { history, cause, edit } = decisions;
   const { row, work } = history;
-  const recognition = yield* commandMatching(decisions, cut.before, state.read?.index);
-  const { isOrdered } = recognition;
+  const matching = yield* commandMatching(decisions, cut.before, state.read?.index);
+  const { isOrdered } = matching;
   const fates = new Map(decisions.fates);
   const calls: InheritedCall[] = [];
   const keptLater = new Set<Step>();
   for (const step of work.slice(cut.before)) {
     yield step.callee === undefined ? 1 : 3 * ROW_READ_COST;
-    const decision = reissuedDecision(decisions, step, recognition);
+    const decision = reissuedDecision(decisions, step, matching);
     if (decision === undefined) continue;
     fates.set(step, decision);
     const { command } = step;
@@ -90,7 +90,7 @@ export function* planInheritance(
   const isSeamless = cause.kind === "stopped" && cut.before === work.length;
   const keys = yield* keptStepKeys(history, { ...cut, isSeamless }, (step) => fates.get(step));
   const written = yield* stateInheritanceOf(decisions, state, cut.before);
-  const kept = [...(yield* keptCommandsOf(decisions, cut.before, keptLater, recognition)), ...written.kept];
+  const kept = [...(yield* keptCommandsOf(decisions, cut.before, keptLater, matching)), ...written.kept];
   cut.budget.entries +=
     Math.max(keys.steps.length, kept.length) + calls.length + (written.state?.writes?.length ?? 0);
   const values = [...kept, ...calls.map(({ result }) => result ?? {}), ...(written.state?.earlier ?? [])];
@@ -117,12 +117,11 @@ function askAboutUnreached({ history: { row }, choices, isRedeployed }: RestartD
   if (!isRedeployed || row.inherited?.calls.some(isAtRisk) !== true) return;
   const reason =
     "only their input identifies some calls of an earlier run, and it may change with the deployment";
-  choices.ask({ invocationId: row.id, commandIndex: 0, name: "earlier calls" }, "changed-input", reason, [
-    "keep",
-  ]);
+  const subject = { invocationId: row.id, commandIndex: 0, name: "earlier calls" };
+  choices.ask(subject, "changed-input", reason, ["keep"]);
 }
 
-/** Returns the fate of a command after the cut, where the restart must recognize it in order to keep its result or its key. */
+/** Returns the decision for a command after the cut, where the restart must recognize it in order to keep its result or its key. */
 function reissuedDecision(
   decisions: RestartDecisions,
   step: Step,
@@ -152,11 +151,8 @@ function reissuedDecision(
     const isKeptCall = isCall && decision === "keep";
     if ((isKeptCall ? [command.key] : names).some((name) => name?.includes(history.row.id) === true)) {
       const reason = `${stepLabel(step)} may have taken effect, and its name or key contains the invocation's ID, which changes`;
-      if (
-        askOperator(decisions, step, "cannot-keep", reason, isKeptCall ? ["keep", "rerun"] : ["rerun"]) ===
-        "rerun"
-      )
-        return "repeat";
+      const answers = isKeptCall ? (["keep", "rerun"] as const) : (["rerun"] as const);
+      if (askOperator(decisions, step, "cannot-keep", reason, answers) === "rerun") return "repeat";
     }
     if (!confirm(step)) return "repeat";
   }
@@ -183,16 +179,16 @@ function fingerprintsOf(
   return { ...callFingerprint(command), ...(neutral && { neutral }) };
 }
 
-function cannotKeep(asking: QuestionContext, step: Step, why: string): "repeat" {
-  askOperator(asking, step, "cannot-keep", `${stepLabel(step)} may have taken effect, and ${why}`, ["rerun"]);
+function cannotKeep(context: QuestionContext, step: Step, why: string): "repeat" {
+  askOperator(context, step, "cannot-keep", `${stepLabel(step)} may have taken effect, and ${why}`, [
+    "rerun",
+  ]);
   return "repeat";
 }
 
-function keepsOldValue(asking: QuestionContext, step: Step): boolean {
-  return (
-    askOperator(asking, step, "old-value", `${stepLabel(step)} contains a value that the edit changes`) ===
-    "keep"
-  );
+function keepsOldValue(context: QuestionContext, step: Step): boolean {
+  const reason = `${stepLabel(step)} contains a value that the edit changes`;
+  return askOperator(context, step, "old-value", reason) === "keep";
 }
 
 /** Returns undefined if the call's own key identifies its callee. */
@@ -210,17 +206,13 @@ function* inheritedCall(
     return { callee: id, isKept: true, inherited: NO_INHERITANCE, ...keptCallResultOf(history, step) };
   const row = tables.invocations.get(id);
   const callee = row && newestSuccessor(tables, row);
-  if (decision === "retry" && callee !== undefined && failureOf(callee) === undefined) {
+  const isRetried = decision === "retry" && callee !== undefined;
+  if (isRetried && failureOf(callee) === undefined) {
     const isKept = edit?.isPassedOnBy(step) !== true || keepsOldValue(decisions, step);
     return { ...(isKept && { callee: callee.id, isKept }), inherited: NO_INHERITANCE };
   }
-  if (
-    decision === "retry" &&
-    callee !== undefined &&
-    isIdentifiedByKey(callee) &&
-    callee.attempt > 0 &&
-    edit?.oldValueInNameOf(step) === undefined
-  )
+  const renamed = edit?.oldValueInNameOf(step);
+  if (isRetried && isIdentifiedByKey(callee) && callee.attempt > 0 && renamed === undefined)
     throw new UnsafeRestart(
       `${stepLabel(step)} would receive the old failure of ${callee.id}, to which its key refers. Restart that invocation first`,
     );
@@ -258,7 +250,6 @@ function* inheritedCall(
     );
   const state = yield* planState(tables, inner, true);
   const { inherited } = yield* planInheritance(tables, inner, state, calleeCut(cut));
-  const renamed = edit?.oldValueInNameOf(step);
   if (renamed !== undefined && (inheritsWork(inherited) || inherited.keys.steps.length > 0))
     cannotKeep(decisions, step, `its key contains ${renamed}, which the edit changes`);
   return { inherited };

@@ -126,13 +126,13 @@ export function* keptCommandsOf(
 export function* keptStepKeys(
   { row, work }: CommandHistory,
   cut: JournalCut,
-  fateOf: (step: Step) => StepDecision | undefined,
+  decisionOf: (step: Step) => StepDecision | undefined,
 ): PausableWork<InheritedStepKeys> {
   const old = inheritedStepKeys(row) ?? { bases: [], steps: [] };
   const last = work.slice(0, cut.before).findLast(({ command }) => getCompletionIds(command).length > 0);
   const lastId = last === undefined ? 0 : (getCompletionIds(last.command).at(-1) ?? 0);
   const bases = basesUpTo([...old.bases, [row.id, ALL_STEPS]], cut.isSeamless === true ? ALL_STEPS : lastId);
-  const usual = new StepKeys(cut.newId, { bases, steps: [] });
+  const derived = new StepKeys(cut.newId, { bases, steps: [] });
   const named: Array<InheritedStepKeys["steps"][number]> = [];
   const counts = new Map<string, number>();
   const unknown = new Set(old.unknown);
@@ -141,7 +141,7 @@ export function* keptStepKeys(
     const { command, occurrence, index } = step;
     if (command.type !== MessageType.Run) continue;
     const [name, { completionId }] = [stepKeyName(command), command];
-    const decision = fateOf(step);
+    const decision = decisionOf(step);
     counts.set(name, occurrence + 1);
     if (decision === "retry" && step.outcome === "unknown") unknown.add(step.key);
     else unknown.delete(step.key);
@@ -150,7 +150,7 @@ export function* keptStepKeys(
       continue;
     }
     const key = decision === "repeat" ? stepKey(cut.newId, completionId) : step.key;
-    if (key !== usual.next(name, completionId)) named.push([name, occurrence, key]);
+    if (key !== derived.next(name, completionId)) named.push([name, occurrence, key]);
   }
   const notReached = old.steps.filter(([name, occurrence]) => occurrence >= (counts.get(name) ?? 0));
   return { bases, steps: [...named, ...notReached], ...(unknown.size > 0 && { unknown: [...unknown] }) };

@@ -87,13 +87,8 @@ export class OperatorChoices {
 }
 
 /** Returns the answers that apply to callees. Command numbers refer only to the restarted invocation. */
-export function choicesForCallees({
-  keep = [],
-  rerun = [],
-  repeatSteps = [],
-  others,
-  rereadState,
-}: RestartChoices): RestartChoices {
+export function choicesForCallees(choices: RestartChoices): RestartChoices {
+  const { keep = [], rerun = [], repeatSteps = [], others, rereadState } = choices;
   const names = (steps: ReadonlyArray<string | number>): string[] =>
     steps.filter((step) => typeof step === "string");
   return {

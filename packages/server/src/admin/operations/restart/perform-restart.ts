@@ -11,11 +11,10 @@ import { newestSuccessor } from "../journal/command-history.ts";
 import { OperatorChoices, choicesForCallees } from "./operator-choices.ts";
 import { describeRestartPlan } from "./plan-view.ts";
 import { keptDecisionWarning } from "./plan-warnings.ts";
-import { withPreconditions } from "./preconditions.ts";
 import { prepareRestart } from "./prepare-restart.ts";
 import { RESTART_CALLEE, restartCallees, withRemoteCallees, type CalleeRestart } from "./remote-callees.ts";
 import type { Restart } from "./restart-records.ts";
-import type { RestartTree } from "./restart-tree.ts";
+import { type RestartTree, withPreconditions } from "./restart-tree.ts";
 import { completeRestart } from "./sliced-restart.ts";
 
 /** The number of times that a restart is planned before concurrent changes make the request fail. */
@@ -77,7 +76,7 @@ async function startRestart(
     const preparing = withRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
     const tree = preparing instanceof Promise ? await preparing : preparing;
     if ("outcome" in tree) return tree;
-    const { remote = [], choices } = tree;
+    const { remote, choices } = tree;
     // The outermost caller checks the whole tree, so that a rejection changes nothing.
     if (options.callers === undefined && !hasRestartedCallees) {
       if (remote.length > 0)
@@ -200,7 +199,7 @@ export async function checkRestart(
     const tree = yield* prepareRestart(planner, id, request);
     if ("outcome" in tree)
       return { response: tree, remote: [], unused: new OperatorChoices(request, false).unused };
-    const { root, changes, remote = [], choices } = tree;
+    const { root, changes, remote, choices } = tree;
     const plan =
       request.dryRun === true
         ? { ...(yield* describeRestartPlan(root)), ...(changes && { changes }) }

@@ -63,7 +63,7 @@ export function* describeRestartPlan({ history, record, keptLater }: Restart): P
     const undo = recorded.outcome === "undone" ? "succeeded" : recorded.undoFailed ? "failed" : undefined;
     const choiceName = choiceNameOf(recorded);
     const step: RestartStep = {
-      ...stepOf(journal, { ...entry, commandIndex }),
+      ...stepOf(journal, entry, commandIndex),
       ...(undo && { undo }),
       ...(choiceName !== undefined && { choiceName }),
     };
@@ -100,15 +100,10 @@ function* withSameKeys(
 
 function stepOf(
   journal: readonly JournalEntryInfo[],
-  {
-    commandIndex,
-    type,
-    name,
-    detail,
-    completed = true,
-    completedBy,
-  }: JournalEntryInfo & { readonly commandIndex: number },
+  entry: JournalEntryInfo,
+  commandIndex: number,
 ): RestartStep {
+  const { type, name, detail, completed = true, completedBy } = entry;
   const failure = completedBy === undefined ? undefined : journal[completedBy]?.failure?.message;
   return {
     commandIndex,

@@ -48,12 +48,8 @@ export function keptDecisionWarning(history: CommandHistory, record: RestartReco
   if (failureOf(row) === undefined || !isEndedByHandler || cancels.length > 0) return undefined;
   const promise = steps.findLast(({ command }) => command.type === MessageType.GetPromise);
   if (promise === undefined || record.result !== undefined) return undefined;
-  if (
-    steps.some(
-      ({ failure, doneAt }, at) => at !== promise.index && failure !== undefined && doneAt > promise.at,
-    )
-  )
-    return undefined;
+  const later = steps.filter(({ doneAt }, at) => at !== promise.index && doneAt > promise.at);
+  if (later.some(({ failure }) => failure !== undefined)) return undefined;
   const consequence = "If that caused the failure, the restart fails again";
   if (promise.doneAt < Infinity)
     return `Warning: ${stepLabel(promise)} keeps its outcome. ${consequence}: use a new workflow key`;

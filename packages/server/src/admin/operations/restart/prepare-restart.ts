@@ -1,6 +1,6 @@
 /** Builds the records of a restart from an operator's request. */
 
-import { latestRestartId, type Invocation, type PausableWork } from "@holdfast/engine";
+import { latestRestartId, type Invocation, type PausableWork, type Tables } from "@holdfast/engine";
 import {
   HoldfastError,
   MessageType,
@@ -24,6 +24,7 @@ import { InputEdit } from "./input-edit.ts";
 import { OperatorChoices } from "./operator-choices.ts";
 import { outdatedRestartOf, rejectLostEdit } from "./outdated-restart.ts";
 import {
+  invalidPoint,
   requireRestartable,
   restartFromCommand,
   type RestartOverrides,
@@ -54,13 +55,13 @@ export function* prepareRestart(
   const { tables } = engine;
   const found = tables.invocations.get(id);
   if (found === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-  const given = originalInvocation(tables, found);
-  const done = restartedBefore(engine, given, request);
+  const original = originalInvocation(tables, found);
+  const done = restartedBefore(tables, original, request);
   if (done !== undefined) return { ...done, id };
-  const deployment = resolveDeployment(tables, given, request.deployment ?? "latest");
-  const row = typeof request.fromCommand === "string" ? toContinue(engine, given, request) : given;
+  const deployment = resolveDeployment(tables, original, request.deployment ?? "latest");
+  const row = typeof request.fromCommand === "string" ? toContinue(tables, original, request) : original;
   requireRestartable(tables, row, deployment);
-  const edit = InputEdit.of(tables, row, request, deployment, given);
+  const edit = InputEdit.of(tables, row, request, deployment, original);
   if (edit === undefined && typeof request.fromCommand === "string" && request.repeat !== true)
     rejectLostEdit(row);
   if (request.rereadState === true && typeof request.fromCommand !== "string")
@@ -102,7 +103,8 @@ function* planRestart(
   if (result !== undefined) {
     const { json, oversized } = toEncodedValue(result.value);
     const edited = { kind: "value", value: json } as const;
-    const command = "command" in result ? result.command : yield* commandNamed(engine, row, result.step);
+    const command =
+      "command" in result ? result.command : yield* commandNamed(engine.tables, row, result.step);
     if (oversized.length > 0) {
       const { steps } = yield* readHistory(engine.tables, row);
       const replaced = steps.find(({ index }) => index === command)?.value;
@@ -114,22 +116,13 @@ function* planRestart(
   }
   if (typeof fromCommand === "number")
     return yield* planner.planCallees(yield* restartFromCommand(engine, row, { ...how, fromCommand }));
-  if (failureOf(row) === undefined)
-    throw new HoldfastError("restart-point-invalid", {
-      invocationId: row.id,
-      from: "its failed step",
-      reason: "it did not fail",
-    });
+  if (failureOf(row) === undefined) throw invalidPoint(row.id, "its failed step", "it did not fail");
   if (repeat !== true) yield* rejectSuperseded(engine, row);
   const earlier = repeat === true || outdatedRestartOf(row) !== undefined ? undefined : latestRestartId(row);
   if (earlier !== undefined && engine.tables.invocations.get(earlier) === undefined) {
     const reason = `its restart ${earlier} is no longer retained, and may have done the remaining work`;
-    how.choices.ask(
-      { invocationId: row.id, commandIndex: 0, name: "earlier restart" },
-      "cannot-keep",
-      reason,
-      ["rerun"],
-    );
+    const subject = { invocationId: row.id, commandIndex: 0, name: "earlier restart" };
+    how.choices.ask(subject, "cannot-keep", reason, ["rerun"]);
   }
   return yield* planner.plan(row, how);
 }
@@ -161,20 +154,13 @@ function* rejectSuperseded({ tables }: RestartPlanner, row: Readonly<Invocation>
   }
 }
 
-function* commandNamed(
-  { tables }: RestartPlanner,
-  row: Readonly<Invocation>,
-  name: string,
-): PausableWork<number> {
+function* commandNamed(tables: Tables, row: Readonly<Invocation>, name: string): PausableWork<number> {
   const [only, other] = (yield* readHistory(tables, row)).steps.filter(
     ({ command }) => command.name === name,
   );
   if (only !== undefined && other === undefined) return only.index;
-  throw new HoldfastError("restart-point-invalid", {
-    invocationId: row.id,
-    from: `step \`${truncateForList(name)}\``,
-    reason: only === undefined ? "it has no step with this name" : "several of its steps have this name",
-  });
+  const reason = only === undefined ? "it has no step with this name" : "several of its steps have this name";
+  throw invalidPoint(row.id, `step \`${truncateForList(name)}\``, reason);
 }
 
 /**
@@ -182,14 +168,14 @@ function* commandNamed(
  * and the earlier restart has a different input, because the edit would be silently lost.
  */
 function restartedBefore(
-  engine: RestartPlanner,
+  tables: Tables,
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): InvocationActionResponse | undefined {
   if (typeof request.fromCommand !== "string") return undefined;
-  const newest = toContinue(engine, row, request);
+  const newest = toContinue(tables, row, request);
   if (newest === row || failureOf(newest) !== undefined) return undefined;
-  if (InputEdit.of(engine.tables, newest, request, undefined, row) !== undefined)
+  if (InputEdit.of(tables, newest, request, undefined, row) !== undefined)
     throw new HoldfastError(
       "restart-unsupported",
       {
@@ -208,10 +194,6 @@ function restartedBefore(
  * Returns the invocation that a restart from the failed step applies to. This is normally the newest restart, so that a
  * repeated request does not run the remaining work twice.
  */
-function toContinue(
-  { tables }: RestartPlanner,
-  row: Readonly<Invocation>,
-  request: ActionRequest,
-): Readonly<Invocation> {
+function toContinue(tables: Tables, row: Readonly<Invocation>, request: ActionRequest): Readonly<Invocation> {
   return request.repeat === true || row.target.kind === "run" ? row : newestSuccessor(tables, row);
 }

@@ -70,7 +70,13 @@ export type RestartOverrides = {
   readonly edit?: InputEdit | undefined;
 };
 
-export type FailureOptions = RestartPlanOptions & {
+type CommandOptions = RestartOverrides & {
+  readonly fromCommand: number;
+  readonly result?: Result;
+  readonly choices: OperatorChoices;
+};
+
+type FailureOptions = RestartPlanOptions & {
   /** True if another restart of the same request gets the lock first. */
   readonly isClaimed: boolean;
   /** True if an earlier slice of the same restart created the lock holder. That lock does not cause a call to be reissued. */
@@ -93,20 +99,17 @@ function fromInput(
   const fresh = engine.invocationIdFor({ ...target, isRun: false });
   const { placement } = engine.tables.partitions;
   const newId = placement === undefined ? fresh : colocateId(placement, fresh, id);
-  return {
-    kind: "restart",
-    id,
-    newId,
-    fromCommand: 0,
-    deployment,
-    ...(edit === undefined ? {} : { input: edit.command }),
-  };
+  return { kind: "restart", id, newId, fromCommand: 0, deployment, ...(edit && { input: edit.command }) };
 }
 
 /** Throws if the state machine would reject a restart, regardless of what it keeps. */
 export function requireRestartable(tables: Tables, row: Readonly<Invocation>, deployment?: string): void {
   const record = { kind: "restart", id: row.id, newId: "", fromCommand: 0, deployment } as const;
   requireAccepted(record, checkRestart(tables, row, record));
+}
+
+export function invalidPoint(invocationId: string, from: string, reason: string): HoldfastError {
+  return new HoldfastError("restart-point-invalid", { invocationId, from, reason });
 }
 
 function requireAccepted({ id, deployment }: RestartRecord, outcome: ApplyOutcome | undefined): void {
@@ -146,21 +149,11 @@ function* checked(tables: Tables, history: CommandHistory, record: RestartRecord
 export function* restartFromCommand(
   engine: RestartPlanner,
   row: Readonly<Invocation>,
-  {
-    deployment,
-    fromCommand,
-    result,
-    edit,
-    choices,
-  }: RestartOverrides &
-    Pick<RestartRecord, "fromCommand"> & { readonly result?: Result; readonly choices: OperatorChoices },
+  options: CommandOptions,
 ): PausableWork<Restart> {
+  const { fromCommand, result, edit, choices } = options;
   const { tables } = engine;
-  const record = {
-    ...fromInput(engine, row, { deployment, edit }),
-    fromCommand,
-    ...(result === undefined ? {} : { result }),
-  };
+  const record = { ...fromInput(engine, row, options), fromCommand, ...(result && { result }) };
   const history = yield* readHistory(tables, row);
   const kept = history.steps.slice(0, fromCommand + 1);
   // The check of the journal stops at the first missing callee. Looking up all of them now requests their copies together.
@@ -168,12 +161,7 @@ export function* restartFromCommand(
     if (callee !== undefined && doneAt === Infinity) tables.invocations.get(callee);
     yield ROW_READ_COST;
   }
-  const rejection = (reason: string): HoldfastError =>
-    new HoldfastError("restart-point-invalid", {
-      invocationId: row.id,
-      from: `command ${fromCommand}`,
-      reason,
-    });
+  const rejection = (reason: string): HoldfastError => invalidPoint(row.id, `command ${fromCommand}`, reason);
   const own = result === undefined ? undefined : yield* firstStepWithId(kept, idsChangedByRestart(row));
   if (own !== undefined)
     throw rejection(
@@ -211,11 +199,11 @@ export function* restartFromCommand(
   return { ...(yield* checked(tables, history, { ...record, carryOver })), calls };
 }
 
-function askAboutUndone(asking: QuestionContext, kept: readonly Step[]): void {
+function askAboutUndone(context: QuestionContext, kept: readonly Step[]): void {
   for (const step of kept) {
     if (!hasSucceeded(step) || (step.outcome !== "undone" && !step.isUndoUnknown)) continue;
     const reason = `${stepLabel(step)} ${step.isUndoUnknown ? "may have been" : "was"} undone, and the restart would keep its result. To run it again, use --from ${step.index - 1}`;
-    askOperator(asking, step, "undone", reason, ["keep"]);
+    askOperator(context, step, "undone", reason, ["keep"]);
   }
 }
 
@@ -248,12 +236,8 @@ export function* restartFromFailure(
   const [before, calls] = isFresh ? [1, []] : [point.before, point.calls];
   const cut = { before, newId: record.newId, budget: { entries: 0, bytes: 0 } };
   // With new random numbers, any command may differ from the original.
-  const { inherited, keptLater } = yield* planInheritance(
-    tables,
-    isFresh ? { ...decisions, horizon: 0 } : decisions,
-    state,
-    cut,
-  );
+  const effective = isFresh ? { ...decisions, horizon: 0 } : decisions;
+  const { inherited, keptLater } = yield* planInheritance(tables, effective, state, cut);
   if (!isFresh && row.restateVersion > 0) askAboutUuids(decisions);
   const { seedId: _seedId, takesSignals: _takesSignals, ...unseeded } = inherited;
   const carryOver = {

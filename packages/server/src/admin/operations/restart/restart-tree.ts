@@ -1,11 +1,13 @@
 /** Plans the restart of an invocation together with its failed callees, and decides whether it fits into one slice. */
 import {
-  keepsOnlyInput,
-  toObjectKey,
-  ROW_READ_COST,
   type Invocation,
-  type Tables,
+  keepsOnlyInput,
+  latestRestartId,
   type PausableWork,
+  type PlannedRestart,
+  ROW_READ_COST,
+  type Tables,
+  toObjectKey,
 } from "@holdfast/engine";
 
 import {
@@ -16,12 +18,13 @@ import {
 } from "../journal/command-history.ts";
 import { BYTES_PER_COST } from "../journal/cooperative-work.ts";
 import { stepLabel } from "../journal/journal-step.ts";
-import type { OperatorChoices } from "./operator-choices.ts";
+import { choicesForCallees, type OperatorChoices } from "./operator-choices.ts";
+import { changedStateKeys } from "./recorded-state.ts";
 import {
+  type Restart,
   restartFromFailure,
   type RestartOverrides,
   type RestartPlanner,
-  type Restart,
 } from "./restart-records.ts";
 import { CALL_DEPTH_MAX } from "./step-decisions.ts";
 
@@ -34,7 +37,7 @@ export type RestartTree = {
   readonly callees: readonly Restart[];
   readonly isLarge: boolean;
   /** The failed callees in other partitions. The plan waits for their old outcomes, so restart them and plan again. */
-  readonly remote?: readonly string[];
+  readonly remote: readonly string[];
 };
 
 /** The restarts that precede a tree within a large restart. */
@@ -50,18 +53,6 @@ export type PrecedingRestarts = {
 /** Returns the size of a journal, in entries. A large entry counts as several. */
 export function journalSize({ journalLength, journalBytes }: Readonly<Invocation>): number {
   return journalLength + journalBytes / BYTES_PER_COST;
-}
-
-function exceedsSlice({ settings }: Tables, size: number): boolean {
-  return size > ENTRIES_PER_UNIT * settings.sliceSize;
-}
-
-function withoutCallees(tables: Tables, root: Restart): RestartTree {
-  return {
-    root,
-    callees: [],
-    isLarge: !keepsOnlyInput(root.record) && exceedsSlice(tables, journalSize(root.row)),
-  };
 }
 
 /** Plans one tree. Without `preceding`, it checks every callee. Otherwise, it stops as soon as the tree is known to be large. */
@@ -92,13 +83,8 @@ export class TreePlanner {
     this.#size = journalSize(own.row);
     const root = own.calls.length === 0 ? own : yield* this.#withCallees(own, 0);
     this.#choices.requireAnswers();
-    if (own.calls.length === 0) return withoutCallees(this.#engine.tables, own);
-    return {
-      root,
-      callees: this.#isLarge ? [] : this.#callees,
-      isLarge: this.#isLarge,
-      remote: [...this.#remote],
-    };
+    const isLarge = this.#isLarge && (own.calls.length > 0 || !keepsOnlyInput(own.record));
+    return { root, callees: isLarge ? [] : this.#callees, isLarge, remote: [...this.#remote] };
   }
 
   /** Returns the ID of the invocation that a call to `newest` must wait for, or undefined if `newest` needs a restart. */
@@ -113,8 +99,8 @@ export class TreePlanner {
   }
 
   get #isLarge(): boolean {
-    const { tables } = this.#engine;
-    return this.#count > tables.settings.sliceSize || exceedsSlice(tables, this.#size);
+    const { sliceSize } = this.#engine.tables.settings;
+    return this.#count > sliceSize || this.#size > ENTRIES_PER_UNIT * sliceSize;
   }
 
   get #stops(): boolean {
@@ -168,4 +154,51 @@ export class TreePlanner {
     this.#newIds.set(row.id, restart.record.newId);
     return restart.record.newId;
   }
+}
+
+// Detects plans that became stale while the planning was paused, and prepares the others for the log.
+
+/**
+ * Returns the restarts of a tree in the order in which they must be applied, or undefined if the tree must be planned again.
+ * The state machine checks the preconditions once more, because backpressure can delay a proposal.
+ */
+export function withPreconditions(
+  tables: Tables,
+  { root, callees, isLarge }: RestartTree,
+  { takesAll, given }: Pick<OperatorChoices, "takesAll" | "given">,
+): readonly PlannedRestart[] | undefined {
+  const planned: PlannedRestart[] = [];
+  const choices = choicesForCallees(given);
+  for (const restart of [...callees, root]) {
+    const expected = preconditionsOf(tables, restart);
+    if (expected === undefined) return undefined;
+    const { record, calls, signals } = restart;
+    const sliced = { calls: calls.map(({ index }) => index), takesAll, choices, signals };
+    planned.push({ record, expected, ...(isLarge && { sliced }) });
+  }
+  return planned;
+}
+
+function preconditionsOf(
+  tables: Tables,
+  { row: { id, createdAt, target }, history, previous, state, needsLock }: Restart,
+): PlannedRestart["expected"] | undefined {
+  const row = tables.invocations.get(id);
+  if (row?.createdAt !== createdAt || row.journalLength === 0) return undefined;
+  const outcomesVersion = history.row.extras?.outcomesVersion;
+  if (row.extras?.outcomesVersion !== outcomesVersion) return undefined;
+  const restart = latestRestartId(row) ?? "";
+  if (previous !== undefined && previous !== restart) return undefined;
+  const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(target));
+  if (needsLock && object?.holder !== undefined) return undefined;
+  const expected = {
+    createdAt,
+    restart,
+    needsLock,
+    ...(outcomesVersion !== undefined && { outcomesVersion }),
+  };
+  // A restart that waits for its lock validates its state when it gets the lock.
+  if (state === undefined || state.expected.size === 0 || object?.holder !== undefined) return expected;
+  const isValid = changedStateKeys(tables, history, state.expected).every((name) => state.changed.has(name));
+  return isValid ? { ...expected, stateVersion: object?.stateVersion ?? 0 } : undefined;
 }

@@ -24,15 +24,20 @@ import type { EngineAccess } from "../../../runtime/index.ts";
 import { newestSuccessor, UnsafeRestart } from "../journal/command-history.ts";
 import { BYTES_PER_COST, readJournal, withPauses } from "../journal/cooperative-work.ts";
 import { OperatorChoices } from "./operator-choices.ts";
-import { withPreconditions } from "./preconditions.ts";
 import { withRemoteCallees } from "./remote-callees.ts";
 import type { RestartPlanner } from "./restart-records.ts";
-import { ENTRIES_PER_UNIT, journalSize, TreePlanner, type RestartTree } from "./restart-tree.ts";
+import {
+  ENTRIES_PER_UNIT,
+  journalSize,
+  type RestartTree,
+  TreePlanner,
+  withPreconditions,
+} from "./restart-tree.ts";
 
 const RETRY_MS = 500;
 const TRANSIENT: ReadonlySet<string> = new Set(["overloaded", "disk-full", "not-ready"]);
 /** The error codes of a server that is shutting down or has lost leadership. The next leader resumes the restart. */
-const ENDINGS: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
+const SHUTDOWN_CODES: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
 /** The error codes of a plan that is waiting for another partition. */
 const REMOTE_DELAYS: ReadonlySet<string> = new Set([
@@ -76,13 +81,13 @@ type Planned = { readonly slice: Slice; readonly part: RestartPart };
 export function resumeRestarts(engine: EngineAccess, onInternalError: (error: unknown) => void): void {
   for (const id of engine.tables.restarts.ids) {
     completeRestart(engine, id).catch((error: unknown) => {
-      if (!isEnding(error)) onInternalError(error);
+      if (!isShutdown(error)) onInternalError(error);
     });
   }
 }
 
-function isEnding(error: unknown): boolean {
-  return error instanceof HoldfastError && ENDINGS.has(error.code);
+function isShutdown(error: unknown): boolean {
+  return error instanceof HoldfastError && SHUTDOWN_CODES.has(error.code);
 }
 
 /** Runs the remaining slices. Returns the number of callees that could not be restarted. */
@@ -116,7 +121,7 @@ class SlicedRestart {
       await this.#proposeSlices(await withPauses(this.#engine, () => this.#readSource()));
     } catch (error) {
       // An unfinished restart would hold its lock and postpone retention until the next process starts.
-      if (!isEnding(error)) await this.#proposeSlices(undefined);
+      if (!isShutdown(error)) await this.#proposeSlices(undefined);
       throw error;
     }
     return this.#skipped;
@@ -159,14 +164,8 @@ class SlicedRestart {
       yield 1;
     }
     const { completedAt } = original;
-    return {
-      entries: kept.entries,
-      waits,
-      calls: new Set(sliced.calls),
-      takesAll: sliced.takesAll,
-      given: sliced.choices ?? {},
-      completedAt,
-    };
+    const { takesAll, choices: given = {} } = sliced;
+    return { entries: kept.entries, waits, calls: new Set(sliced.calls), takesAll, given, completedAt };
   }
 
   /** Proposes the next part of the journal. Returns false if the part must be planned again. */
@@ -251,10 +250,8 @@ class SlicedRestart {
     const newest = newestSuccessor(tables, called);
     const { ids, after } = this.#created;
     const isNew = ({ id, createdAt }: Readonly<Invocation>): boolean => ids.has(id) || createdAt > after;
-    const planner = new TreePlanner(engine, new OperatorChoices(source.given, source.takesAll), {
-      ...slice,
-      isNew,
-    });
+    const choices = new OperatorChoices(source.given, source.takesAll);
+    const planner = new TreePlanner(engine, choices, { ...slice, isNew });
     try {
       return planner.successorOf(newest) ?? addTree(slice, yield* planner.plan(newest, {}));
     } catch (error) {

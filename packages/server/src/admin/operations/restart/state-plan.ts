@@ -68,12 +68,8 @@ export function* planState(
     // Error handling may have reversed the handler's own write.
     const last = each.findLast(isStateWrite);
     const reversed = each.findLast((step) => !isStateRead(step) && step.index < cause.end);
-    if (
-      last === undefined ||
-      reversed === undefined ||
-      (last.index < cause.end && !mayBeReversed(history, recorded, name))
-    )
-      continue;
+    if (last === undefined || reversed === undefined) continue;
+    if (last.index < cause.end && !mayBeReversed(history, recorded, name)) continue;
     if (!isStateWrite(reversed))
       throw new UnsafeRestart(`the handler cleared the list \`${name}\` after its failure`);
     const matters = canKeep || expected.has(name) || last.command.type !== MessageType.SetState;
@@ -150,16 +146,10 @@ export function* keptStateOf(
 ): PausableWork<InheritedState | undefined> {
   const recorded = yield* recordedStateOf(tables, history);
   const stale = staleEntries(history, recorded, choices);
-  const names = [...recorded.uses].filter(
-    ([name, each]) => !stale.has(name) && (each.find(isStateRead)?.index ?? Infinity) < before,
-  );
-  return validated(
-    history,
-    recorded,
-    names.map(([name]) => name),
-    choices,
-    ["keep"],
-  );
+  const names = [...recorded.uses]
+    .filter(([name, each]) => !stale.has(name) && (each.find(isStateRead)?.index ?? Infinity) < before)
+    .map(([name]) => name);
+  return validated(history, recorded, names, choices, ["keep"]);
 }
 
 /** Asks about the entries that have changed already, unless `answers` is empty. */
@@ -209,10 +199,8 @@ export function* stateInheritanceOf(
   for (const [name, each] of uses) {
     yield ROW_READ_COST + each.length;
     const left = isValidated(name) ? expected.get(name) : undefined;
-    const { skipped, applied } = writesOf(decisions, name, each, [
-      before,
-      left === undefined ? cause.end : Infinity,
-    ]);
+    const end = left === undefined ? cause.end : Infinity;
+    const { skipped, applied } = writesOf(decisions, name, each, [before, end]);
     for (const { identity, occurrence } of skipped) kept.push({ identity, occurrence });
     if (left === undefined) {
       // A write that follows no read is repeated, unless another invocation has overwritten it. An edit must take effect.
@@ -266,8 +254,7 @@ function writesToSkip(
 
 /**
  * Returns the writes to one entry that the restart issues again, between the indexes `before` and `end`.
- * An earlier restart has `skipped` some, because the entry had
- * changed. The others are `applied`.
+ * An earlier restart has `skipped` some, because the entry had changed. The others are `applied`.
  */
 function writesOf(
   { history: { row }, cause, horizon, edit }: RestartDecisions,

@@ -63,12 +63,8 @@ export function askOperator(
   reason: string,
   answers: RestartQuestion["answers"] = ["keep", "rerun"],
 ): "keep" | "rerun" {
-  const subject = {
-    invocationId: history.row.id,
-    commandIndex: step.index,
-    name: choiceNameOf(step) ?? stepLabel(step),
-  };
-  return choices.ask(subject, kind, reason, answers);
+  const name = choiceNameOf(step) ?? stepLabel(step);
+  return choices.ask({ invocationId: history.row.id, commandIndex: step.index, name }, kind, reason, answers);
 }
 
 /** Returns the operator's answer for a command, unless it only follows from `others`. */
@@ -88,27 +84,24 @@ export function* decideSteps(
   const { row, work } = history;
   const deployment = options.deployment ?? tables.service(row.target.service)?.deployment ?? "";
   const canKeep = tables.deployments.get(deployment)?.manifest.takesKeptCommands === true;
-  const asking = { choices: options.choices, history };
-  const cause = yield* findFailureCause(history, options.choices.takesAll, (step) => answerFor(asking, step));
+  const context = { choices: options.choices, history };
+  const cause = yield* findFailureCause(history, options.choices.takesAll, (step) =>
+    answerFor(context, step),
+  );
   const lastAction = work.slice(0, cause.end).findLast(isAction)?.index ?? 0;
   const fates = new Map<Step, StepDecision>();
   for (const step of work) {
     yield 1;
     if (!hasEffect(step) && choiceNameOf(step) === undefined) continue;
-    let decision = decideStep(asking, cause, step);
+    let decision = decideStep(context, cause, step);
     // The handler may have thrown because of what these steps returned.
-    if (
-      decision === "keep" &&
-      step.role === "repeatable" &&
-      cause.kind === "threw" &&
-      step.index > lastAction
-    )
-      decision = answerFor(asking, step) === "keep" ? decision : "retry";
+    const isSuspect = step.role === "repeatable" && cause.kind === "threw" && step.index > lastAction;
+    if (decision === "keep" && isSuspect && answerFor(context, step) !== "keep") decision = "retry";
     if (decision === "repeat" && step.callee !== undefined) rejectRepeatedKey(tables, step);
     fates.set(step, decision);
     if (step.ticket !== undefined && decision === "repeat") fates.set(step.ticket, decision);
   }
-  askAboutReversal(asking, cause, fates);
+  askAboutReversal(context, cause, fates);
   const again = new Set<Step>();
   let horizon = cause.since;
   for (const [step, decision] of fates) {
@@ -123,35 +116,28 @@ export function* decideSteps(
   return { ...options, history, cause, fates, again, horizon, canKeep, isRedeployed };
 }
 
-function decideStep(asking: QuestionContext, cause: FailureCause, step: Step): StepDecision {
+function decideStep(context: QuestionContext, cause: FailureCause, step: Step): StepDecision {
   const { outcome, role, failure, index, command, callee = "" } = step;
-  const answer = answerFor(asking, step);
+  const answer = answerFor(context, step);
   const isAfter = index >= cause.end;
   if (failure?.isTicketUsed === true) return "keep";
   // The handler has acted on this failure.
   if (failure !== undefined && !isAfter && !cause.failed.has(step)) return "keep";
   if (step.isUndoUnknown) {
-    if (
-      askOperator(
-        asking,
-        step,
-        "undo-unknown",
-        `the undo of ${stepLabel(step)} may or may not have taken effect`,
-      ) === "rerun"
-    )
-      return "repeat";
+    const reason = `the undo of ${stepLabel(step)} may or may not have taken effect`;
+    if (askOperator(context, step, "undo-unknown", reason) === "rerun") return "repeat";
     return isDone(step) ? "keep" : "retry";
   }
   const cancelledAt =
-    command.type === MessageType.OneWayCall ? asking.history.cancelled.get(callee)?.issuedAt : undefined;
+    command.type === MessageType.OneWayCall ? context.history.cancelled.get(callee)?.issuedAt : undefined;
   if (outcome === "undone" || outcome === "no-effect" || (cancelledAt ?? 0) > cause.since)
     return answer === "keep" && isDone(step) ? "keep" : "repeat";
-  const isRegular = asking.choices.takesAll && command.isCleanup !== true;
+  const isRegular = context.choices.takesAll && command.isCleanup !== true;
   const isInQuestion = isAfter && !cause.failed.has(step) && !isRegular && role !== "repeatable";
   const isRerun =
     isInQuestion && choiceNameOf(step) !== undefined && command.type !== MessageType.WriteStream
       ? askOperator(
-          asking,
+          context,
           step,
           "after-failure",
           `the handler continued with ${stepLabel(step)} after ${describeEnding(cause)}`,
@@ -159,16 +145,16 @@ function decideStep(asking: QuestionContext, cause: FailureCause, step: Step): S
       : answer === "rerun" || (isAfter && command.type === MessageType.WriteStream);
   if (isDone(step)) return isRerun ? "repeat" : "keep";
   if (role !== "at-most-once") return "retry";
-  return askAboutAtMostOnce(asking, step) === "keep" ? "keep" : "retry";
+  return askAboutAtMostOnce(context, step) === "keep" ? "keep" : "retry";
 }
 
 export function askAboutAtMostOnce(
-  asking: QuestionContext,
+  context: QuestionContext,
   step: Step,
   answers?: RestartQuestion["answers"],
 ): "keep" | "rerun" {
   const reason = `${stepLabel(step)} must run at most once, and may have taken effect. If you know its outcome, use invocations record-outcome`;
-  return askOperator(asking, step, "at-most-once", reason, answers);
+  return askOperator(context, step, "at-most-once", reason, answers);
 }
 
 /** Error handling may have reversed kept work. The operator must say that it has not, or which steps it has reversed. */
@@ -203,11 +189,8 @@ function describeEnding({ kind, reason }: FailureCause): string {
 
 function rejectRepeatedKey(tables: Tables, step: Step): void {
   const callee = tables.invocations.get(step.callee ?? "");
-  if (
-    callee !== undefined &&
-    isIdentifiedByKey(callee) &&
-    newestSuccessor(tables, callee).result?.kind === "value"
-  )
+  if (callee === undefined || !isIdentifiedByKey(callee)) return;
+  if (newestSuccessor(tables, callee).result?.kind === "value")
     throw new UnsafeRestart(
       `${stepLabel(step)} cannot run again, because its key refers to ${callee.id}. Restart that invocation without --from`,
     );

@@ -15,7 +15,7 @@ import type { EngineAccess } from "../../../runtime/index.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import { rediscover } from "../deployments/deployment-probe.ts";
 import type { RatedRelease, ServiceReleases } from "../history/releases.ts";
-import { formerServices } from "./remaining-work.ts";
+import { formerServices } from "./rollback-warnings.ts";
 
 export type RollbackChoice = {
   readonly target: RatedRelease;

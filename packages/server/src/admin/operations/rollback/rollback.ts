@@ -21,10 +21,9 @@ import { sumBy } from "../pagination/merge-pages.ts";
 import { compareTriggers } from "../triggers/compare.ts";
 import { renamedRuleWarnings, triggerRenames } from "../triggers/renamed-rules.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
-import { remainingWorkWarnings } from "./remaining-work.ts";
-import { previewRollback, type RollbackExecutor } from "./rollback-executor.ts";
+import { previewRollback, type RollbackExecutor, type RollbackSpec } from "./rollback-executor.ts";
 import { chooseRollbackTarget, verifyServed } from "./rollback-target.ts";
-import { rollbackWarnings } from "./rollback-warnings.ts";
+import { remainingWorkWarnings, rollbackWarnings } from "./rollback-warnings.ts";
 import {
   rolledBackRelease,
   serviceRollbacks,
@@ -32,7 +31,6 @@ import {
   rollbackUndoSteps,
   type ServiceRollback,
 } from "./service-rollbacks.ts";
-import type { RollbackSpec } from "./stored-rollback.ts";
 
 type Dependencies = {
   readonly engine: EngineAccess;

@@ -7,8 +7,7 @@ import { until } from "@holdfast/testkit";
 import { documentText } from "../../../runtime/engine/documents.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
 import { AuditLog } from "../audit/audit-log.ts";
-import { RollbackExecutor } from "./rollback-executor.ts";
-import { rollbackDocument } from "./stored-rollback.ts";
+import { rollbackDocument, RollbackExecutor } from "./rollback-executor.ts";
 
 /** An order written by release 0.1.0. It must never change. */
 const VERSION_1 = readFileSync(new URL("fixtures/order-1.txt", import.meta.url), "utf8");

@@ -1,12 +1,13 @@
 /** Finds the matches of a search in one partition. */
 
+import { objectKey, latestWorkflowRun, splitObjectKey, type ObjectName, type Tables } from "@holdfast/engine";
 import type { Identity } from "@holdfast/protocol";
 import { type FoundLabels, type KeyQuery, LabelMatches } from "@holdfast/storage";
 
+import { truncateForList } from "../../../base/index.ts";
 import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
 import { matchInvocations } from "./invocations.ts";
-import { keyQueriesOf, matchKeys } from "./keys.ts";
-import { SEARCH_RESULTS_MAX, type SearchMatch } from "./match.ts";
+import { MATCH_RANKS, SEARCH_RESULTS_MAX, type SearchMatch } from "./match.ts";
 
 // Searches the invocations in memory, which the store may not have yet. Checkpoints limit their number.
 
@@ -72,3 +73,88 @@ export const SEARCH_PARTITION: Procedure<{ readonly text: string; readonly opera
       };
     },
   };
+
+// Searches the keys of objects and workflows. A key exists while it has state or a retained invocation.
+
+const LAST_KEY = "\uffff\uffff";
+/** The maximum number of stored rows that one query examines for state. */
+const STORED_ROWS_MAX = 200;
+
+/** A key can contain a slash, so `cart/ada` is both a key prefix of any service and a key prefix of the service `cart`. */
+function keyQueriesOf(tables: Tables, text: string): readonly KeyQuery[] {
+  const ofAll = { prefix: text, limit: SEARCH_RESULTS_MAX };
+  const service = text.slice(0, Math.max(0, text.indexOf("/")));
+  if (keyedKind(tables, service) === undefined) return [ofAll];
+  return [{ service, prefix: text.slice(service.length + 1), limit: SEARCH_RESULTS_MAX }, ofAll];
+}
+
+/** `unstored` lists invocations with matching keys that the store may not have yet. */
+async function matchKeys(
+  engine: EngineAccess,
+  queries: readonly KeyQuery[],
+  unstored: readonly string[],
+): Promise<readonly SearchMatch[]> {
+  const { tables, store } = engine;
+  const names: ObjectName[] = [];
+  const stored = await Promise.all(queries.map((query) => store.findKeys(query)));
+  for (const id of [...stored.flat(), ...unstored]) {
+    await engine.pause();
+    const row = tables.invocations.get(id);
+    if (row !== undefined) names.push(row.target);
+  }
+  for (const query of queries) names.push(...(await keysWithState(engine, query)));
+  return names.flatMap((found): readonly SearchMatch[] => {
+    const { service, key, scope } = found;
+    const serviceKind = keyedKind(tables, service);
+    if (serviceKind === undefined) return [];
+    const isExact = queries.some((query) => query.prefix === key && service === (query.service ?? service));
+    const name = { service, key: truncateForList(key), ...(scope === undefined ? {} : { scope }) };
+    const run = serviceKind === "workflow" ? latestWorkflowRun(tables, found) : undefined;
+    const result = { kind: "key", ...name, serviceKind, ...(run && { runId: run.id }) } as const;
+    return [{ rank: isExact ? MATCH_RANKS.exact : MATCH_RANKS.prefix, result }];
+  });
+}
+
+/**
+ * Finds unscoped keys whose state may have outlived their invocations. `Table.each` would be simpler, but it sorts all
+ * matching keys in memory in one tick.
+ */
+async function keysWithState(engine: EngineAccess, query: KeyQuery): Promise<readonly ObjectName[]> {
+  const { tables, store } = engine;
+  const { objects } = tables;
+  const starts = (query.service === undefined ? [...tables.services.keys()] : [query.service])
+    .filter((service) => keyedKind(tables, service) !== undefined)
+    .map((service) => objectKey(service, query.prefix));
+  const found = new Set<string>();
+  // Read memory first. A row that leaves memory in the meantime is in the store by then.
+  await engine.pause();
+  const steps = objects.inSteps((key) => {
+    if (found.size >= query.limit || !starts.some((start) => key.startsWith(start))) return;
+    if (hasState(objects.peek(key))) found.add(key);
+  });
+  for (const _step of steps) await engine.pause();
+  let readsLeft = STORED_ROWS_MAX;
+  for (const start of starts) {
+    await engine.pause();
+    if (hasState(objects.get(start))) found.add(start);
+    // A row contains all of a key's state, so read one row at a time, and no more than necessary.
+    for (let from = start; found.size < query.limit && readsLeft > 0; readsLeft--) {
+      const [key] = store.scan("objects", from, start + LAST_KEY, 1)[0] ?? [];
+      if (key === undefined) break;
+      if (hasState(objects.get(key))) found.add(key);
+      from = `${key}\u0000`;
+      await engine.pause();
+    }
+  }
+  return [...found].sort().map((key) => splitObjectKey(key));
+}
+
+/** A row remains after its state has been cleared, because it holds the state version. */
+function hasState(row: ReturnType<Tables["objects"]["get"]>): boolean {
+  return row !== undefined && (row.state.size > 0 || row.lists !== undefined);
+}
+
+function keyedKind(tables: Tables, service: string): "object" | "workflow" | undefined {
+  const kind = tables.service(service)?.manifest.kind;
+  return kind === "object" || kind === "workflow" ? kind : undefined;
+}

@@ -1,6 +1,6 @@
 /** Limit rules and pauses match the name that was called, so they do not follow a rename. */
 
-import type { Tables } from "@holdfast/engine";
+import type { DeploymentRow, Tables } from "@holdfast/engine";
 import {
   HANDLER_RULE_PREFIX,
   toRuleOptions,
@@ -9,6 +9,8 @@ import {
   type TriggerChange,
 } from "@holdfast/protocol";
 
+import type { EngineAccess } from "../../../runtime/index.ts";
+import { compareTriggers } from "./compare.ts";
 import { handlerName } from "./inventory.ts";
 
 /** Both names have the form "service/handler". */
@@ -53,4 +55,30 @@ export function renamedRuleWarnings({ limits }: Tables, renames: readonly Rename
 
 function servicePattern(handler: string): string {
   return `${handler.slice(0, handler.indexOf("/"))}/*`;
+}
+
+// Finds the triggers that the removal of a deployment would activate again under a former name.
+
+/** Returns the reason why the removal would run work under both the former and the new name, if it would. */
+export async function reactivatedNameProblem(
+  engine: EngineAccess,
+  { id, manifest }: Readonly<DeploymentRow>,
+): Promise<string | undefined> {
+  // A new name that this deployment still serves ends with the removal, which undoes the rename.
+  const renames = new Map(
+    manifest.services
+      .filter(({ name }) => engine.tables.service(name)?.deployment !== id)
+      .flatMap(declaredRenames),
+  );
+  if (renames.size === 0) return undefined;
+  const returning = (await compareTriggers(engine, { services: [], deployment: id })).find(
+    (trigger) =>
+      (trigger.change === "added" || trigger.change === "doubled") && renames.has(handlerName(trigger)),
+  );
+  if (returning === undefined) return undefined;
+  const former = handlerName(returning);
+  return (
+    `${id} cannot be removed yet: an older deployment would serve ${returning.service} again, so ${former} would run ` +
+    `in addition to ${renames.get(former)}. First remove the older deployments of ${returning.service}`
+  );
 }

@@ -15,7 +15,7 @@ import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import { isBlockedByCode } from "./unserved-invocations.ts";
 
 /** The delays, in milliseconds, before rechecking invocations that were running or have made progress since their verdict. */
-const AGAIN_MS = [50, 250, 1_000];
+const RETRY_MS = [50, 250, 1_000];
 
 export type MoveOptions = CheckOptions & {
   /**
@@ -49,7 +49,7 @@ export async function moveInvocations(
   options: MoveOptions = {},
 ): Promise<MoveResults> {
   let moves = await moveOnce(engine, deployment, options);
-  for (const ms of AGAIN_MS) {
+  for (const ms of RETRY_MS) {
     if (moves.busy.length === 0 || options.isStopped?.() === true) break;
     await wait(ms, undefined, { ref: false });
     const { moved, busy } = await moveOnce(engine, deployment, { ...options, filter: { ids: moves.busy } });
@@ -83,12 +83,12 @@ async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions):
   const report = await checkInvocations(engine, code, {
     ...options,
     isLeftOut: (row) => row.deployment === undefined || options.isLeftOut?.(row) === true,
-    onVerdict: (judged) => {
-      options.onVerdict?.(judged);
-      const row = engine.tables.invocations.get(judged.id);
+    onVerdict: (result) => {
+      options.onVerdict?.(result);
+      const row = engine.tables.invocations.get(result.id);
       if (row === undefined || options.isStopped?.() === true) return;
-      if (!(options.takes?.(row, judged.verdict) ?? judged.verdict.kind === "goes-on")) return;
-      const done: Promise<void> = move(row, judged.journalLength)
+      if (!(options.takes?.(row, result.verdict) ?? result.verdict.kind === "goes-on")) return;
+      const done: Promise<void> = move(row, result.journalLength)
         // If the engine is overloaded, the move is retried later.
         .catch(
           (error: unknown) =>

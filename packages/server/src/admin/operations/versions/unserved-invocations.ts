@@ -26,7 +26,7 @@ export type UnservedCounts = Readonly<Record<UnservedCause, number>>;
  * is moved.
  */
 export type IncompatibleVerdict = {
-  readonly objection: ReplayFinding;
+  readonly finding: ReplayFinding;
   readonly deployment: string;
   readonly commandCount: number;
 };
@@ -61,33 +61,24 @@ export function isPausedByOperator({ status, events }: Readonly<Invocation>): bo
   return status === "paused" && events.findLast(({ kind }) => kind === "paused")?.code === "paused";
 }
 
-export function deployedHandlerOf({
-  target: { service, handler },
-  deployment = "",
-}: Readonly<Invocation>): DeployedHandler {
-  return { service, handler, deployment };
+export function deployedHandlerOf({ target, deployment = "" }: Readonly<Invocation>): DeployedHandler {
+  return { service: target.service, handler: target.handler, deployment };
 }
 
-function hasHandler(
-  tables: Tables,
-  deployment: string | undefined,
-  { service, handler }: DeployedHandler,
-): boolean {
-  const served = tables.deployments
-    .get(deployment ?? "")
-    ?.manifest.services.find(({ name }) => name === service);
+function hasHandler(tables: Tables, id: string | undefined, { service, handler }: DeployedHandler): boolean {
+  const served = tables.deployments.get(id ?? "")?.manifest.services.find(({ name }) => name === service);
   return served?.handlers.some(({ name }) => name === handler) === true;
 }
 
-/** Returns the deployment that receives new calls, if it differs from `place.deployment` and has the handler. */
-export function moveTargetOf(tables: Tables, place: DeployedHandler): string | undefined {
-  const latest = tables.service(place.service)?.deployment;
-  return latest !== place.deployment && hasHandler(tables, latest, place) ? latest : undefined;
+/** Returns the deployment that receives new calls, if it differs from `pinned.deployment` and has the handler. */
+export function moveTargetOf(tables: Tables, pinned: DeployedHandler): string | undefined {
+  const latest = tables.service(pinned.service)?.deployment;
+  return latest !== pinned.deployment && hasHandler(tables, latest, pinned) ? latest : undefined;
 }
 
-/** Returns the reason why no attempt can start at `place`, or undefined if the handler is registered. */
-function missingCodeReason(tables: Tables, place: DeployedHandler): ReplayFinding | undefined {
-  const { service, handler, deployment } = place;
+/** Returns the reason why no attempt can start at `pinned`, or undefined if the handler is registered. */
+function missingCodeReason(tables: Tables, pinned: DeployedHandler): ReplayFinding | undefined {
+  const { service, handler, deployment } = pinned;
   if (deployment !== "" && tables.deployments.get(deployment) === undefined)
     return {
       kind: "stops",
@@ -95,10 +86,10 @@ function missingCodeReason(tables: Tables, place: DeployedHandler): ReplayFindin
       reason: `deployment ${deployment} was removed`,
       edit: `Register compatible code. To move the invocations and resume paused ones, run: ${toLatest(deployment)} --resume`,
     };
-  if (hasHandler(tables, deployment || tables.service(service)?.deployment, place)) return undefined;
-  if (moveTargetOf(tables, place) === undefined)
+  if (hasHandler(tables, deployment || tables.service(service)?.deployment, pinned)) return undefined;
+  if (moveTargetOf(tables, pinned) === undefined)
     return {
-      ...missingHandlerFinding(place),
+      ...missingHandlerFinding(pinned),
       edit: "Deploy code that restores this handler. Invocations that have not executed any step then resume automatically",
     };
   return {
@@ -109,9 +100,9 @@ function missingCodeReason(tables: Tables, place: DeployedHandler): ReplayFindin
   };
 }
 
-function unreachableEdit(tables: Tables, place: DeployedHandler, unreachable: ReadonlySet<string>): string {
-  const { deployment } = place;
-  const target = moveTargetOf(tables, place);
+function unreachableEdit(tables: Tables, pinned: DeployedHandler, unreachable: ReadonlySet<string>): string {
+  const { deployment } = pinned;
+  const target = moveTargetOf(tables, pinned);
   if (target !== undefined && !unreachable.has(target))
     return `Restart its handlers, or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`;
   if (tables.deployments.get(deployment)?.url.startsWith(IN_PROCESS_SCHEME) === true)
@@ -129,13 +120,13 @@ function toLatest(deployment: string): string {
 
 /**
  * Returns each `DeployedHandler` that has in-flight invocations but no registered handler. This function uses the store's counts
- * instead of reading its rows, so the result may include places that no longer have any invocations.
+ * instead of reading its rows, so the result may include handlers that no longer have any invocations.
  */
 export async function missingHandlers(engine: EngineAccess): Promise<readonly DeployedHandler[]> {
   const { tables, store } = engine;
-  const places = new Map<string, DeployedHandler>();
+  const missing = new Map<string, DeployedHandler>();
   const see = ({ service, handler, deployment }: DeployedHandler): void =>
-    void places.set(`${service}/${handler} ${deployment}`, { service, handler, deployment });
+    void missing.set(`${service}/${handler} ${deployment}`, { service, handler, deployment });
   for (const [, row] of tables.invocations.loaded()) {
     if (row !== undefined && row.status !== "completed") see(deployedHandlerOf(row));
     const pause = engine.pause();
@@ -144,34 +135,34 @@ export async function missingHandlers(engine: EngineAccess): Promise<readonly De
   // Read the store last, because a checkpoint moves rows from memory to the store.
   for (const group of store.countInvocations())
     if (group.status !== "completed" && group.count > 0) see(group);
-  return [...places.values()].filter((place) => missingCodeReason(tables, place) !== undefined);
+  return [...missing.values()].filter((pinned) => missingCodeReason(tables, pinned) !== undefined);
 }
 
 export type UnservedCandidates = {
-  readonly places: readonly DeployedHandler[];
-  readonly unfit: ReadonlyMap<string, IncompatibleVerdict>;
+  readonly missing: readonly DeployedHandler[];
+  readonly incompatible: ReadonlyMap<string, IncompatibleVerdict>;
   /** The deployments that do not respond. */
   readonly away: ReadonlySet<string>;
-  /** If false, omits the invocations on the `unreachable` deployments. Their number is known without reading them. */
-  readonly listsAway: boolean;
+  /** If false, omits the invocations on those deployments. Their number is known without reading them. */
+  readonly listsUnreachable: boolean;
 };
 
 export async function findUnserved(engine: EngineAccess, suspects: UnservedCandidates): Promise<CheckReport> {
-  const { places, unfit, away, listsAway } = suspects;
+  const { missing, incompatible, away, listsUnreachable } = suspects;
   const filters: ParsedFilter[] = [
-    ...places.map(({ deployment, ...target }) => (deployment === "" ? target : { ...target, deployment })),
-    ...(listsAway ? Array.from(away, (deployment) => ({ deployment })) : []),
-    ...(unfit.size > 0 ? [{ ids: [...unfit.keys()] }] : []),
+    ...missing.map(({ deployment, ...target }) => (deployment === "" ? target : { ...target, deployment })),
+    ...(listsUnreachable ? Array.from(away, (deployment) => ({ deployment })) : []),
+    ...(incompatible.size > 0 ? [{ ids: [...incompatible.keys()] }] : []),
     ...(engine.health().stopped === 0 ? [] : [{ status: ["paused", "backing-off"] } as const]),
   ];
   const tally = new CheckReportBuilder();
   const found = new Set<string>();
   for (const filter of filters) {
     for await (const row of eachOpenInvocation(engine, filter)) {
-      const objection = found.has(row.id) ? undefined : unservedReason(engine.tables, row, suspects);
-      if (objection === undefined || (objection.cause === "unreachable" && !listsAway)) continue;
+      const finding = found.has(row.id) ? undefined : unservedReason(engine.tables, row, suspects);
+      if (finding === undefined || (finding.cause === "unreachable" && !listsUnreachable)) continue;
       found.add(row.id);
-      tally.add(row.target, checkedInvocation(row), objection);
+      tally.add(row.target, checkedInvocation(row), finding);
     }
   }
   return tally.report();
@@ -180,7 +171,7 @@ export async function findUnserved(engine: EngineAccess, suspects: UnservedCandi
 function unservedReason(
   tables: Tables,
   row: Readonly<Invocation>,
-  { unfit, away }: UnservedCandidates,
+  { incompatible, away }: UnservedCandidates,
 ): ReplayFinding | undefined {
   const { deployment = "" } = row;
   if (away.has(deployment))
@@ -190,10 +181,9 @@ function unservedReason(
       reason: `deployment ${deployment} is unreachable`,
       edit: unreachableEdit(tables, deployedHandlerOf(row), away),
     };
-  const judged = unfit.get(row.id);
-  const isCurrent = judged?.deployment === deployment && judged.commandCount === row.commandCount;
-  const known =
-    missingCodeReason(tables, deployedHandlerOf(row)) ?? (isCurrent ? judged.objection : undefined);
+  const cached = incompatible.get(row.id);
+  const isCurrent = cached?.deployment === deployment && cached.commandCount === row.commandCount;
+  const known = missingCodeReason(tables, deployedHandlerOf(row)) ?? (isCurrent ? cached.finding : undefined);
   if (known !== undefined || !isBlockedByCode(row)) return known;
   return {
     kind: "stops",
@@ -206,7 +196,7 @@ function unservedReason(
 
 /** Counts unserved invocations by cause. `unreachable` is the number of invocations on unreachable deployments. */
 export function countUnserved(report: CheckReport | undefined, unreachable: number): UnservedCounts {
-  const counts = { removed: 0, unreachable: unreachable, "handler-gone": 0, mismatch: 0 };
+  const counts = { removed: 0, unreachable, "handler-gone": 0, mismatch: 0 };
   for (const { cause, count } of report?.groups ?? [])
     counts[cause === "deployment-removed" ? "removed" : cause === "handler-gone" ? cause : "mismatch"] +=
       count;

@@ -93,13 +93,13 @@ type Probes = Map<string, Promise<boolean>>;
 export async function checkStart(
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  trials: ReplayChecker,
+  checker: ReplayChecker,
 ): Promise<StartRejection | undefined> {
   const accepted = acceptedCallsOf(engine, row.target.service);
   const baselines = new ReplayBaselines(engine);
   try {
     if (accepted.get(row.id) === replayInputs(engine.tables, row)) return undefined;
-    return await checkCall(engine, row, trials, baselines, new Map());
+    return await checkCall(engine, row, checker, baselines, new Map());
   } finally {
     accepted.delete(row.id);
     baselines.close();
@@ -109,7 +109,7 @@ export async function checkStart(
 async function checkCall(
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  trials: ReplayChecker,
+  checker: ReplayChecker,
   baselines: ReplayBaselines,
   probes: Probes,
 ): Promise<StartRejection | undefined> {
@@ -138,7 +138,7 @@ async function checkCall(
     // More events can arrive before the call starts, so a call that waits for one is checked again then.
     if (!input.events?.all.length) accepted.set(row.id, inputs);
   };
-  const verdict = await runReplayCheck(trials, input, code.id);
+  const verdict = await runReplayCheck(checker, input, code.id);
   const { outlook }: Verdict = verdict;
   if (
     verdict.kind !== "stops" &&
@@ -191,13 +191,13 @@ export async function pinIncompatibleCalls(
     createdBefore,
     status: ["scheduled", "queued", "ready"],
   });
-  const [trials, baselines] = [engine.trialsOn(code), new ReplayBaselines(engine)];
+  const [checker, baselines] = [engine.trialsOn(code), new ReplayBaselines(engine)];
   const work = async (): Promise<void> => {
     for await (const row of rows) {
       if (isStopped()) return;
       if (row.deployment !== undefined || !hasFallback(row.createdAt)) continue;
       const { id, journalLength } = row;
-      const deployment = (await checkCall(engine, row, trials, baselines, probes))?.fallback;
+      const deployment = (await checkCall(engine, row, checker, baselines, probes))?.fallback;
       if (deployment === undefined || isStopped() || tables.invocations.get(id)?.deployment !== undefined)
         continue;
       const revision = tables.deployments.get(deployment)?.revisions[service] ?? 0;
@@ -205,7 +205,7 @@ export async function pinIncompatibleCalls(
     }
   };
   const results = await Promise.allSettled(Array.from({ length: HTTP_CHECKS_MAX }, work));
-  trials.close();
+  checker.close();
   baselines.close();
   for (const result of results) if (result.status === "rejected") throw result.reason;
   if (!isStopped()) storeDocuments(engine, [pass]);

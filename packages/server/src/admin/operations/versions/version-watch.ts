@@ -148,8 +148,8 @@ export class VersionWatch {
   problems(): readonly ServerProblem[] {
     const counts = this.#counts();
     // Deployments that attempts have failed to reach are reported as separate problems.
-    const told = this.#liveOn(this.#engine.health().deploymentsUnreachable);
-    return totalUnserved(counts) > told ? [unservedProblem(counts, this.#options.listedBy)] : [];
+    const reported = this.#liveOn(this.#engine.health().deploymentsUnreachable);
+    return totalUnserved(counts) > reported ? [unservedProblem(counts, this.#options.listedBy)] : [];
   }
 
   measure(): readonly MetricSample[] {
@@ -175,12 +175,12 @@ export class VersionWatch {
     return deployments.reduce((sum, id) => sum + (this.#engine.tables.deployments.get(id)?.live ?? 0), 0);
   }
 
-  #find(listsAway: boolean): Promise<CheckReport> {
+  #find(listsUnreachable: boolean): Promise<CheckReport> {
     return findUnserved(this.#engine, {
-      places: this.#missingHandlers,
-      unfit: this.#incompatible,
+      missing: this.#missingHandlers,
+      incompatible: this.#incompatible,
       away: this.away(),
-      listsAway,
+      listsUnreachable,
     });
   }
 
@@ -289,9 +289,9 @@ export class VersionWatch {
     const needed = allDeployments(tables).filter(
       ({ id, url, live }) => live > 0 && (!newest.has(id) || url.startsWith(IN_PROCESS_SCHEME)),
     );
-    const answers = await Promise.all(needed.map((row) => isUnresponsive(this.#engine, row)));
-    this.#silent = new Set(needed.filter((_, index) => answers[index]).map(({ id }) => id));
-    this.#responding = new Set(needed.filter((_, index) => !answers[index]).map(({ id }) => id));
+    const isSilent = await Promise.all(needed.map((row) => isUnresponsive(this.#engine, row)));
+    this.#silent = new Set(needed.filter((_, index) => isSilent[index]).map(({ id }) => id));
+    this.#responding = new Set(needed.filter((_, index) => !isSilent[index]).map(({ id }) => id));
   }
 
   /**
@@ -323,9 +323,9 @@ export class VersionWatch {
       ...options,
       filter: ids === undefined ? filter : { ...filter, ids },
       takes: (_row, verdict) => matchesJournal(verdict),
-      onVerdict: (judged) => {
-        options.onVerdict?.(judged);
-        if (!matchesJournal(judged.verdict)) unmatched.push(judged.id);
+      onVerdict: (result) => {
+        options.onVerdict?.(result);
+        if (!matchesJournal(result.verdict)) unmatched.push(result.id);
       },
     });
     return [...unmatched, ...busy];
@@ -342,7 +342,7 @@ export class VersionWatch {
    */
   async #recheckIncompatible(): Promise<void> {
     const { deployments, invocations } = this.#engine.tables;
-    for (const [deployment, entries] of Map.groupBy(this.#incompatible, ([, unfit]) => unfit.deployment)) {
+    for (const [deployment, entries] of Map.groupBy(this.#incompatible, ([, each]) => each.deployment)) {
       const ids: string[] = [];
       for (const [id] of entries) {
         await this.#engine.pause();
@@ -373,7 +373,7 @@ export class VersionWatch {
           : (this.#engine.tables.invocations.get(id)?.commandCount ?? 0);
         if (matchesJournal(verdict)) this.#incompatible.delete(id);
         else if (verdict.kind === "stops")
-          this.#incompatible.set(id, { objection: verdict, deployment, commandCount });
+          this.#incompatible.set(id, { finding: verdict, deployment, commandCount });
       },
     };
   }
@@ -384,15 +384,15 @@ export class VersionWatch {
    */
   async #moveUnstarted(): Promise<void> {
     const { tables } = this.#engine;
-    for (const place of this.#missingHandlers) {
-      const to = moveTargetOf(tables, place);
-      if (to === undefined || tables.deployments.get(place.deployment) === undefined) continue;
+    for (const handler of this.#missingHandlers) {
+      const to = moveTargetOf(tables, handler);
+      if (to === undefined || tables.deployments.get(handler.deployment) === undefined) continue;
       await moveInvocations(this.#engine, to, {
-        filter: place,
+        filter: handler,
         isReplayOnly: true,
         // Skip moves that the state machine would reject. They would otherwise be proposed again in every round.
         isLeftOut: (row) => hasProgressed(row) || checkDeployment(tables, to, row) !== undefined,
-        isStopped: () => this.#isClosed || moveTargetOf(tables, place) !== to,
+        isStopped: () => this.#isClosed || moveTargetOf(tables, handler) !== to,
         takes: (_row, verdict) => verdict.kind !== "stops",
         resumes: (row) => !isPausedByOperator(row),
       });
@@ -414,7 +414,7 @@ export class VersionWatch {
           staying.set(id, known);
         return staying.has(id) || !handlers.includes(target.handler);
       };
-      for (const deployment of this.#olderOnes(service, to)) {
+      for (const deployment of this.#olderDeployments(service, to)) {
         await moveInvocations(this.#engine, to, {
           filter: { service, deployment },
           isLeftOut,
@@ -436,10 +436,12 @@ export class VersionWatch {
    * Returns the deployments other than `newest` on which the service may have in-flight invocations, including removed
    * deployments.
    */
-  #olderOnes(service: string, newest: string): ReadonlySet<string> {
+  #olderDeployments(service: string, newest: string): ReadonlySet<string> {
     const older = new Set([
       ...deploymentsOf(this.#engine.tables, service).flatMap(({ id, live }) => (live > 0 ? [id] : [])),
-      ...this.#missingHandlers.flatMap((place) => (place.service === service ? [place.deployment] : [])),
+      ...this.#missingHandlers.flatMap((handler) =>
+        handler.service === service ? [handler.deployment] : [],
+      ),
     ]);
     older.delete(newest);
     older.delete("");

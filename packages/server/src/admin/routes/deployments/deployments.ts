@@ -1,10 +1,13 @@
-/** `/deployments`: list, register, activate, describe, remove. */
+/** The routes for deployments, rollbacks, invocations without compatible code, and the names of `ctx.since`. */
 
 import { IN_PROCESS_SCHEME, type ReleaseRequest } from "@holdfast/engine";
-import { isReleaseName, RELEASE_NAME_RULE } from "@holdfast/protocol";
+import { type CheckReport, isReleaseName, RELEASE_NAME_RULE } from "@holdfast/protocol";
 
 import { boolean, invalidRequest, readFields, record, required, text } from "../../../base/index.ts";
 import { rejectionError } from "../../../ingress/index.ts";
+import { type EngineAccess, type PartitionJob, runJobOnAll } from "../../../runtime/index.ts";
+import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
+import { mergeReports } from "../../operations/check/merge-reports.ts";
 import { allDeployments, requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
 import {
   deploymentUsage,
@@ -18,13 +21,18 @@ import {
   readUrl,
 } from "../../operations/deployments/registration.ts";
 import { restateDeployment } from "../../operations/restate-views/deployment-view.ts";
+import { rollBack } from "../../operations/rollback/rollback.ts";
+import { sinceNames } from "../../operations/versions/since-names.ts";
+import { findUnserved, missingHandlers } from "../../operations/versions/unserved-invocations.ts";
+import type { AdminSettings } from "../admin-settings.ts";
+import { descriptionField } from "../configuration/limit-rules.ts";
 import {
+  type AdminExchange,
+  type AdminResponse,
   jsonBody,
   param,
   queryBoolean,
   readQuery,
-  type AdminResponse,
-  type AdminExchange,
 } from "../exchange.ts";
 
 export async function listDeployments(exchange: AdminExchange): Promise<AdminResponse> {
@@ -102,4 +110,52 @@ export async function removeDeployment(exchange: AdminExchange): Promise<AdminRe
   const outcome = await proposeRemoval(engine, usage, id, isForced);
   if (!outcome.ok) throw rejectionError(outcome, { deploymentId: row.id, invocations: usage.live(row) });
   return { body: { id: row.id, removed: true, invocationsLeft: usage.live(row) } };
+}
+
+export function unservedJob(settings: AdminSettings): PartitionJob<undefined, CheckReport> {
+  const run = async (engine: EngineAccess): Promise<CheckReport> =>
+    await (settings.versions?.unserved() ??
+      findUnserved(engine, {
+        missing: await missingHandlers(engine),
+        incompatible: new Map(),
+        away: new Set(engine.health().deploymentsUnreachable),
+        listsUnreachable: true,
+      }));
+  return { job: "unserved", run };
+}
+
+export async function getUnserved(exchange: AdminExchange): Promise<AdminResponse> {
+  const { engine, settings, operator } = exchange;
+  readQuery(exchange);
+  const report = mergeReports(await runJobOnAll(engine, unservedJob(settings), undefined));
+  if (maySeePayloads(operator)) return { body: report };
+  // The detail may contain payload values from an invocation.
+  const groups = report.groups.map(({ detail: _detail, ...group }) => group);
+  return { body: { ...report, groups } };
+}
+
+export async function listSinceNames(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  return { body: { items: await sinceNames(exchange.engine, { isStopped: () => exchange.res.destroyed }) } };
+}
+
+const ROLLBACK_FIELDS = {
+  because: descriptionField,
+  reason: descriptionField,
+  to: text,
+  from: text,
+  breaking: boolean,
+  unchecked: boolean,
+  dryRun: boolean,
+};
+
+export async function rollBackService(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const { operator, res } = exchange;
+  const input = readFields(jsonBody(exchange), ROLLBACK_FIELDS);
+  const reason = (input.reason ?? input.because ?? operator.reason ?? "").trim();
+  if (input.dryRun !== true && reason === "")
+    throw invalidRequest('a rollback requires a reason in the field "reason"', { field: "because" });
+  const request = { ...input, service: param(exchange, "service"), operator: { ...operator, reason } };
+  return { body: await rollBack(exchange, request, () => res.destroyed) };
 }
