@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { delimiter, join } from "node:path";
 
-import type { CacheOwner } from "../model/interfaces/caches.ts";
+import type { CacheOwner } from "../model/interfaces/builder.ts";
 import { childEnvironment } from "../processes/child-environment.ts";
 import { OWNER_VARIABLE } from "../processes/orphans.ts";
 

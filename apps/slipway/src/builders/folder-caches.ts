@@ -3,7 +3,7 @@ import { mkdirSync, renameSync } from "node:fs";
 import { readdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { CacheOwner, BuildCaches } from "../model/interfaces/caches.ts";
+import type { CacheOwner, BuildCaches } from "../model/interfaces/builder.ts";
 import { cacheVariables } from "./build-environment.ts";
 import { sizeOnDisk } from "./build-limits.ts";
 

@@ -16,13 +16,12 @@ import { BUILD_LIMITS, type BuildLimits, LimitMonitor, sizeOnDisk } from "./buil
 import { BuildLog } from "./build-log.ts";
 import { type BuildPlan, planBuild } from "./build-plan.ts";
 import { BuildQueue } from "./build-queue.ts";
-import type { BuildState } from "./build-state.ts";
-import { findDockerfile } from "./dockerfile/find-dockerfile.ts";
 import type { ImageBuilder } from "./dockerfile/image-build.ts";
 import type { FolderCaches } from "./folder-caches.ts";
 import type { BuildStep } from "./language-plan.ts";
 import { explainMissingFiles } from "./missing-files.ts";
-import { runBuildStep } from "./run-step.ts";
+import { type BuildState, runBuildStep } from "./run-step.ts";
+import { findDockerfile } from "./source.ts";
 import { addStartFiles } from "./start-environment.ts";
 import { ToolInstaller } from "./tool-installer.ts";
 import { unsetVariablesWarning } from "./unset-variables.ts";

@@ -3,11 +3,12 @@ import { StringDecoder } from "node:string_decoder";
 
 import { TerminalError } from "@holdfast/sdk";
 
+import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { GuardedProcess } from "../processes/guarded-process.ts";
 import { killByVariable } from "../processes/orphans.ts";
 import { BUILD_DIR_VARIABLE } from "./build-environment.ts";
+import type { LimitMonitor } from "./build-limits.ts";
 import { type BuildLog, LineSplitter } from "./build-log.ts";
-import type { BuildState } from "./build-state.ts";
 
 /** How long to wait for remaining output after a command exits. */
 const FINAL_OUTPUT_MS = 1_000;
@@ -89,4 +90,13 @@ function readLines(output: Readable, log: BuildLog): Promise<void> {
         resolve();
       });
   });
+}
+
+/** The state shared by the steps of one build. */
+export interface BuildState {
+  readonly request: BuildRequest;
+  readonly root: string;
+  readonly log: BuildLog;
+  readonly watch: LimitMonitor;
+  readonly signal: AbortSignal;
 }

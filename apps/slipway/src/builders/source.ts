@@ -3,13 +3,17 @@ import { basename, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { readPackageJson } from "../app-files/package-json.ts";
-import { readText } from "../app-files/text-files.ts";
-import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../model/app-settings.ts";
+import { detectionError, readPackageJson } from "../app-files/package-json.ts";
+import { isFile, readText } from "../app-files/text-files.ts";
+import {
+  type BuildSettings,
+  duplicateKeyWarnings,
+  parseSettings,
+  SETTINGS_FILE,
+} from "../model/app-settings.ts";
 import type { ExcludeFilter } from "../model/interfaces/tree-store.ts";
 import { planBuild } from "./build-plan.ts";
 import { DockerfileUpload } from "./dockerfile/dockerfile-upload.ts";
-import { findDockerfile } from "./dockerfile/find-dockerfile.ts";
 import { IgnoreRules, SLIPWAY_IGNORE_FILE } from "./ignore-rules.ts";
 import { ENV_EXAMPLE_FILES } from "./unset-variables.ts";
 import { workspaceRoot } from "./workspace.ts";
@@ -135,4 +139,21 @@ export function locateApp(directory: string): Pick<AppSource, "root" | "folder">
 
 function notFound(message: string): TerminalError {
   return new TerminalError(message, { code: "source_not_found", status: 400 });
+}
+
+const DOCKERFILE_NAMES = ["Dockerfile", "Containerfile"];
+
+/**
+ * Returns the Dockerfile to build the application from when containers are enabled. Returns undefined if there is none or
+ * slipway.json disables it.
+ *
+ * @throws TerminalError "build_detect_failed" if the file named in slipway.json is missing.
+ */
+export function findDockerfile(directory: string, { dockerfile }: BuildSettings): string | undefined {
+  if (dockerfile === false) return undefined;
+  const isThere = (name: string): boolean => isFile(join(directory, name));
+  if (dockerfile === undefined || isThere(dockerfile)) return dockerfile ?? DOCKERFILE_NAMES.find(isThere);
+  throw detectionError(
+    `The file "${dockerfile}" does not exist. Check the "dockerfile" setting in slipway.json.`,
+  );
 }

@@ -24,8 +24,7 @@ import { dashboardPage } from "../web/dashboard/dashboard-page.ts";
 import { GitServer } from "../web/git/git-server.ts";
 import { PushDeployments } from "../web/git/push-deployments.ts";
 import type { RegistryServer } from "../web/registry/registry-server.ts";
-import { watchKeyPresses } from "./keys.ts";
-import type { Terminal } from "./terminal.ts";
+import { type Terminal, watchKeyPresses } from "./terminal.ts";
 
 /** How long to wait for a previously live instance to become healthy again. */
 const SERVED_TIMEOUT_MS = 60_000;

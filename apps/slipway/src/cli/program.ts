@@ -4,7 +4,12 @@ import { CONFIG_FILE, withConfigFile } from "../platform/config-file.ts";
 import { SERVER_SETTINGS } from "../platform/config.ts";
 import { installedVersion } from "../platform/installation.ts";
 import type { CliProcess } from "./cli-process.ts";
-import { CommandContext, type SharedOptions } from "./command-context.ts";
+import {
+  CommandContext,
+  type CommandHandler,
+  type CommandRunner,
+  type SharedOptions,
+} from "./command-context.ts";
 import { addBackupCommand } from "./commands/backup.ts";
 import { addCanaryCommands } from "./commands/canary.ts";
 import { addDemoCommand } from "./commands/demo.ts";
@@ -22,7 +27,6 @@ import { addTokenCommands } from "./commands/tokens.ts";
 import { addSwitchCommands } from "./commands/traffic-switches.ts";
 import { ExitCode } from "./exit-code.ts";
 import { explainFailure } from "./failure.ts";
-import type { CommandRunner, CommandHandler } from "./runner.ts";
 
 const KEY_AS_OPTION =
   "error: the argument looks like a key, not an option. To set it as a variable: env set NAME < FILE";

@@ -1,7 +1,7 @@
 import { PRODUCTION } from "../model/environment-names.ts";
 import { planAfterCommand, type EnvironmentPlan } from "../model/environment-plan.ts";
 import type { CanaryView } from "../operations/canary-view.ts";
-import type { ProjectView } from "../operations/views.ts";
+import type { DeploymentView, ProjectView } from "../operations/views.ts";
 import { UsageError } from "../platform/config.ts";
 import type { EnvironmentName } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -104,4 +104,13 @@ export function requireOneProject(projects: readonly ProjectView[]): ProjectView
   throw new UsageError(
     `Specify a project. Available projects: ${projects.map(({ name }) => name).join(", ")}.`,
   );
+}
+
+/** Returns the public URL of a deployment's environment. */
+export async function environmentUrl(
+  { client }: CommandContext,
+  { project, environment }: Pick<DeploymentView, "project" | "environment">,
+): Promise<string> {
+  const { apps } = await client.status();
+  return apps.find((app) => app.app === project && app.environment === environment)?.url ?? "";
 }

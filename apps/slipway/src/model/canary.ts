@@ -337,7 +337,7 @@ export function nextCheckAt(canary: Canary, step: CanaryStep): number | undefine
 }
 
 /** Describes a step that has passed, in one line. */
-export function describePassedStep(step: CanaryStep): string {
+export function passedStepText(step: CanaryStep): string {
   const result = step.isInconclusive === true ? "no verdict at the deadline" : "healthy";
   const { canary, live } = stepEvidence(step) ?? {};
   if (canary === undefined || live === undefined) return `${result}: no requests`;

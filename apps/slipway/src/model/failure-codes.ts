@@ -1,5 +1,8 @@
 /** Describes a way in which a deployment can fail. The failure codes are part of the API and are never renamed. */
 
+import { asRecord } from "./as-record.ts";
+import { errorMessage } from "./error-reason.ts";
+
 export interface FailureKind {
   /** A one-sentence explanation for the user. */
   readonly meaning: string;
@@ -228,4 +231,17 @@ export type FailureCode = keyof typeof FAILURE_KINDS;
 
 export function isFailureCode(code: unknown): code is FailureCode {
   return typeof code === "string" && Object.hasOwn(FAILURE_KINDS, code);
+}
+
+export interface FailureDetails {
+  readonly message: string;
+  /** The last log lines, which contain the details. */
+  readonly lines: readonly string[];
+}
+
+/** Describes a failed deployment or command. */
+export function describeFailure(error: unknown): FailureDetails {
+  const { lastLines } = asRecord(asRecord(error)["data"]);
+  const lines = Array.isArray(lastLines) ? lastLines.filter((line) => typeof line === "string") : [];
+  return { message: errorMessage(error), lines };
 }

@@ -14,9 +14,8 @@ import { planAfterCommand, plannedCanary, type WithPlan } from "../model/environ
 import { type OperationDeps, RefusedError, unknownDeployment } from "./dependencies.ts";
 import { readActionContext, findRollbackTarget } from "./deployment-history.ts";
 import { reconcileAbandoned } from "./maintenance-loop.ts";
-import { submitRequest } from "./requests.ts";
+import { submitRequest, wakeLive } from "./requests.ts";
 import { requireRevision, type RevisionGuard } from "./revision-guard.ts";
-import { wakeLive } from "./wake-live.ts";
 
 export interface ActionRequest extends RevisionGuard {
   readonly actor: string;
@@ -134,7 +133,7 @@ export class Environments {
         "conflict",
         "The production environment cannot be removed. Stop it, or delete the project.",
       );
-    // Record which workflows have completed. The removal waits for this information, and `Watch` would otherwise record it
+    // Record which workflows have completed. The removal waits for this information, and `MaintenanceLoop` would otherwise record it
     // only every ten seconds.
     await reconcileAbandoned(this.#deps);
     const invocationId = await this.#submit(environmentId, "remove", actor);

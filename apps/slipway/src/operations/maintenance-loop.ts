@@ -5,7 +5,7 @@ import { pendingRequests, requestsToStart } from "../database/requests.ts";
 import { isFinalStatus, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { parsePlan } from "../model/run-plan.ts";
-import { failDeployment } from "../workflows/fail-deployment.ts";
+import { failDeployment } from "../workflows/deployment-rows.ts";
 import { commandExits } from "../workflows/regions.ts";
 import type { OperationDeps } from "./dependencies.ts";
 import { Deployments } from "./deployments.ts";

@@ -35,7 +35,7 @@ export class Operations {
   readonly uploads: UploadRequests;
   readonly inventory: () => Promise<Inventory>;
   /** Returns audit log entries, newest first. */
-  readonly deeds: (page: Parameters<typeof listAuditEntries>[1]) => Promise<readonly AuditEntryView[]>;
+  readonly auditEntries: (page: Parameters<typeof listAuditEntries>[1]) => Promise<readonly AuditEntryView[]>;
 
   /** `logs` has one subdirectory per deployment. */
   constructor(deps: OperationDeps, logs: string, onDeployment?: (deployment: StartedDeployment) => void) {
@@ -55,6 +55,6 @@ export class Operations {
     this.secrets = deps.secrets;
     this.uploads = new UploadRequests(deps);
     this.inventory = () => readInventory(deps);
-    this.deeds = (page) => listAuditEntries(deps, page);
+    this.auditEntries = (page) => listAuditEntries(deps, page);
   }
 }

@@ -1,7 +1,7 @@
 import { PRODUCTION } from "../model/environment-names.ts";
 import { shouldRun } from "../model/unexpected-stop.ts";
 import type { OperationDeps } from "./dependencies.ts";
-import { wakeLive } from "./wake-live.ts";
+import { wakeLive } from "./requests.ts";
 
 const FIRST_DELAY_MS = 60_000;
 const DELAY_MS_MAX = 3_600_000;

@@ -26,9 +26,14 @@ import { canaryView, type CanaryView } from "./canary-view.ts";
 import { type OperationDeps, unknownDeployment } from "./dependencies.ts";
 import { readActionContext, readSwitchHistory, listRollbackTargets } from "./deployment-history.ts";
 import { findDestination, type EnvironmentRef } from "./destinations.ts";
-import { readActivity, type EnvironmentActivity } from "./environment-activity.ts";
 import { buildRegionReport } from "./region-report.ts";
-import { requestsInFlight, blockingRequest, type RequestView } from "./request-views.ts";
+import {
+  blockingRequest,
+  type EnvironmentActivity,
+  readActivity,
+  requestsInFlight,
+  type RequestView,
+} from "./request-views.ts";
 import { workflowProblem, type WorkflowProblem } from "./workflow-problem.ts";
 
 export interface ProjectView {

@@ -17,7 +17,7 @@ export interface Setting<Value> {
   readonly standard: Value;
 }
 
-/** Parses a setting. Returns the default if `textSetting` is empty. Throws `UsageError` if `textSetting` is invalid. */
+/** Parses a setting. Returns the default if `text` is empty. Throws `UsageError` if `text` is invalid. */
 export function readSetting<Value>(
   { flag, read: parse, expected, standard }: Setting<Value>,
   text = "",

@@ -11,8 +11,12 @@ import type { DeploymentSource } from "../model/deployment-source.ts";
 import { errorReason } from "../model/error-reason.ts";
 import type { ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
 import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
-import { formatFileCount, type FileTree, type TreeStore } from "../model/interfaces/tree-store.ts";
-import type { Uploads } from "../model/interfaces/uploads.ts";
+import {
+  type FileTree,
+  formatFileCount,
+  type TreeStore,
+  type Uploads,
+} from "../model/interfaces/tree-store.ts";
 import { unpackArchive } from "../storage/archive-file.ts";
 import { readChunks } from "../storage/folder-blobs.ts";
 import { diskFullError, isDiskFull } from "../storage/free-space.ts";

@@ -3,7 +3,7 @@
 import { formatLine } from "@holdfast/ui/text";
 
 import { PRODUCTION } from "../model/environment-names.ts";
-import { describeFailure } from "../model/failure.ts";
+import { describeFailure } from "../model/failure-codes.ts";
 import { shortImageName } from "../model/image-name.ts";
 import { failingWorkers, startingWorkers } from "../operations/follow-deployment.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";

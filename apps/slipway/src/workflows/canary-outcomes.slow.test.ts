@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { readCanary, writeCanary } from "../database/canaries.ts";
-import { describePassedStep } from "../model/canary.ts";
+import { passedStepText } from "../model/canary.ts";
 import { countRequest, emptyCounts } from "../model/traffic-counts.ts";
 import { CanaryHarness, CANARY_STEPS } from "../testing/canary-harness.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
@@ -47,7 +47,7 @@ describe("a step without a verdict", () => {
     const { summary, steps } = await own.view(next);
     assert.deepEqual([own.live, steps.map(({ isInconclusive }) => isInconclusive)], [next, [true, true]]);
     assert.match(summary, /no verdict in 2 of 2 steps/);
-    assert.equal(describePassedStep(steps[0]), "no verdict at the deadline: no requests");
+    assert.equal(passedStepText(steps[0]), "no verdict at the deadline: no requests");
   });
 
   it("does not continue if most of its few requests have failed", async () => {

@@ -14,13 +14,7 @@ import type { DbReader } from "../database/database.ts";
 import { dispatch } from "../database/environment-state.ts";
 import { selectDeployment } from "../database/queries.ts";
 import { formatCanarySteps } from "../model/canary-settings.ts";
-import {
-  advanceCanary,
-  nextCheckAt,
-  describePassedStep,
-  planCanarySteps,
-  type Canary,
-} from "../model/canary.ts";
+import { advanceCanary, nextCheckAt, passedStepText, planCanarySteps, type Canary } from "../model/canary.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { reasonToSkipCanary } from "../model/environment-state-machine.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
@@ -29,8 +23,8 @@ import { canCompareCanary } from "../model/request-order.ts";
 import { parsePlan } from "../model/run-plan.ts";
 import { HEALTH_RECHECK_MS, instanceProblem, isFailing, promoteIfLiveIsDown } from "./canary-health.ts";
 import { trackedStep, type Dependencies } from "./dependencies.ts";
+import { failDeployment } from "./deployment-rows.ts";
 import { awaitRequests } from "./drain-requests.ts";
-import { failDeployment } from "./fail-deployment.ts";
 import { conflictWarnings } from "./file-handover.ts";
 import { keepsFiles } from "./regions.ts";
 import {
@@ -119,7 +113,7 @@ function unavailable(why: string): TerminalError {
 
 /**
  * Sends a growing share of traffic to a started deployment, and resolves when the deployment may go live. If this function
- * throws, or if the following switch is interrupted, the caller must call `withdrawCanary` and then `standDown`.
+ * throws, or if the following switch is interrupted, the caller must call `withdrawCanary` and then `stopStarted`.
  */
 export async function rollOutCanary(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;
@@ -234,7 +228,7 @@ async function observe(
   const step = steps[index];
   if (step === undefined || (state === "promoted" && current === index))
     return { isNeeded: false, note: reason };
-  return { isNeeded: current > index, note: describePassedStep(step) };
+  return { isNeeded: current > index, note: passedStepText(step) };
 }
 
 /** Routes all traffic to the live version. Returns the failure if the rollout has ended permanently. */
@@ -254,7 +248,7 @@ async function drain(
   const note = await awaitRequests(deps, deployment, cancelled, (signal) =>
     edge.whenDrained(deployment, signal),
   );
-  // `standDown` sets the status for every other outcome.
+  // `stopStarted` sets the status for every other outcome.
   if (failure?.code === "cancelled_by_user") await failDeployment(deps, deployment, failure);
   return note;
 }

@@ -1,9 +1,8 @@
-import type { Context, RunOptions, StepContext } from "@holdfast/sdk";
+import type { Context, ObjectContext, RunOptions, StepContext } from "@holdfast/sdk";
 
 import type { Database } from "../database/database.ts";
 import { checkFailedWarning, withWarnings } from "../model/image-warnings.ts";
-import type { Builder } from "../model/interfaces/builder.ts";
-import type { BuildCaches } from "../model/interfaces/caches.ts";
+import type { BuildCaches, Builder } from "../model/interfaces/builder.ts";
 import type { Certificates } from "../model/interfaces/certificates.ts";
 import type { Clock } from "../model/interfaces/clock.ts";
 import type { Edge } from "../model/interfaces/edge.ts";
@@ -12,9 +11,7 @@ import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
-import type { TreeStore } from "../model/interfaces/tree-store.ts";
-import type { Uploads } from "../model/interfaces/uploads.ts";
-import type { Workspace } from "../model/interfaces/workspace.ts";
+import type { TreeStore, Uploads } from "../model/interfaces/tree-store.ts";
 import type { DesiredState } from "./desired-state.ts";
 
 /** The dependencies of Slipway's durable services. */
@@ -87,4 +84,22 @@ export function trackedStep<Result>(
     );
   };
   return ctx.run(name, execute as never, options) as Promise<Result>;
+}
+
+/** The user-visible contents of the data directory: deployment logs and applications' persistent files. */
+export interface Workspace {
+  /** Deletes a deployment's logs. Idempotent. */
+  remove(deployment: string): Promise<void>;
+  /** Deletes an environment's persistent files. Idempotent. */
+  removeFiles(environment: string): Promise<void>;
+}
+
+/**
+ * Wraps a strict handler whose first step is a point of no return. Once the handler has started, it finishes its work even if
+ * it is cancelled. A queued call can still be cancelled.
+ */
+export function uninterruptible<Input extends readonly unknown[], Output>(
+  handler: (ctx: ObjectContext, ...input: Input) => Promise<Output>,
+): (ctx: ObjectContext, ...input: Input) => Promise<Output> {
+  return (ctx, ...input) => ctx.cleanup((c) => handler(c, ...input));
 }

@@ -1,12 +1,15 @@
 /** Updates a deployment's row during the first steps of its workflow: stores the plan and changes the status. */
 
-import { TerminalError } from "@holdfast/sdk";
+import { CancelledError, TerminalError } from "@holdfast/sdk";
 
 import type { DbTransaction } from "../database/database.ts";
+import { dispatch } from "../database/environment-state.ts";
 import { linkedServices } from "../database/project-links.ts";
-import { readRow, updateRow } from "../database/queries.ts";
+import { findRow, readRow, updateRow } from "../database/queries.ts";
 import { transitionStatus } from "../database/status-transition.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
+import type { DeploymentFailure } from "../model/environment-state.ts";
+import { describeFailure, isFailureCode } from "../model/failure-codes.ts";
 import { parseImageName } from "../model/image-name.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
 import { APP_IMAGE } from "../model/patch/cluster-patch.ts";
@@ -127,4 +130,28 @@ export async function supersedeBuild(
     at,
     supersededBy: later,
   });
+}
+
+/**
+ * Fails a deployment that cannot continue, and stops all its instances. A deployment that has been live is only stopped, so
+ * it can be started again. Does nothing if the deployment has already ended, for example because it was cancelled.
+ */
+export async function failDeployment(
+  deps: Pick<Dependencies, "database" | "clock" | "desired">,
+  deployment: string,
+  failure: DeploymentFailure,
+): Promise<void> {
+  const at = deps.clock.now();
+  await deps.database.change(async (change) => {
+    const row = await findRow(change, "deployment", deployment, ["environmentId"]);
+    if (row !== undefined) await dispatch(change, row.environmentId, "fail", { deployment, failure }, at);
+  });
+  await deps.desired.apply();
+}
+
+export function toDeploymentFailure(error: unknown): DeploymentFailure {
+  const { message, lines } = describeFailure(error);
+  if (error instanceof CancelledError) return { code: "engine_killed", message };
+  const code = error instanceof TerminalError && isFailureCode(error.code) ? error.code : "internal";
+  return { code, message, lines };
 }

@@ -15,9 +15,14 @@ import { parsePlan } from "../model/run-plan.ts";
 import { parseScope } from "../model/token-scope.ts";
 import { runCheckStep, needsVersionCheck } from "./check-version.ts";
 import { trackedStep, type Dependencies } from "./dependencies.ts";
-import { advanceStatus, storePlan, supersedeBuild } from "./deployment-rows.ts";
+import {
+  advanceStatus,
+  failDeployment,
+  storePlan,
+  supersedeBuild,
+  toDeploymentFailure,
+} from "./deployment-rows.ts";
 import { decryptVariables } from "./desired-state.ts";
-import { toDeploymentFailure, failDeployment } from "./fail-deployment.ts";
 import { requireFileAccess } from "./file-handover.ts";
 import { warningsBeforeStart } from "./image-warnings.ts";
 import { executeRequest, finishRequest } from "./request.ts";

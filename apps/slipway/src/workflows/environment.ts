@@ -16,9 +16,9 @@ import type { ActivationRequest } from "../model/environment-state.ts";
 import { earlierStarts } from "../model/request-order.ts";
 import { instanceProblem, isReadyForSwitch } from "./canary-health.ts";
 import { checkVersion } from "./check-version.ts";
-import { trackedStep, type Dependencies } from "./dependencies.ts";
+import { type Dependencies, trackedStep, uninterruptible } from "./dependencies.ts";
+import { failDeployment } from "./deployment-rows.ts";
 import { storedPlan, drainLiveVersion } from "./drain-requests.ts";
-import { failDeployment } from "./fail-deployment.ts";
 import { rejectConflictingFiles } from "./file-handover.ts";
 import { retirementStop, type StopCause } from "./handler-references.ts";
 import { deleteDeployment, deletePreview, endPreview, hasActiveWorkflow } from "./preview.ts";
@@ -35,7 +35,6 @@ import {
 } from "./request-precedence.ts";
 import { startDeployment, unpackArtifact, UNPACK_RETRY } from "./start-deployment.ts";
 import { untilSwitched } from "./switch-completion.ts";
-import { uninterruptible } from "./uninterruptible.ts";
 
 /**
  * How long a version's remaining requests may take while traffic is held for the next version. This can be short, because

@@ -30,26 +30,21 @@ function reference<Args extends readonly unknown[], Output>(
   return address as HandlerRef<Args, Output>;
 }
 
+function exclusive<Input extends readonly unknown[], Output>(service: string, handler: string) {
+  return reference<[key: string, ...Input], Output>(service, handler, "exclusive");
+}
+
 export const retirementStop = reference<[input: RetirementRequest], void>("retirement", "stop", "plain");
 
-export const environmentActivate = reference<[key: string, input: ActivationRequest], Activation>(
+export const environmentActivate = exclusive<[input: ActivationRequest], Activation>(
   "environment",
   "activate",
-  "exclusive",
 );
 
-export const environmentStop = reference<[key: string, by: StopCause], void>(
-  "environment",
-  "stop",
-  "exclusive",
-);
+export const environmentStop = exclusive<[by: StopCause], void>("environment", "stop");
 
-export const environmentRemove = reference<[key: string, actor: string], void>(
-  "environment",
-  "remove",
-  "exclusive",
-);
+export const environmentRemove = exclusive<[actor: string], void>("environment", "remove");
 
-export const environmentSettle = reference<[key: string], void>("environment", "settle", "exclusive");
+export const environmentSettle = exclusive<[], void>("environment", "settle");
 
-export const projectPurge = reference<[key: string, deletion: string], void>("project", "purge", "exclusive");
+export const projectPurge = exclusive<[deletion: string], void>("project", "purge");

@@ -57,7 +57,7 @@ export async function endPreview(
   return ended;
 }
 
-/** Returns true if a workflow is still working on any of these deployments. `Watch` records when a workflow completes. */
+/** Returns true if a workflow is still working on any of these deployments. `MaintenanceLoop` records when a workflow completes. */
 export async function hasActiveWorkflow(
   { database }: Dependencies,
   deployments: readonly string[],

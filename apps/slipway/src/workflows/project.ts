@@ -8,10 +8,9 @@ import { deploymentsWithEnvironment, updateRow } from "../database/queries.ts";
 import { projectRevision, readRevisions } from "../database/revisions.ts";
 import { transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import type { Dependencies } from "./dependencies.ts";
+import { type Dependencies, uninterruptible } from "./dependencies.ts";
 import { environmentActivate, projectPurge } from "./handler-references.ts";
 import { deleteDeployment } from "./preview.ts";
-import { uninterruptible } from "./uninterruptible.ts";
 
 /**
  * How early a purge call can arrive and still be carried out, in milliseconds on the machine's clock. If the call arrives
@@ -220,7 +219,7 @@ async function restore(
 
 /**
  * Starts the purge and returns the deployments to delete. Returns null if the project was restored, if another call has
- * deleted it, or if the deletion was postponed. For a postponed deletion, `Watch` calls `purge` again at the new due time.
+ * deleted it, or if the deletion was postponed. For a postponed deletion, `MaintenanceLoop` calls `purge` again at the new due time.
  */
 async function beginPurge(
   change: DbTransaction,

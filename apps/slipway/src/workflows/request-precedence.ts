@@ -10,7 +10,7 @@ import type { EventName, EventInput, EventOutcome } from "../model/environment-s
 import type { ActivationRequest, EnvironmentState } from "../model/environment-state.ts";
 import { getPrecedence, type Precedence } from "../model/request-order.ts";
 import type { Dependencies } from "./dependencies.ts";
-import { toDeploymentFailure, failDeployment } from "./fail-deployment.ts";
+import { toDeploymentFailure, failDeployment } from "./deployment-rows.ts";
 
 /** A request and its environment, as passed to the request's steps. */
 export interface RequestRef {

@@ -15,7 +15,7 @@ export interface Services {
   readonly retirement: ReturnType<typeof defineRetirement>;
 }
 
-/** Defines Slipway's durable services on the given machine. */
+/** Defines Slipway's durable services. */
 export function defineServices(deps: Dependencies): Services {
   return {
     deployment: defineDeployment(deps),
@@ -27,5 +27,6 @@ export function defineServices(deps: Dependencies): Services {
 }
 
 export function servablesOf(services: Services): readonly Servable[] {
-  return Object.values<Servable>({ ...services });
+  const { deployment, environment, project, request, retirement } = services;
+  return [deployment, environment, project, request, retirement];
 }

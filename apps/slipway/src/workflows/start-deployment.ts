@@ -63,7 +63,7 @@ interface StartInfo {
 
 /**
  * Starts a deployment, and resolves when it is healthy and has passed the "visit" step. It has received no traffic at that
- * point. The caller must call `standDown` if this fails or is interrupted.
+ * point. The caller must call `stopStarted` if this fails or is interrupted.
  */
 export async function startDeployment(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;

@@ -13,10 +13,9 @@ import { MANIFEST_FILE, readBackup, type BackupManifest } from "../../platform/b
 import type { BackupInput } from "../../platform/backup/restore.ts";
 import { resolveDataDir, readConfig, UsageError, type SettingFlags } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
-import type { CommandContext } from "../command-context.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { isNotRunning, explicitAddress } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { CommandRunner } from "../runner.ts";
 import { openBucketBackup, isBucketUrl, listBackups } from "./bucket-backups.ts";
 
 const BYTES_PER_MB = 1024 * 1024;

@@ -5,7 +5,7 @@ import type { WithPlan } from "../../model/environment-plan.ts";
 import type { CanaryResult } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
 import { planLines } from "../../text/plan-report.ts";
-import type { CommandRunner } from "../runner.ts";
+import type { CommandRunner } from "../command-context.ts";
 
 export const SKIP_CANARY_OPTION = [
   "--skip-canary",

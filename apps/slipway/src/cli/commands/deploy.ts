@@ -6,8 +6,7 @@ import type { Command } from "commander";
 
 import type { DeploymentDetail } from "../../operations/views.ts";
 import { SlipwayError, type SlipwayClient } from "../../web/api/client.ts";
-import type { CommandContext } from "../command-context.ts";
-import type { CommandRunner } from "../runner.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { printStarted, watchDeployment } from "../watch-deployment.ts";
 import { SKIP_CANARY_OPTION } from "./canary.ts";
 

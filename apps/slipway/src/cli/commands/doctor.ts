@@ -16,10 +16,9 @@ import { readConfig, type Config, type SettingFlags } from "../../platform/confi
 import { isProcessAlive, readServerInfo, type ServerInfo } from "../../platform/data-lock.ts";
 import { locateDatabase } from "../../platform/database/database-location.ts";
 import { reportBackups } from "../../text/backup-report.ts";
-import type { CommandContext } from "../command-context.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { findSlipway, NotRunningError } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { CommandRunner } from "../runner.ts";
 
 const BYTES_PER_GB = 1024 ** 3;
 /** The approximate disk space that the build of a large application needs. */

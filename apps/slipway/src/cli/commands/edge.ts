@@ -6,9 +6,8 @@ import type { Command } from "commander";
 import { readConfig, SERVER_SETTINGS, UsageError, type SettingFlags } from "../../platform/config.ts";
 import type { EdgeReplicaOptions } from "../../proxy/replica/edge-replica.ts";
 import { NAMESPACE_PATTERN, REGION_PATTERN } from "../../runtimes/kubernetes/cluster-settings.ts";
-import type { CommandContext } from "../command-context.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { CommandRunner } from "../runner.ts";
 
 const OWN_NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
 const PORT_MAX = 65_535;

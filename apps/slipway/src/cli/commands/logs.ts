@@ -7,8 +7,7 @@ import type { LogEntry } from "../../operations/logs.ts";
 import { UsageError } from "../../platform/config.ts";
 import { formatRelative } from "../../text/format-time.ts";
 import { formatTable } from "../../text/table.ts";
-import type { CommandContext } from "../command-context.ts";
-import type { CommandRunner } from "../runner.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { findTarget } from "../target.ts";
 
 const SELECTORS = ["build", "region", "process"];

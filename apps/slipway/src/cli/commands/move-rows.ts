@@ -4,9 +4,8 @@ import { rejectionError } from "../../database/database-error.ts";
 import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { readDatabaseConfig, UsageError, type SettingFlags } from "../../platform/config.ts";
 import { DataLockedError } from "../../platform/data-lock.ts";
-import type { CommandContext } from "../command-context.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { explicitAddress } from "../connection.ts";
-import type { CommandRunner } from "../runner.ts";
 
 export function addMoveRowsCommand(program: Command, run: CommandRunner): void {
   program

@@ -4,10 +4,9 @@ import type { Command } from "commander";
 import { UsageError } from "../../platform/config.ts";
 import { formatRelative } from "../../text/format-time.ts";
 import type { EnvironmentName } from "../../web/api/client.ts";
-import type { CommandContext } from "../command-context.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
 import { confirm } from "../prompts.ts";
-import type { CommandRunner } from "../runner.ts";
 import { isBackupArgument, restoreFile } from "./backup.ts";
 
 interface DeleteOptions {

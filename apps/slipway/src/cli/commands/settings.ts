@@ -13,9 +13,8 @@ import { certificateProblems } from "../../text/certificate-report.ts";
 import { formatRelative } from "../../text/format-time.ts";
 import { formatTable } from "../../text/table.ts";
 import type { EnvironmentName } from "../../web/api/client.ts";
-import type { CommandContext } from "../command-context.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { readSecret, decodeInput } from "../prompts.ts";
-import type { CommandRunner } from "../runner.ts";
 import { resolveEnvironment, requireOneProject } from "../target.ts";
 
 interface TargetOptions {

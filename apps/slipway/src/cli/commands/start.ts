@@ -15,12 +15,11 @@ import {
 import { DataLockedError, lockData, readServerInfo } from "../../platform/data-lock.ts";
 import { rejectPartialRestore } from "../../platform/restore-markers.ts";
 import { pathArgument, stopHint } from "../../text/shell-hints.ts";
-import type { CommandContext } from "../command-context.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { explicitAddress } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import { runningAppsNotice } from "../failure.ts";
 import type { StartCommand } from "../foreground.ts";
-import type { CommandRunner } from "../runner.ts";
 
 interface StartOptions extends SettingFlags {
   readonly once?: boolean;

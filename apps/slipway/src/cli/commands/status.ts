@@ -15,11 +15,9 @@ import { formatRelative } from "../../text/format-time.ts";
 import { sourceText } from "../../text/report.ts";
 import { formatTable } from "../../text/table.ts";
 import { waitSuffix } from "../../text/wait-reasons.ts";
-import type { CommandContext } from "../command-context.ts";
-import { environmentUrl } from "../environment-url.ts";
+import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { CommandRunner } from "../runner.ts";
-import { resolveEnvironment, findTarget } from "../target.ts";
+import { environmentUrl, findTarget, resolveEnvironment } from "../target.ts";
 
 type ListOptions = { readonly env?: string; readonly limit: string };
 

@@ -4,7 +4,7 @@ import { ROLES } from "../../model/roles.ts";
 import { UsageError } from "../../platform/config.ts";
 import { formatRelative } from "../../text/format-time.ts";
 import { formatTable } from "../../text/table.ts";
-import type { CommandRunner } from "../runner.ts";
+import type { CommandRunner } from "../command-context.ts";
 
 type CreateOptions = { readonly role: string; readonly project?: readonly string[] };
 

@@ -4,7 +4,7 @@ import type { BuildResult } from "../interfaces/builder.ts";
 import type { PatchedPod } from "../patch/allowed-fields.ts";
 import { APP_CONTAINER, appContainers, selectPatches, type PatchDocument } from "../patch/cluster-patch.ts";
 import type { ParsedDocument } from "../patch/read-patch.ts";
-import { isCompleteDeployment } from "../patch/translate.ts";
+import { isFullDeployment } from "../patch/translate.ts";
 
 export interface ResolvedCommands {
   /** Default documents. They are merged first, so the patch can override them. */
@@ -21,7 +21,7 @@ export function resolveCommands(documents: readonly ParsedDocument[], built: Bui
       ({ metadata }) => (metadata?.name ?? "web") === name,
     );
     const complete = documents
-      .filter(({ document, source }) => own.includes(document) && isCompleteDeployment(source))
+      .filter(({ document, source }) => own.includes(document) && isFullDeployment(source))
       .map(({ document }) => document);
     const hasCommand = sets(own, "command");
     const usesEntrypoint = !hasCommand && sets(complete, "args");

@@ -13,7 +13,7 @@ import {
 } from "../patch/cluster-patch.ts";
 import { AUXILIARY_PORT_NAME, isPort, PortCandidates, TRAFFIC_PORT_NAMES } from "../patch/port-candidates.ts";
 import type { ParsedDocument } from "../patch/read-patch.ts";
-import { isCompleteDeployment, mapObjects, type PatchFindings } from "../patch/translate.ts";
+import { isFullDeployment, mapObjects, type PatchFindings } from "../patch/translate.ts";
 import { selectsDocument } from "./processes.ts";
 import { protocolMismatch, portProtocol } from "./protocols.ts";
 
@@ -155,7 +155,7 @@ function webDocuments(documents: readonly ParsedDocument[], skipped: readonly Js
     "web",
   );
   const complete = documents.filter(
-    ({ source, document }) => web.includes(document) && isCompleteDeployment(source),
+    ({ source, document }) => web.includes(document) && isFullDeployment(source),
   );
   const servicePorts = skipped
     .map((each) => getObject(each, "spec"))

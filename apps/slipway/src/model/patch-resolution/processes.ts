@@ -11,7 +11,7 @@ import { patchNotes, type ParsedDocument, type ParsedPatch } from "../patch/read
 import {
   findAppContainer,
   imageBaseName,
-  isCompleteDeployment,
+  isFullDeployment,
   withAppRenamed,
   type PatchFindings,
 } from "../patch/translate.ts";
@@ -25,7 +25,7 @@ import {
 export function assignProcesses(read: ParsedPatch, workers: readonly string[]): readonly ParsedDocument[] {
   const processes = ["web", ...workers];
   const deployments = read.documents.filter(({ document }) => document.kind === "Deployment");
-  const complete = deployments.filter(({ source }) => isCompleteDeployment(source));
+  const complete = deployments.filter(({ source }) => isFullDeployment(source));
   const byName = processesByName(deployments, processes);
   const processOf = (name: unknown): string | undefined =>
     processes.find((each) => each === name) ?? byName.get(name);
@@ -70,7 +70,7 @@ export function workerImageFindings(
 ): PatchFindings {
   const findings: PatchFindings = { problems: [], warnings: [] };
   const complete = documents
-    .filter(({ source }) => isCompleteDeployment(source))
+    .filter(({ source }) => isFullDeployment(source))
     .map(({ label, source, document }) => ({
       label,
       isServer: document.metadata?.name === "web",
@@ -102,12 +102,12 @@ function processesByName(
   const byName = new Map<unknown, string>();
   const remaining = new Set<string>();
   const taken = new Set<string>();
-  const complete = deployments.filter(({ source }) => isCompleteDeployment(source));
+  const complete = deployments.filter(({ source }) => isFullDeployment(source));
   for (const { document, source } of deployments) {
     const name = document.metadata?.name;
     if (name === undefined) continue;
     const process = longestFirst.find((each) => `-${name}`.endsWith(`-${each}`));
-    const isComplete = isCompleteDeployment(source);
+    const isComplete = isFullDeployment(source);
     if (process !== undefined && !(isComplete && taken.has(process))) {
       byName.set(name, process);
       if (isComplete) taken.add(process);

@@ -14,7 +14,7 @@ import {
   type PatchDocument,
 } from "../patch/cluster-patch.ts";
 import { objectTitle, type ParsedDocument } from "../patch/read-patch.ts";
-import { imageBaseName, isCompleteDeployment } from "../patch/translate.ts";
+import { imageBaseName, isFullDeployment } from "../patch/translate.ts";
 import { readinessFields } from "../patch/worker-readiness.ts";
 
 const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
@@ -135,7 +135,7 @@ function sharingWarnings({ document, source }: ParsedDocument, built: BuildResul
     ...(workers.length > 0 ? ["workers"] : []),
     ...(built.release === undefined ? [] : ["the release command"]),
   ].join(" and ");
-  const isComplete = isCompleteDeployment(source);
+  const isComplete = isFullDeployment(source);
   const advice = isComplete
     ? ""
     : ' Move settings for the server to a document with "metadata: { name: web }".';
@@ -183,7 +183,7 @@ function containerWarnings({ document, source }: ParsedDocument, { image: deploy
   const warnings = listSidecars(document).flatMap(({ name, image }) => {
     const isSame = imageBaseName(image) === imageBaseName(deployed);
     if (image === undefined || image === APP_IMAGE || (hasApp && !isSame)) return [];
-    const swap = isCompleteDeployment(source) ? " and give the other container another name" : "";
+    const swap = isFullDeployment(source) ? " and give the other container another name" : "";
     return [
       `The container ${JSON.stringify(name)} runs as a sidecar next to the application, with the image that the patch names. If this container is the application, rename it to "${APP_CONTAINER}"${swap}.`,
     ];

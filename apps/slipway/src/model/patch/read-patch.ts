@@ -11,12 +11,7 @@ import {
   type PatchDocument,
 } from "./cluster-patch.ts";
 import { patchReferences } from "./references.ts";
-import {
-  findAppContainer,
-  isCompleteDeployment,
-  translateManifest,
-  type PatchFindings,
-} from "./translate.ts";
+import { findAppContainer, isFullDeployment, translateManifest, type PatchFindings } from "./translate.ts";
 
 /** The maximum size of the documents as JSON. */
 const CHARACTERS_MAX = 100_000;
@@ -148,7 +143,7 @@ export function objectTitle({ kind, name }: Readonly<Partial<Record<"kind" | "na
 export function patchNotes(documents: readonly ParsedDocument[]): readonly string[] {
   const references = patchReferences(documents.map(({ document }) => document)).map(objectTitle);
   const notes: string[] = [];
-  if (documents.filter(({ source }) => isCompleteDeployment(source)).length > 1)
+  if (documents.filter(({ source }) => isFullDeployment(source)).length > 1)
     notes.push(
       'Also check that each Deployment except the server has the name of a worker under "processes" in slipway.json.',
     );

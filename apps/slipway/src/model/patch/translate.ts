@@ -83,7 +83,7 @@ const IMPLIED: Readonly<Record<"spec" | "pod" | "container", Readonly<Record<str
  * Returns whether the document is a complete Deployment rather than a partial patch. Kubernetes requires a selector in every
  * Deployment, whereas a partial patch does not need one.
  */
-export function isCompleteDeployment(document: JsonObject): boolean {
+export function isFullDeployment(document: JsonObject): boolean {
   return document["kind"] === "Deployment" && getObject(document, "spec")["selector"] !== undefined;
 }
 
@@ -99,7 +99,7 @@ export function translateManifest(
   findings: PatchFindings,
 ): JsonObject {
   // In a patch, null removes a field. In a complete object, it means that the field is not set.
-  const source = isCompleteDeployment(input) ? (mapObjects(input, withoutNulls) as JsonObject) : input;
+  const source = isFullDeployment(input) ? (mapObjects(input, withoutNulls) as JsonObject) : input;
   const document = omit(source, ["status"]);
   const { kind, metadata, spec } = document;
   if (getObject(metadata)["namespace"] !== undefined)
@@ -154,7 +154,7 @@ function translateTemplate(
   const translated = {
     ...template,
     ...(isJsonObject(metadata) && { metadata: translateMetadata(metadata, ["name", "namespace"]) }),
-    ...(isJsonObject(spec) && { spec: translatePod(spec, app, isCompleteDeployment(document), findings) }),
+    ...(isJsonObject(spec) && { spec: translatePod(spec, app, isFullDeployment(document), findings) }),
   };
   const name = app?.["name"];
   const renamed = withAppRenamed(translated, name);
@@ -193,8 +193,7 @@ export function findAppContainer(
     return found.length === 1 ? found[0] : undefined;
   };
   // A sidecar needs an image, so a container that has no image in any document must be the application.
-  if (!isCompleteDeployment(document))
-    return sole(({ name }) => typeof name === "string" && !sidecars.has(name));
+  if (!isFullDeployment(document)) return sole(({ name }) => typeof name === "string" && !sidecars.has(name));
   const title = getObject(document, "metadata")["name"];
   const isTitle = (name: unknown): boolean =>
     typeof name === "string" && typeof title === "string" && `-${title}`.endsWith(`-${name}`);

@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 
 /** The prefix of podman's own API. */
-export const PODMAN_API_PREFIX = "/v4.0.0/libpod";
+export const PODMAN_API = "/v4.0.0/libpod";
 
 const SILENCE_MS = 120_000;
 const STATUS_ERROR = 400;

@@ -11,11 +11,7 @@ import { promisify } from "node:util";
 import type { AccountFiles } from "../../model/image-user.ts";
 import { readTarContent, tarEntries } from "../../storage/tar-entries.ts";
 import { tarPadding } from "../../storage/tar-header.ts";
-import {
-  type ContainerEngine,
-  ignoreMissing,
-  PODMAN_API_PREFIX,
-} from "../container-engine/container-engine.ts";
+import { type ContainerEngine, ignoreMissing, PODMAN_API } from "../container-engine/container-engine.ts";
 import { isRealFolder } from "./volume-layout.ts";
 
 const ACCOUNT_BYTES_MAX = 1024 * 1024;
@@ -110,10 +106,7 @@ export class ImageContents implements AsyncDisposable {
     const stat = (await this.#archive("HEAD", path))?.resume().headers["x-docker-container-path-stat"];
     if (typeof stat !== "string") return undefined;
     const { linkTarget } = JSON.parse(Buffer.from(stat, "base64").toString()) as { linkTarget?: string };
-    const mount = await this.#engine.read(
-      "POST",
-      `${PODMAN_API_PREFIX}/containers/${await this.#container}/mount`,
-    );
+    const mount = await this.#engine.read("POST", `${PODMAN_API}/containers/${await this.#container}/mount`);
     const root = await realpath(/\/[^"\n]+/.exec(mount)?.[0] ?? "").catch(() => undefined);
     if (root === undefined) return undefined;
     const folder = posix.join(root, posix.resolve("/", linkTarget || path));
@@ -126,7 +119,7 @@ export class ImageContents implements AsyncDisposable {
     // empty directories, so tell it to ignore them.
     const [path, body] = (await this.#engine.isPodman())
       ? [
-          `${PODMAN_API_PREFIX}/containers/create`,
+          `${PODMAN_API}/containers/create`,
           { image, labels, entrypoint, user, netns: { nsmode: "none" }, image_volume_mode: "ignore" },
         ]
       : [

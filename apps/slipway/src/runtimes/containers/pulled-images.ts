@@ -10,7 +10,7 @@ import {
   EngineRefusal,
   ignoreMissing,
   isNotFound,
-  PODMAN_API_PREFIX,
+  PODMAN_API,
 } from "../container-engine/container-engine.ts";
 import { readIfExists, replaceFile } from "../files/version-folder.ts";
 
@@ -177,7 +177,7 @@ export class PulledImages {
     if (!isHere || !NO_TLS.test(reason ?? "")) return reason;
     // Unlike Docker, podman requires TLS even on loopback. Only its native API can turn that off.
     if (!(await this.#engine.isPodman())) return reason;
-    return ask(`${PODMAN_API_PREFIX}/images/pull`, { reference, tlsVerify: "false" });
+    return ask(`${PODMAN_API}/images/pull`, { reference, tlsVerify: "false" });
   }
 
   async #find(reference: string): Promise<PulledImage | undefined> {

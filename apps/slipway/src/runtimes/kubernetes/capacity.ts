@@ -2,7 +2,7 @@
 
 import type { Workload } from "./desired-objects.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
-import { appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
+import { appStatus, type ClusterObject } from "./resource-kinds.ts";
 import type { RolloutSettings } from "./rollout-settings.ts";
 
 /**
@@ -150,8 +150,7 @@ export class CapacityPlanner {
     // Count pods that have run, including those in a restart loop. Counting only ready pods would understate the size of an
     // overloaded version.
     const hasRun = (pod: ClusterObject): boolean =>
-      (appContainerStatus(pod)?.state?.running ?? appContainerStatus(pod)?.lastState?.terminated) !==
-      undefined;
+      (appStatus(pod)?.state?.running ?? appStatus(pod)?.lastState?.terminated) !== undefined;
     this.#sizes.set(capacityKey(program), {
       environment: program.spec.files ?? "",
       deployment: program.spec.deployment,

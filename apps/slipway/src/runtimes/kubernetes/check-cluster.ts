@@ -1,8 +1,10 @@
+import { errorReason } from "../../model/error-reason.ts";
 import { ClusterAccessSource } from "./cluster-access.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
-import { checkEdgeReplicas } from "./edge/check-replicas.ts";
-import { GRANTED_KINDS, RESOURCE_KINDS } from "./resource-kinds.ts";
+import { podAdminPath, isPodReady, replicaSelector } from "./edge/admin-protocol.ts";
+import { routesConfigMapName } from "./edge/routes-document.ts";
+import { GRANTED_KINDS, RESOURCE_KINDS, resourcePath } from "./resource-kinds.ts";
 
 type Permission = readonly [version: string, resource: string, verb: string];
 
@@ -60,4 +62,26 @@ export async function checkCluster(
   }
   const lacks = [...missing].map(([name, verbs]) => `${name} (${verbs.join(", ")})`);
   throw new Error(`In ${namespace}, Slipway lacks permissions for ${lacks.join(", ")}`);
+}
+
+/** Checks that a region has ready edge replicas, and that each one responds through the API server. Throws otherwise. */
+async function checkEdgeReplicas(api: ClusterApi, namespace: string, region: string): Promise<string> {
+  const selector = replicaSelector(region);
+  const { items } = await api.list(resourcePath(namespace, "Pod"), selector);
+  const pods = items.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+  if (pods.length === 0)
+    throw new Error(`In ${namespace}, no pod has the labels ${selector}. Install the edge replicas`);
+  const ready = pods.filter(isPodReady);
+  if (ready.length === 0)
+    throw new Error(
+      `In ${namespace}, no edge replica is ready. The replicas need the ConfigMap ${routesConfigMapName(region)}, which Slipway creates when it starts. If the ConfigMap exists, run: kubectl -n ${namespace} logs -l ${selector}`,
+    );
+  for (const pod of ready)
+    await api.call(`${podAdminPath(namespace, pod)}/live`).catch((error: unknown) => {
+      throw new Error(
+        `The edge replica ${pod.metadata.name} does not respond through the API server (${errorReason(error)}). Allow connections from the API server to the replica's admin port`,
+      );
+    });
+  const warning = ready.length === 1 ? ". Warning: a single ready replica is a single point of failure" : "";
+  return `${ready.length} of ${pods.length} edge replicas are ready${warning}`;
 }

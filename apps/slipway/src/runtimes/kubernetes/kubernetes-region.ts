@@ -46,7 +46,7 @@ import { PodLogs } from "./pod-logs.ts";
 import { failingProbe } from "./probes.ts";
 import { Reconciler } from "./reconciler.ts";
 import { ReleaseJobs } from "./release-jobs.ts";
-import { getAnnotation, appContainerStatus, getLabel, LABELS, type ClusterObject } from "./resource-kinds.ts";
+import { getAnnotation, appStatus, getLabel, LABELS, type ClusterObject } from "./resource-kinds.ts";
 import { rolloutSettings } from "./rollout-settings.ts";
 import { exitReason, lastAppExit, releaseWaitReason } from "./start-blockers.ts";
 import { RegionStateFile } from "./state-file.ts";
@@ -313,7 +313,7 @@ export class KubernetesRegion implements Region {
         this.#logs.isWhole(ended) ||
         this.#namespace.listPods(program.name).length === 0 ||
         Date.now() > latest;
-      if (pod !== undefined && appContainerStatus(pod)?.state?.terminated !== undefined)
+      if (pod !== undefined && appStatus(pod)?.state?.terminated !== undefined)
         await this.#until(() => isLogDone(pod) || undefined, signal);
       const whileOpen = AbortSignal.any([signal, this.#closing.signal]);
       const outcome = await this.#releases.confirm(program.name, reported, whileOpen);

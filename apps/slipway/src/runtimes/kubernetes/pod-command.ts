@@ -10,7 +10,7 @@ import { errorReason } from "../../model/error-reason.ts";
 import type { CommandOutput, RunningCommand } from "../../model/interfaces/region.ts";
 import { hasExitedFirst, podInterruption } from "./interruptions.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
-import { CONTAINER, appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
+import { CONTAINER, appStatus, type ClusterObject } from "./resource-kinds.ts";
 import { exitReason } from "./start-blockers.ts";
 
 /**
@@ -79,8 +79,8 @@ async function run(
   }: { readonly input: PassThrough; readonly output: PassThrough; readonly say: (text: string) => void },
   signal: AbortSignal,
 ): Promise<number> {
-  const endOf = (pod: ClusterObject | undefined) => appContainerStatus(pod)?.state?.terminated;
-  const started = await until((pod) => (appContainerStatus(pod)?.state?.running ?? endOf(pod)) !== undefined);
+  const endOf = (pod: ClusterObject | undefined) => appStatus(pod)?.state?.terminated;
+  const started = await until((pod) => (appStatus(pod)?.state?.running ?? endOf(pod)) !== undefined);
   if (started === undefined) return TERMINATED;
   const ended = until((pod) => endOf(pod) !== undefined);
   ended.catch(() => undefined); // Awaited below.

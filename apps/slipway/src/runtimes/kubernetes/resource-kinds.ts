@@ -141,6 +141,6 @@ export function getCondition(object: ClusterObject | undefined, type: string): S
   return object?.status?.conditions?.find((each) => each.type === type);
 }
 
-export function appContainerStatus(pod: ClusterObject | undefined): ContainerStatus | undefined {
+export function appStatus(pod: ClusterObject | undefined): ContainerStatus | undefined {
   return pod?.status?.containerStatuses?.find(({ name }) => name === APP_CONTAINER);
 }

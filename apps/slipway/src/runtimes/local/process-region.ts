@@ -23,17 +23,11 @@ import { ENGINE_GONE } from "../container-engine/container-run.ts";
 import { VolumeLayout } from "../containers/volume-layout.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { readLogTail } from "./log-tail.ts";
-import { startCommand } from "./one-off-command.ts";
+import { runOnce, startCommand } from "./one-off-command.ts";
 import { whenAborted } from "./restart-queue.ts";
-import { runOnce } from "./run-once.ts";
 import { requireEngine } from "./start-program.ts";
 import type { ProgramRef, StoppingPrograms } from "./stopping-programs.ts";
-import {
-  instanceName,
-  SupervisedInstance,
-  type SupervisionOptions,
-  specDigest,
-} from "./supervised-instance.ts";
+import { instanceName, SupervisedInstance, type InstanceOptions, specDigest } from "./supervised-instance.ts";
 
 /**
  * The number of consecutive exits after which a deployment counts as broken. Restarts continue, because the cause may be
@@ -41,7 +35,7 @@ import {
  */
 const FAILURES_MAX = 3;
 
-export interface ProcessRegionOptions extends Omit<SupervisionOptions, "region" | "onChange"> {
+export interface ProcessRegionOptions extends Omit<InstanceOptions, "region" | "onChange"> {
   readonly logPath: (name: string, deployment: string) => string;
   readonly departures: StoppingPrograms;
 }

@@ -35,7 +35,7 @@ const END_ADVICE = "The process must keep running in the foreground";
 /** The grace period for stopping a hung program, in milliseconds. */
 const HANGING_GRACE_MS = 2_000;
 
-export interface SupervisionOptions extends StartOptions {
+export interface InstanceOptions extends StartOptions {
   readonly clock: Clock;
   readonly turns: RestartQueue;
   readonly times: HealthTimings;
@@ -75,7 +75,7 @@ export class SupervisedInstance {
   /** A message about the image's HEALTHCHECK, while that check is failing or cannot run. */
   note: string | undefined = undefined;
   readonly #slot: InstanceSlot;
-  readonly #options: SupervisionOptions;
+  readonly #options: InstanceOptions;
   readonly #stopping = new AbortController();
   readonly #finished: Promise<void>;
   #isKept = false;
@@ -94,7 +94,7 @@ export class SupervisedInstance {
   /** True if the current start has exceeded the health timeout. */
   #isLate = false;
 
-  constructor(spec: InstanceSpec, slot: InstanceSlot, options: SupervisionOptions) {
+  constructor(spec: InstanceSpec, slot: InstanceSlot, options: InstanceOptions) {
     this.spec = spec;
     this.#slot = slot;
     this.#options = options;

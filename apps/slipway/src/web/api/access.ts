@@ -2,7 +2,6 @@ import type { Secrets } from "../../model/interfaces/secrets.ts";
 import { includesRole, type Role } from "../../model/roles.ts";
 import type { TokenScope } from "../../model/token-scope.ts";
 import type { Tokens, TokenView } from "../../operations/tokens.ts";
-import { rejectUnknownHost, rejectCrossOrigin, rejectOtherProcess } from "./origin-checks.ts";
 import { ApiError } from "./problem-details.ts";
 
 /** The delay before responding to an invalid token, in milliseconds. The delays of concurrent requests add up. */
@@ -158,4 +157,47 @@ export function extractToken(authorization: string): string | undefined {
 function cookie(value: string, maxAgeS: number, isSecure: boolean): string {
   const secure = isSecure ? "; Secure" : "";
   return `${COOKIE}=${value}; Path=/; Max-Age=${maxAgeS}; HttpOnly; SameSite=Strict${secure}`;
+}
+
+/** The header with the pid of the intended Slipway process. It is optional, to allow handwritten requests. */
+const PID_HEADER = "x-slipway-pid";
+const STATUS_MISDIRECTED = 421;
+
+/**
+ * Rejects requests from cross-origin web pages. A page in the user's browser can reach this machine, but cannot hide its
+ * origin.
+ *
+ * `port` is the loopback port. It is set only if the API is not exposed to other machines. In that case, the host name is
+ * also checked, to prevent DNS rebinding.
+ */
+function rejectCrossOrigin(headers: Headers, port: number | undefined): void {
+  rejectUnknownHost(headers, port);
+  const host = headers.get("host") ?? "";
+  const origin = headers.get("origin");
+  const isFromHere =
+    (origin === null || URL.parse(origin)?.host === host) &&
+    ["same-origin", "none"].includes(headers.get("sec-fetch-site") ?? "none");
+  if (!isFromHere) throw new ApiError(403, "foreign_page", "Cross-origin requests are not allowed.");
+}
+
+/** Rejects requests with an unexpected host name. Dashboard pages get only this check, because other sites may link to them. */
+function rejectUnknownHost(headers: Headers, port: number | undefined): void {
+  if (port === undefined) return;
+  const names = [`127.0.0.1:${port}`, `localhost:${port}`, `[::1]:${port}`];
+  if (names.includes(headers.get("host") ?? "")) return;
+  throw new ApiError(
+    403,
+    "foreign_name",
+    `This server accepts only local host names. Use http://127.0.0.1:${port}`,
+  );
+}
+
+function rejectOtherProcess(headers: Headers): void {
+  const pid = headers.get(PID_HEADER);
+  if (pid === null || pid === String(process.pid)) return;
+  throw new ApiError(
+    STATUS_MISDIRECTED,
+    "other_process",
+    `The request is for Slipway process ${pid}, but this is process ${process.pid}.`,
+  );
 }

@@ -4,9 +4,9 @@ import { assertGenerated } from "@holdfast/testkit";
 
 import { FAILURE_KINDS } from "../../model/failure-codes.ts";
 import type { AccessControl } from "./access.ts";
-import type { ApiBackend } from "./api-backend.ts";
 import { allRoutes } from "./api-server.ts";
 import { ROUTE_SCOPES } from "./route-scope.ts";
+import type { ApiBackend } from "./route.ts";
 
 it("docs/slipway/api.md lists the routes and the failure codes", () => {
   const routes = allRoutes({} as ApiBackend, {} as AccessControl).map(

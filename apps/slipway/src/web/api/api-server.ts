@@ -8,8 +8,6 @@ import type { Role } from "../../model/roles.ts";
 import type { TokenScope } from "../../model/token-scope.ts";
 import { listenOnFreePort } from "../../network/listen.ts";
 import { AccessControl, unknownTokenError, type Principal } from "./access.ts";
-import type { ApiBackend } from "./api-backend.ts";
-import { canaryRoutes } from "./canary-routes.ts";
 import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
@@ -17,14 +15,13 @@ import { toLegacyResponse, LEGACY_ROUTES } from "./legacy-routes.ts";
 import { logRoutes } from "./log-routes.ts";
 import { monitoringRoutes } from "./monitoring-routes.ts";
 import { OpenRequests } from "./open-requests.ts";
-import { previewRoutes } from "./preview-routes.ts";
 import { ApiError, toProblemDetails } from "./problem-details.ts";
-import { projectRoutes } from "./project-routes.ts";
+import { previewRoutes, projectRoutes } from "./project-routes.ts";
 import { readInput } from "./read-input.ts";
 import { requireHostAccess, requireRouteScope } from "./route-scope.ts";
-import type { ApiRoute } from "./route.ts";
+import type { ApiBackend, ApiRoute } from "./route.ts";
 import { openApiRoute, serverRoutes } from "./server-routes.ts";
-import { settingsRoutes } from "./settings-routes.ts";
+import { domainRoutes, variableRoutes } from "./settings-routes.ts";
 import { tokenRoutes } from "./token-routes.ts";
 import { trafficRoutes } from "./traffic-routes.ts";
 import { uploadRoutes } from "./upload-routes.ts";
@@ -231,11 +228,11 @@ export class ApiServer {
 export function allRoutes(product: ApiBackend, access: AccessControl): readonly ApiRoute[] {
   const routes = [
     ...projectRoutes(product),
-    ...settingsRoutes(product),
+    ...variableRoutes(product),
+    ...domainRoutes(product),
     ...previewRoutes(product),
     ...commandRoutes(product),
     ...deploymentRoutes(product),
-    ...canaryRoutes(product),
     ...uploadRoutes(product),
     ...logRoutes(product),
     ...trafficRoutes(product),

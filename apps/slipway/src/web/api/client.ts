@@ -131,6 +131,8 @@ export interface StatusResponse {
   }[];
 }
 
+type ActionBody = RevisionGuard & { readonly reason?: string };
+
 interface Request {
   readonly query?: Readonly<Record<string, string | number | undefined>> | undefined;
   readonly body?: unknown;
@@ -155,8 +157,8 @@ export class SlipwayClient {
     return this.#call("GET", "/status");
   }
 
-  async projects(): Promise<readonly ProjectView[]> {
-    return (await this.#call<{ projects: ProjectView[] }>("GET", "/v1/projects")).projects;
+  projects(): Promise<readonly ProjectView[]> {
+    return this.#list("projects", "/v1/projects");
   }
 
   /** Takes a project offline, and deletes it after a delay such as "72h" unless it is restored first. */
@@ -177,10 +179,8 @@ export class SlipwayClient {
   }
 
   /** Lists deployments, newest first. */
-  async deployments({ status, ...rest }: DeploymentQuery = {}): Promise<readonly DeploymentView[]> {
-    const query = { ...rest, status: status?.join(",") };
-    return (await this.#call<{ deployments: DeploymentView[] }>("GET", "/v1/deployments", { query }))
-      .deployments;
+  deployments({ status, ...rest }: DeploymentQuery = {}): Promise<readonly DeploymentView[]> {
+    return this.#list("deployments", "/v1/deployments", { ...rest, status: status?.join(",") });
   }
 
   deployment(id: string): Promise<DeploymentDetail> {
@@ -200,7 +200,7 @@ export class SlipwayClient {
   /** Uploads a source archive. If the URL points to a bucket, every failure has the code "store_unavailable". */
   async upload({ url }: Pick<NewUpload, "url">, content: Blob): Promise<void> {
     const { fetch = globalThis.fetch, retry = (send) => send() } = this.#options;
-    if (isBucketUploadUrl(url)) return putIntoBucket(fetch, url, content);
+    if (isPresignedUrl(url)) return putIntoBucket(fetch, url, content);
     await retry(async () => {
       const response = await fetch(url, { method: "PUT", body: content });
       if (!response.ok) throw await readError(response);
@@ -219,32 +219,18 @@ export class SlipwayClient {
     return this.#call("POST", path`/v1/deployments/${deployment}/cancel`, { body });
   }
 
-  promote(
-    deployment: string,
-    body: RevisionGuard & { readonly reason?: string } = {},
-  ): Promise<WithPlan<Activation>> {
+  promote(deployment: string, body: ActionBody = {}): Promise<WithPlan<Activation>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/promote`, { body });
   }
 
   /** Promotes, pauses, resumes or aborts the canary rollout of a deployment. */
-  canary(
-    deployment: string,
-    action: CanaryAction,
-    body: RevisionGuard & { readonly reason?: string } = {},
-  ): Promise<WithPlan<CanaryResult>> {
+  canary(deployment: string, action: CanaryAction, body: ActionBody = {}): Promise<WithPlan<CanaryResult>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/canary/${action}`, { body });
   }
 
   redeploy(
     deployment: string,
-    {
-      key,
-      ...body
-    }: RevisionGuard & {
-      readonly environment?: string;
-      readonly skipCanary?: boolean;
-      readonly key?: string;
-    } = {},
+    { key, ...body }: RevisionGuard & Pick<NewDeploymentRequest, "environment" | "skipCanary" | "key"> = {},
   ): Promise<WithPlan<DeploymentDetail>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/redeploy`, { body, key });
   }
@@ -269,9 +255,8 @@ export class SlipwayClient {
   }
 
   /** Lists earlier versions, in the order in which repeated rollbacks would reach them. */
-  async rollbackTargets(target: EnvironmentName): Promise<readonly DeploymentView[]> {
-    return (await this.#call<{ deployments: DeploymentView[] }>("GET", `${envPath(target)}/rollback-targets`))
-      .deployments;
+  rollbackTargets(target: EnvironmentName): Promise<readonly DeploymentView[]> {
+    return this.#list("deployments", `${envPath(target)}/rollback-targets`);
   }
 
   stop(target: EnvironmentName, body?: RevisionGuard): Promise<void> {
@@ -318,8 +303,8 @@ export class SlipwayClient {
   }
 
   /** Lists the environment's traffic switches, newest first. */
-  async history(target: EnvironmentName): Promise<readonly ActivationView[]> {
-    return (await this.#call<{ history: ActivationView[] }>("GET", `${envPath(target)}/history`)).history;
+  history(target: EnvironmentName): Promise<readonly ActivationView[]> {
+    return this.#list("history", `${envPath(target)}/history`);
   }
 
   /** Returns the environment's requests, errors and latency over time. */
@@ -332,8 +317,8 @@ export class SlipwayClient {
     return this.#call("GET", "/v1/traffic", { query: { ...query } });
   }
 
-  async variables(target: EnvironmentName): Promise<readonly VariableView[]> {
-    return (await this.#call<{ variables: VariableView[] }>("GET", `${envPath(target)}/variables`)).variables;
+  variables(target: EnvironmentName): Promise<readonly VariableView[]> {
+    return this.#list("variables", `${envPath(target)}/variables`);
   }
 
   /** Sets a variable for the next deployment. Variables are secret by default, and a secret's value is never shown again. */
@@ -359,8 +344,8 @@ export class SlipwayClient {
     return this.#call("DELETE", `${envPath(target)}${path`/variables/${name}`}`, { query: { ...guard } });
   }
 
-  async domains(target: EnvironmentName): Promise<readonly DomainView[]> {
-    return (await this.#call<{ domains: DomainView[] }>("GET", `${envPath(target)}/domains`)).domains;
+  domains(target: EnvironmentName): Promise<readonly DomainView[]> {
+    return this.#list("domains", `${envPath(target)}/domains`);
   }
 
   addDomain(target: EnvironmentName, host: string, guard: DomainGuard = {}): Promise<DomainView> {
@@ -383,9 +368,8 @@ export class SlipwayClient {
     });
   }
 
-  async logSources(deployment: string): Promise<readonly LogSource[]> {
-    const to = path`/v1/deployments/${deployment}/logs/sources`;
-    return (await this.#call<{ sources: LogSource[] }>("GET", to)).sources;
+  logSources(deployment: string): Promise<readonly LogSource[]> {
+    return this.#list("sources", path`/v1/deployments/${deployment}/logs/sources`);
   }
 
   /** Yields the newest lines of a log and then all new lines, until the signal aborts. */
@@ -417,8 +401,8 @@ export class SlipwayClient {
     return followStream(open, options);
   }
 
-  async tokens(): Promise<readonly TokenView[]> {
-    return (await this.#call<{ tokens: TokenView[] }>("GET", "/v1/tokens")).tokens;
+  tokens(): Promise<readonly TokenView[]> {
+    return this.#list("tokens", "/v1/tokens");
   }
 
   /** Creates a token. Its value appears only in this response. */
@@ -449,10 +433,10 @@ export class SlipwayClient {
   }
 
   /** Returns the audit log, newest first. */
-  async audit(
+  audit(
     query: { readonly before?: number; readonly limit?: number } = {},
   ): Promise<readonly AuditEntryView[]> {
-    return (await this.#call<{ audit: AuditEntryView[] }>("GET", "/v1/audit", { query })).audit;
+    return this.#list("audit", "/v1/audit", query);
   }
 
   /**
@@ -474,6 +458,11 @@ export class SlipwayClient {
   /** Streams a backup while it is being created. The X-Slipway-Bytes header gives its approximate size. */
   backup(): Promise<Response> {
     return this.#send("POST", "/v1/backups", {});
+  }
+
+  /** Returns the list in one field of a response. */
+  async #list<Item, Field extends string>(field: Field, to: string, query?: Request["query"]) {
+    return (await this.#call<Record<Field, readonly Item[]>>("GET", to, { query }))[field];
   }
 
   #call<Result>(method: string, to: string, request: Request = {}): Promise<Result> {
@@ -537,7 +526,7 @@ function path(texts: TemplateStringsArray, ...values: readonly string[]): string
   return String.raw({ raw: texts }, ...values.map(encodeURIComponent));
 }
 
-export function isBucketUploadUrl(url: string): boolean {
+export function isPresignedUrl(url: string): boolean {
   return /[?&]X-Amz-Signature=/.test(url);
 }
 

@@ -1,10 +1,9 @@
 import { z } from "zod";
 
 import type { StartedCommand, CommandExit } from "../../operations/one-off-commands.ts";
-import type { ApiBackend } from "./api-backend.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
 import { requireHostAccess } from "./route-scope.ts";
-import { route, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRoute, ENVIRONMENT_PATH, resolveEnvId, route } from "./route.ts";
 
 /** The maximum command size. Linux limits the shell's command argument to 128 kB, and quoting can expand one byte to four. */
 const COMMAND_BYTES_MAX = 30_000;
@@ -27,9 +26,7 @@ const command = z
 /** Routes for one-off commands, which run alongside the live version. */
 export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRoute[] {
   return [
-    route({
-      method: "POST",
-      path: "/v1/projects/{project}/environments/{environment}/commands",
+    route("POST", `${ENVIRONMENT_PATH}/commands`, {
       summary:
         "Runs a command alongside the live deployment until it exits or the connection closes. Streams server-sent events whose `kind` is " +
         "`begun` (`id`, `deployment`), `stdout` or `stderr` (`data` in Base64), or `ended` (`code`, `isCutOff`).",
@@ -44,7 +41,7 @@ export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRout
       }),
       handle: async (request) => {
         const { params, body, actor, scope, signal } = request;
-        const { environmentId } = await views.within(scope).place(params.project, params.environment);
+        const environmentId = await resolveEnvId(views, params, scope);
         const started = await commands.begin(environmentId, body.command, actor, () =>
           requireHostAccess(request),
         );
@@ -59,9 +56,7 @@ export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRout
         });
       },
     }),
-    route({
-      method: "POST",
-      path: "/v1/commands/{command}/input",
+    route("POST", "/v1/commands/{command}/input", {
       summary:
         "Writes to the standard input of a command that you started. If `isTaken` is false in the response, send the same data again.",
       role: "deploy",
@@ -74,9 +69,7 @@ export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRout
         isTaken: await commands.write(params.command, actor, Buffer.from(body.data, "base64"), body.isLast),
       }),
     }),
-    route({
-      method: "DELETE",
-      path: "/v1/commands/{command}",
+    route("DELETE", "/v1/commands/{command}", {
       summary: "Signals a command that you started to stop. Its event stream continues until it exits.",
       role: "deploy",
       scope: "command",

@@ -1,26 +1,29 @@
 import { z } from "zod";
 
 import { parseSettings, parseRawSettings } from "../../model/app-settings.ts";
+import { DEPLOYMENT_STATUSES, type DeploymentStatus } from "../../model/deployment-status.ts";
 import type { WithPlan } from "../../model/environment-plan.ts";
 import { formatImageName, parseImageName } from "../../model/image-name.ts";
 import { includesRole } from "../../model/roles.ts";
 import type { TokenScope } from "../../model/token-scope.ts";
-import { RefusedError } from "../../operations/dependencies.ts";
+import type { CanaryAction } from "../../operations/canary-view.ts";
+import { unknownDeployment } from "../../operations/dependencies.ts";
 import type { StartedDeployment, NewDeployment } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
-import type { ApiBackend } from "./api-backend.ts";
-import {
-  countSchema,
-  guardBody,
-  ifRevision,
-  limitSchema,
-  nameSchema,
-  reasonSchema,
-  statusesSchema,
-} from "./field-schemas.ts";
+import { countSchema, guardBody, ifRevision, limitSchema, nameSchema, reason } from "./field-schemas.ts";
 import { ApiError } from "./problem-details.ts";
 import { requireHostAccess, requireUnscoped } from "./route-scope.ts";
-import { route, type ApiRequest, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRequest, type ApiRoute, route } from "./route.ts";
+
+/** Parses a comma-separated list of statuses. */
+const statusesSchema = z.string().transform((text, context) => {
+  const requested = text.split(",") as DeploymentStatus[];
+  const unknown = requested.find((status) => !DEPLOYMENT_STATUSES.includes(status));
+  if (unknown !== undefined) {
+    context.addIssue(`Unknown status "${unknown}". Valid statuses: ${DEPLOYMENT_STATUSES.join(", ")}.`);
+  }
+  return requested;
+});
 
 const skipCanary = z
   .boolean()
@@ -61,16 +64,16 @@ const newDeployment = z.union([
 const DIRECTORY_NEEDS_ADMIN =
   "Only an administrator can deploy a directory on the Slipway server. Upload the source, or push it with Git.";
 
-const intent = z.strictObject({ ifRevision, reason: reasonSchema.exactOptional() });
+const intent = z.strictObject({ ifRevision, reason });
 
 /** Routes for deployments. */
 export function deploymentRoutes(product: ApiBackend): readonly ApiRoute[] {
-  return [...beginRoutes(product), ...actionRoutes(product)];
+  return [...beginRoutes(product), ...actionRoutes(product), ...canaryRoutes(product)];
 }
 
 async function readDetail({ views }: ApiBackend, id: string, scope: TokenScope): Promise<DeploymentDetail> {
   const detail = await views.within(scope).deployment(id);
-  if (detail === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
+  if (detail === undefined) throw unknownDeployment(id);
   return detail;
 }
 
@@ -140,9 +143,7 @@ async function deploy(
 function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { views, deployments } = product;
   return [
-    route({
-      method: "GET",
-      path: "/v1/deployments",
+    route("GET", "/v1/deployments", {
       summary: "Lists deployments, newest first.",
       role: "read",
       scope: "list",
@@ -157,9 +158,7 @@ function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
       }),
       handle: async ({ query, scope }) => ({ deployments: await views.within(scope).deployments(query) }),
     }),
-    route({
-      method: "POST",
-      path: "/v1/deployments",
+    route("POST", "/v1/deployments", {
       summary: "Deploys an application. Returns immediately. Use `GET /v1/events` to follow the progress.",
       role: "deploy",
       scope: "body",
@@ -167,17 +166,13 @@ function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
       status: 202,
       handle: (request) => deploy(product, request),
     }),
-    route({
-      method: "GET",
-      path: "/v1/deployments/{deployment}",
+    route("GET", "/v1/deployments/{deployment}", {
       summary: "Returns a deployment with its steps, instances and available actions.",
       role: "read",
       scope: "deployment",
       handle: ({ params, scope }) => readDetail(product, params.deployment, scope),
     }),
-    route({
-      method: "POST",
-      path: "/v1/deployments/{deployment}/redeploy",
+    route("POST", "/v1/deployments/{deployment}/redeploy", {
       summary: "Redeploys a deployment's source with the current variables.",
       role: "deploy",
       scope: "deployment",
@@ -202,18 +197,14 @@ function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
 
 function actionRoutes({ deployments, environments }: ApiBackend): readonly ApiRoute[] {
   return [
-    route({
-      method: "POST",
-      path: "/v1/deployments/{deployment}/cancel",
+    route("POST", "/v1/deployments/{deployment}/cancel", {
       summary: "Cancels an in-flight deployment, or the rollback, promotion or restart that is starting it.",
       role: "deploy",
       scope: "deployment",
       ...guardBody,
       handle: ({ params, body, actor }) => deployments.cancel(params.deployment, actor, body),
     }),
-    route({
-      method: "POST",
-      path: "/v1/deployments/{deployment}/promote",
+    route("POST", "/v1/deployments/{deployment}/promote", {
       summary: "Routes the environment's traffic to a deployment. A stopped deployment is started first.",
       role: "deploy",
       scope: "deployment",
@@ -223,18 +214,14 @@ function actionRoutes({ deployments, environments }: ApiBackend): readonly ApiRo
           environments.promote(params.deployment, { ...body, actor }),
         ),
     }),
-    route({
-      method: "POST",
-      path: "/v1/deployments/{deployment}/stop",
+    route("POST", "/v1/deployments/{deployment}/stop", {
       summary: "Stops a deployment. You can start it again later.",
       role: "deploy",
       scope: "deployment",
       ...guardBody,
       handle: ({ params, body, actor }) => environments.stopDeployment(params.deployment, actor, body),
     }),
-    route({
-      method: "POST",
-      path: "/v1/deployments/{deployment}/wake",
+    route("POST", "/v1/deployments/{deployment}/wake", {
       summary: "Starts a live deployment that is stopped.",
       role: "deploy",
       scope: "deployment",
@@ -245,4 +232,27 @@ function actionRoutes({ deployments, environments }: ApiBackend): readonly ApiRo
         ),
     }),
   ];
+}
+
+const CANARY_SUMMARIES: Readonly<Record<CanaryAction, string>> = {
+  promote: "Skips the remaining steps of a canary rollout. Returns when the deployment is live.",
+  pause: "Keeps a canary rollout at its current step. An unhealthy canary is still rolled back.",
+  resume: "Resumes a paused canary rollout.",
+  abort: "Routes all traffic back to the live version, drains the canary and cancels its deployment.",
+};
+
+/** Routes that control a canary rollout. The `canary` field of a deployment describes the rollout. */
+function canaryRoutes({ canaries, environments }: ApiBackend): readonly ApiRoute[] {
+  return (Object.keys(CANARY_SUMMARIES) as CanaryAction[]).map((action) =>
+    route("POST", `/v1/deployments/{deployment}/canary/${action}`, {
+      summary: CANARY_SUMMARIES[action],
+      role: "deploy",
+      scope: "deployment",
+      body: intent,
+      handle: ({ params, body, actor, signal }) =>
+        environments.withPlanOf(params.deployment, () =>
+          canaries.act(action, params.deployment, { ...body, actor }, signal),
+        ),
+    }),
+  );
 }

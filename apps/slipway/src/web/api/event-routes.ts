@@ -1,10 +1,9 @@
 import { z } from "zod";
 
 import type { TokenScope } from "../../model/token-scope.ts";
-import type { ApiBackend } from "./api-backend.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
 import { countSchema } from "./field-schemas.ts";
-import { route, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRoute, route } from "./route.ts";
 
 /** The route for the live event stream. */
 export function eventRoutes({ events, presence }: ApiBackend): readonly ApiRoute[] {
@@ -26,9 +25,7 @@ export function eventRoutes({ events, presence }: ApiBackend): readonly ApiRoute
     void all.return(undefined); // Not awaited, because closing the generator may block on the database.
   }
   return [
-    route({
-      method: "GET",
-      path: "/v1/events",
+    route("GET", "/v1/events", {
       summary: "Streams all changes as server-sent events. Send `Last-Event-ID` to resume a stream.",
       role: "read",
       scope: "list",

@@ -3,14 +3,12 @@
 import { parseDuration } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { DEPLOYMENT_STATUSES, type DeploymentStatus } from "../../model/deployment-status.ts";
-
 const REASON_CHARACTERS_MAX = 1_000;
 const NAME_CHARACTERS_MAX = 191;
 const LIMIT_MAX = 500;
 
 export const nameSchema = z.string().min(1).max(NAME_CHARACTERS_MAX);
-export const reasonSchema = z.string().max(REASON_CHARACTERS_MAX);
+export const reason = z.string().max(REASON_CHARACTERS_MAX).exactOptional();
 
 export const ifRevision = nameSchema
   .exactOptional()
@@ -33,14 +31,4 @@ export const durationSchema = z.string().transform((text, context) => {
   const ms = parseDuration(text);
   if (ms === undefined) context.addIssue('Expected a duration with a unit, such as "72h".');
   return ms ?? 0;
-});
-
-/** Parses a comma-separated list of statuses. */
-export const statusesSchema = z.string().transform((text, context) => {
-  const requested = text.split(",") as DeploymentStatus[];
-  const unknown = requested.find((status) => !DEPLOYMENT_STATUSES.includes(status));
-  if (unknown !== undefined) {
-    context.addIssue(`Unknown status "${unknown}". Valid statuses: ${DEPLOYMENT_STATUSES.join(", ")}.`);
-  }
-  return requested;
 });

@@ -8,7 +8,7 @@ const WAIT_MS_MAX = 5_000;
  * The server sends a heartbeat every 15 seconds. After this much silence, the connection counts as lost even if it is still
  * open.
  */
-const SILENCE_MS = 40_000;
+const IDLE_MS_MAX = 40_000;
 
 export interface FollowStreamOptions {
   readonly signal?: AbortSignal;
@@ -44,7 +44,7 @@ export async function* followStream(
   for (let waitMs = WAIT_MS; !signal.aborted; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
     const silence = new AbortController();
     let failure: unknown;
-    let timer = setTimeout(() => silence.abort(), SILENCE_MS);
+    let timer = setTimeout(() => silence.abort(), IDLE_MS_MAX);
     try {
       const headers = lastId === undefined ? {} : { "Last-Event-ID": lastId };
       const { body } = await open(headers, AbortSignal.any([signal, silence.signal]));
@@ -52,7 +52,7 @@ export async function* followStream(
       onConnection(true);
       for await (const { id, kind, data } of parseEvents(body)) {
         clearTimeout(timer);
-        timer = setTimeout(() => silence.abort(), SILENCE_MS);
+        timer = setTimeout(() => silence.abort(), IDLE_MS_MAX);
         lostAt = undefined;
         waitMs = WAIT_MS;
         lastId = id ?? lastId;
@@ -62,9 +62,9 @@ export async function* followStream(
     } catch (error) {
       if (signal.aborted) return;
       // Do not retry a request that the server rejected.
-      const isRefused = error instanceof Error && "status" in error && Number(error.status) < 500;
+      const isRejected = error instanceof Error && "status" in error && Number(error.status) < 500;
       lostAt ??= Date.now();
-      if (isRefused || Date.now() - lostAt >= patienceMs) throw error;
+      if (isRejected || Date.now() - lostAt >= patienceMs) throw error;
       failure = error;
     } finally {
       clearTimeout(timer);
@@ -75,9 +75,9 @@ export async function* followStream(
 }
 
 interface ParsedEvent {
-  readonly id?: string;
-  readonly kind?: string;
-  readonly data?: string;
+  readonly id: string | undefined;
+  readonly kind: string | undefined;
+  readonly data: string | undefined;
 }
 
 export async function* parseEvents(body: ReadableStream<Uint8Array>): AsyncGenerator<ParsedEvent> {
@@ -102,10 +102,5 @@ function parseEvent(block: string): ParsedEvent {
     const end = line.indexOf(":");
     if (end > 0) fields.set(line.slice(0, end), line.slice(end + 1).replace(/^ /, ""));
   }
-  const [id, kind, data] = [fields.get("id"), fields.get("event"), fields.get("data")];
-  return {
-    ...(id === undefined ? {} : { id }),
-    ...(kind === undefined ? {} : { kind }),
-    ...(data === undefined ? {} : { data }),
-  };
+  return { id: fields.get("id"), kind: fields.get("event"), data: fields.get("data") };
 }

@@ -4,14 +4,14 @@ import { z } from "zod";
 
 import type { Activation } from "../../database/activate.ts";
 import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
-import { describeFailure } from "../../model/failure.ts";
+import { describeFailure } from "../../model/failure-codes.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
 import type { Principal } from "./access.ts";
-import type { ApiBackend } from "./api-backend.ts";
 import { ApiError } from "./problem-details.ts";
 import { validateInput, readJson } from "./read-input.ts";
 import { requireHostAccess } from "./route-scope.ts";
+import type { ApiBackend } from "./route.ts";
 
 const INDENT = 2;
 const STATUS_FORBIDDEN = 403;

@@ -2,12 +2,11 @@ import { z } from "zod";
 
 import { BUILD_LOG } from "../../model/log-sources.ts";
 import { workerLabels, workerLog } from "../../model/workers.ts";
-import { RefusedError } from "../../operations/dependencies.ts";
+import { RefusedError, unknownDeployment } from "../../operations/dependencies.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
-import type { ApiBackend } from "./api-backend.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
 import { limitSchema } from "./field-schemas.ts";
-import { route, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRoute, route } from "./route.ts";
 
 const LINES = 200;
 const SEARCH_CHARACTERS_MAX = 1_000;
@@ -39,9 +38,7 @@ const logQuery = z.strictObject({
 /** Routes for build and instance logs. */
 export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
   return [
-    route({
-      method: "GET",
-      path: "/v1/deployments/{deployment}/logs",
+    route("GET", "/v1/deployments/{deployment}/logs", {
       summary:
         "Returns or searches the build log or instance logs. With `follow`, streams new lines as server-sent events.",
       role: "read",
@@ -50,8 +47,7 @@ export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
       handle: async ({ params, query, headers, signal }) => {
         const { deployment } = params;
         const detail = await views.deployment(deployment);
-        if (detail === undefined)
-          throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
+        if (detail === undefined) throw unknownDeployment(deployment);
         const { source, search, lines, before } = query;
         const labels = workerLabels(detail.workers);
         const isListed = (): boolean => logs.sources(deployment).some(({ name }) => name === source);
@@ -75,9 +71,7 @@ export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
         );
       },
     }),
-    route({
-      method: "GET",
-      path: "/v1/deployments/{deployment}/logs/sources",
+    route("GET", "/v1/deployments/{deployment}/logs/sources", {
       summary: "Lists the deployment's logs: the build log, and one log for each instance and worker.",
       role: "read",
       scope: "deployment",

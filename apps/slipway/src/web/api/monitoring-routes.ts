@@ -1,8 +1,7 @@
 import { z } from "zod";
 
-import type { ApiBackend } from "./api-backend.ts";
 import { metricsText } from "./metrics.ts";
-import { route, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRoute, route } from "./route.ts";
 
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
@@ -12,17 +11,13 @@ const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": 
  */
 export function monitoringRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [
-    route({
-      method: "GET",
-      path: "/healthz",
+    route("GET", "/healthz", {
       summary: "Responds with 200 while Slipway is running.",
       role: "none",
       scope: "none",
       handle: () => Promise.resolve(new Response("ok\n", { headers: HEADERS })),
     }),
-    route({
-      method: "GET",
-      path: "/readyz",
+    route("GET", "/readyz", {
       summary:
         "Responds with 200 if Slipway accepts commands, and with 503 while its database is unavailable.",
       role: "none",
@@ -37,18 +32,15 @@ export function monitoringRoutes(product: ApiBackend): readonly ApiRoute[] {
             : new Response("ok\n", { headers: HEADERS }),
         ),
     }),
-    route({
-      method: "GET",
-      path: "/metrics",
+    route("GET", "/metrics", {
       summary: "Returns metrics in the Prometheus text format.",
       role: "read",
       scope: "server",
       handle: async () => {
         const [inventory, machine] = await Promise.all([product.inventory(), product.machine()]);
         const headers = { ...HEADERS, "Content-Type": "text/plain; version=0.0.4; charset=utf-8" };
-        return new Response(metricsText({ inventory, machine, traffic: product.traffic.totals }), {
-          headers,
-        });
+        const text = metricsText({ inventory, machine, traffic: product.traffic.totals });
+        return new Response(text, { headers });
       },
     }),
   ];

@@ -2,8 +2,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { HoldfastError, InvocationFailedError } from "@holdfast/server";
 
 import { DatabaseError } from "../../database/database-error.ts";
-import { FAILURE_KINDS, isFailureCode } from "../../model/failure-codes.ts";
-import { describeFailure } from "../../model/failure.ts";
+import { describeFailure, FAILURE_KINDS, isFailureCode } from "../../model/failure-codes.ts";
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
 
@@ -58,7 +57,7 @@ const TITLES: Readonly<Record<number, string>> = {
   503: "Service unavailable",
 };
 
-const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
+const REJECTION_STATUSES: Readonly<Record<RefusedError["code"], number>> = {
   not_found: 404,
   invalid: 400,
   conflict: 409,
@@ -90,7 +89,7 @@ function classifyError(
   if (error instanceof DatabaseError) return { status: 503, code: error.code, hint: WITHOUT_DATABASE };
   if (error instanceof StoreUnavailableError)
     return { status: 503, code: "store_unavailable", hint: FAILURE_KINDS.store_unavailable.hint };
-  if (error instanceof RefusedError) return { status: REFUSALS[error.code], code: error.code };
+  if (error instanceof RefusedError) return { status: REJECTION_STATUSES[error.code], code: error.code };
   if (!(error instanceof TerminalError || error instanceof InvocationFailedError))
     return { status: 500, code: "internal", hint: FAILURE_KINDS.internal.hint };
   const { status, code } = error;

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 
 import type { AccessControl } from "./access.ts";
-import type { ApiBackend } from "./api-backend.ts";
 import { allRoutes } from "./api-server.ts";
 import { SlipwayClient } from "./client.ts";
 import { LEGACY_ROUTES } from "./legacy-routes.ts";
+import type { ApiBackend } from "./route.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
 const ADMIN = "for-commands";

@@ -3,8 +3,8 @@
 import { hostLabel } from "../../model/host-label.ts";
 import { RefusedError, requireInScope } from "../../operations/dependencies.ts";
 import type { Principal } from "./access.ts";
-import type { ApiBackend } from "./api-backend.ts";
 import { ApiError } from "./problem-details.ts";
+import type { ApiBackend } from "./route.ts";
 
 /** The kinds of scope check. Every route declares one. The values are descriptions for the API documentation. */
 export const ROUTE_SCOPES = {
@@ -14,7 +14,7 @@ export const ROUTE_SCOPES = {
   deployment: "deployments of its projects",
   /** `requireRouteScope` checks the `{upload}` parameter. */
   upload: "its own uploads",
-  /** `Commands` checks the actor. */
+  /** `OneOffCommands` checks the actor. */
   command: "its own commands",
   /** The handler passes the scope to the operation, which rejects other projects. */
   body: "its projects",

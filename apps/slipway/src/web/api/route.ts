@@ -1,6 +1,8 @@
 import type { z } from "zod";
 
 import type { Role } from "../../model/roles.ts";
+import type { Operations } from "../../operations/operations.ts";
+import type { Platform } from "../../platform/platform.ts";
 import type { Principal } from "./access.ts";
 import type { RouteScope } from "./route-scope.ts";
 
@@ -46,11 +48,9 @@ export interface ApiRoute {
   readonly handle: (request: ApiRequest<never, never, never>) => Promise<unknown>;
 }
 
-interface RouteDefinition<Path extends string, Query, Body> extends Omit<
-  ApiRoute,
-  "path" | "query" | "body" | "handle"
-> {
-  readonly path: Path;
+type RouteOptions = Omit<ApiRoute, "method" | "path" | "query" | "body" | "handle">;
+
+interface RouteDefinition<Path extends string, Query, Body> extends RouteOptions {
   readonly query?: z.ZodObject & z.ZodType<Query>;
   readonly body?: z.ZodType<Body> | "bytes";
   readonly handle: (request: ApiRequest<PathParameters<Path>, Query, Body>) => Promise<unknown>;
@@ -58,7 +58,24 @@ interface RouteDefinition<Path extends string, Query, Body> extends Omit<
 
 /** Defines a route, inferring the handler's types from its path and schemas. */
 export function route<const Path extends string, Query = NoFields, Body = undefined>(
+  method: ApiRoute["method"],
+  path: Path,
   definition: RouteDefinition<Path, Query, Body>,
 ): ApiRoute {
-  return definition as ApiRoute;
+  return { method, path, ...definition } as ApiRoute;
 }
+
+export const ENVIRONMENT_PATH = "/v1/projects/{project}/environments/{environment}";
+
+/** Returns the ID of the environment that a path names. */
+export async function resolveEnvId(
+  views: ApiBackend["views"],
+  { project, environment }: PathParameters<typeof ENVIRONMENT_PATH>,
+  scope: Principal["scope"],
+): Promise<string> {
+  return (await views.within(scope).place(project, environment)).environmentId;
+}
+
+/** Everything that the API exposes: the operations, plus the features that need a running Slipway. */
+export type ApiBackend = Operations &
+  Pick<Platform, "acceptUpload" | "backups" | "urlOf" | "machine" | "deploy" | "traffic">;

@@ -1,25 +1,20 @@
 import { z } from "zod";
 
-import type { ApiBackend } from "./api-backend.ts";
 import { countSchema, limitSchema } from "./field-schemas.ts";
 import { buildOpenApi } from "./openapi.ts";
-import { route, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRoute, route } from "./route.ts";
 
 /** Server-wide routes. */
 export function serverRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [
-    route({
-      method: "GET",
-      path: "/v1/machine",
+    route("GET", "/v1/machine", {
       summary:
         "Returns the server's public address, the instances in each region, the remaining capacity and the state of scheduled backups.",
       role: "read",
       scope: "list",
       handle: ({ scope }) => product.machine(scope),
     }),
-    route({
-      method: "POST",
-      path: "/v1/backups",
+    route("POST", "/v1/backups", {
       summary: "Creates a backup and returns it as a tar archive. The archive contains all secrets.",
       role: "admin",
       scope: "server",
@@ -33,9 +28,7 @@ export function serverRoutes(product: ApiBackend): readonly ApiRoute[] {
         return new Response(contents, { headers });
       },
     }),
-    route({
-      method: "GET",
-      path: "/v1/audit",
+    route("GET", "/v1/audit", {
       summary: "Lists audit log entries, newest first.",
       role: "admin",
       scope: "list",
@@ -45,16 +38,14 @@ export function serverRoutes(product: ApiBackend): readonly ApiRoute[] {
           .describe("Pagination cursor: the `at` of the last entry on the previous page."),
         limit: limitSchema.exactOptional(),
       }),
-      handle: async ({ query, scope }) => ({ audit: await product.deeds({ ...query, scope }) }),
+      handle: async ({ query, scope }) => ({ audit: await product.auditEntries({ ...query, scope }) }),
     }),
   ];
 }
 
 /** Returns the route that serves the OpenAPI document for all routes, including itself. */
 export function openApiRoute(others: readonly ApiRoute[]): ApiRoute {
-  const own: ApiRoute = route({
-    method: "GET",
-    path: "/v1/openapi.json",
+  const own: ApiRoute = route("GET", "/v1/openapi.json", {
     summary: "Returns the OpenAPI document for this API.",
     role: "read",
     scope: "none",

@@ -1,10 +1,7 @@
 import { z } from "zod";
 
-import type { TokenScope } from "../../model/token-scope.ts";
-import type { ApiBackend } from "./api-backend.ts";
-import type { EnvironmentName } from "./client.ts";
 import { countSchema } from "./field-schemas.ts";
-import { route, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRoute, ENVIRONMENT_PATH, resolveEnvId, route } from "./route.ts";
 
 const isSecret = z
   .boolean()
@@ -26,24 +23,15 @@ const domainGuard = z.object({
     ),
 });
 
-/** Routes for an environment's variables and host names. */
-export function settingsRoutes(product: ApiBackend): readonly ApiRoute[] {
-  return [...variableRoutes(product), ...domainRoutes(product)];
-}
-
-function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
+export function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
   return [
-    route({
-      method: "GET",
-      path: "/v1/projects/{project}/environments/{environment}/variables",
+    route("GET", `${ENVIRONMENT_PATH}/variables`, {
       summary: "Lists the environment's variables. Secret values are omitted.",
       role: "read",
       scope: "project",
       handle: async ({ params, scope }) => ({ variables: await variables.list({ ...params, scope }) }),
     }),
-    route({
-      method: "POST",
-      path: "/v1/projects/{project}/environments/{environment}/variables",
+    route("POST", `${ENVIRONMENT_PATH}/variables`, {
       summary: "Imports the variables of a `.env` file. They apply from the next deployment.",
       role: "deploy",
       scope: "project",
@@ -52,9 +40,7 @@ function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
       handle: async ({ params, query, body: { file, ...options }, actor }) =>
         variables.import(params, file, { ...options, ...query, actor }),
     }),
-    route({
-      method: "PUT",
-      path: "/v1/projects/{project}/environments/{environment}/variables/{variable}",
+    route("PUT", `${ENVIRONMENT_PATH}/variables/{variable}`, {
       summary: "Sets a variable for future deployments. Creates the project and environment if needed.",
       role: "deploy",
       scope: "project",
@@ -63,9 +49,7 @@ function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
       handle: async ({ params, query, body, actor }) =>
         variables.set(params, [{ name: params.variable, ...body }], actor, query),
     }),
-    route({
-      method: "DELETE",
-      path: "/v1/projects/{project}/environments/{environment}/variables/{variable}",
+    route("DELETE", `${ENVIRONMENT_PATH}/variables/{variable}`, {
       summary: "Removes a variable from future deployments.",
       role: "deploy",
       scope: "project",
@@ -76,39 +60,31 @@ function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
   ];
 }
 
-function domainRoutes({ views, domains }: ApiBackend): readonly ApiRoute[] {
-  const idOf = async (
-    { project, environment }: Required<EnvironmentName>,
-    scope: TokenScope,
-  ): Promise<string> => (await views.within(scope).place(project, environment)).environmentId;
+export function domainRoutes({ views, domains }: ApiBackend): readonly ApiRoute[] {
   return [
-    route({
-      method: "GET",
-      path: "/v1/projects/{project}/environments/{environment}/domains",
+    route("GET", `${ENVIRONMENT_PATH}/domains`, {
       summary: "Lists the environment's custom domains and their certificates.",
       role: "read",
       scope: "project",
-      handle: async ({ params, scope }) => ({ domains: await domains.list(await idOf(params, scope)) }),
+      handle: async ({ params, scope }) => ({
+        domains: await domains.list(await resolveEnvId(views, params, scope)),
+      }),
     }),
-    route({
-      method: "PUT",
-      path: "/v1/projects/{project}/environments/{environment}/domains/{host}",
+    route("PUT", `${ENVIRONMENT_PATH}/domains/{host}`, {
       summary: "Adds a custom domain. Repeat the request to order a missing certificate immediately.",
       role: "deploy",
       scope: "project",
       query: domainGuard,
       handle: async ({ params, query, actor, scope }) =>
-        domains.add(await idOf(params, scope), params.host, actor, scope, query),
+        domains.add(await resolveEnvId(views, params, scope), params.host, actor, scope, query),
     }),
-    route({
-      method: "DELETE",
-      path: "/v1/projects/{project}/environments/{environment}/domains/{host}",
+    route("DELETE", `${ENVIRONMENT_PATH}/domains/{host}`, {
       summary: "Removes a custom domain.",
       role: "deploy",
       scope: "project",
       query: domainGuard,
       handle: async ({ params, query, actor, scope }) =>
-        domains.remove(await idOf(params, scope), params.host, actor, query),
+        domains.remove(await resolveEnvId(views, params, scope), params.host, actor, query),
     }),
   ];
 }

@@ -2,9 +2,8 @@ import { z } from "zod";
 
 import { ROLES } from "../../model/roles.ts";
 import type { AccessControl } from "./access.ts";
-import type { ApiBackend } from "./api-backend.ts";
 import { nameSchema } from "./field-schemas.ts";
-import { route, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRoute, route } from "./route.ts";
 
 const STATUS_NO_CONTENT = 204;
 const PROJECTS_MAX = 100;
@@ -25,17 +24,13 @@ const newToken = z.strictObject({
 /** Routes for tokens and browser sessions. */
 export function tokenRoutes({ tokens }: ApiBackend, access: AccessControl): readonly ApiRoute[] {
   return [
-    route({
-      method: "GET",
-      path: "/v1/tokens",
+    route("GET", "/v1/tokens", {
       summary: "Lists the tokens with their roles, their projects and the time of their last use.",
       role: "admin",
       scope: "server",
       handle: async () => ({ tokens: await tokens.list() }),
     }),
-    route({
-      method: "POST",
-      path: "/v1/tokens",
+    route("POST", "/v1/tokens", {
       summary: "Creates a token. The token is returned only once.",
       role: "admin",
       scope: "server",
@@ -43,25 +38,19 @@ export function tokenRoutes({ tokens }: ApiBackend, access: AccessControl): read
       body: newToken,
       handle: ({ body, actor }) => tokens.create(body.name, body.role, actor, body.projects),
     }),
-    route({
-      method: "DELETE",
-      path: "/v1/tokens/{token}",
+    route("DELETE", "/v1/tokens/{token}", {
       summary: "Removes a token by its id, and closes its open requests.",
       role: "admin",
       scope: "server",
       handle: ({ params, actor }) => tokens.remove(params.token, actor),
     }),
-    route({
-      method: "GET",
-      path: "/v1/session",
+    route("GET", "/v1/session", {
       summary: "Returns the caller's name and role, and its `projects` if it is limited.",
       role: "read",
       scope: "none",
       handle: ({ actor, role, scope }) => Promise.resolve({ actor, role, ...(scope && { projects: scope }) }),
     }),
-    route({
-      method: "POST",
-      path: "/v1/session",
+    route("POST", "/v1/session", {
       summary: "Signs a browser in with a token and sets a session cookie.",
       role: "none",
       scope: "none",
@@ -72,9 +61,7 @@ export function tokenRoutes({ tokens }: ApiBackend, access: AccessControl): read
         return withCookie(await access.signIn(body.token, isSecure));
       },
     }),
-    route({
-      method: "DELETE",
-      path: "/v1/session",
+    route("DELETE", "/v1/session", {
       summary: "Signs the browser out.",
       role: "none",
       scope: "none",

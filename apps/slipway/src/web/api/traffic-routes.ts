@@ -1,8 +1,7 @@
 import { z } from "zod";
 
-import type { ApiBackend } from "./api-backend.ts";
 import { countSchema, durationSchema } from "./field-schemas.ts";
-import { route, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRoute, ENVIRONMENT_PATH, resolveEnvId, route } from "./route.ts";
 
 function rangeQuery(points: number, pointsMax: number) {
   return z.strictObject({
@@ -22,21 +21,17 @@ function rangeQuery(points: number, pointsMax: number) {
 /** Routes for the history of requests, errors and latency. */
 export function trafficRoutes({ views, traffic }: ApiBackend): readonly ApiRoute[] {
   return [
-    route({
-      method: "GET",
-      path: "/v1/projects/{project}/environments/{environment}/traffic",
+    route("GET", `${ENVIRONMENT_PATH}/traffic`, {
       summary: "Returns the environment's requests, errors and latency over time, and its traffic switches.",
       role: "read",
       scope: "project",
       query: rangeQuery(120, 1_000),
       handle: async ({ params, query, scope }) => {
-        const { environmentId } = await views.within(scope).place(params.project, params.environment);
+        const environmentId = await resolveEnvId(views, params, scope);
         return traffic.of(environmentId, query);
       },
     }),
-    route({
-      method: "GET",
-      path: "/v1/traffic",
+    route("GET", "/v1/traffic", {
       summary: "Returns a short series of requests, errors and latency for every environment.",
       role: "read",
       scope: "list",

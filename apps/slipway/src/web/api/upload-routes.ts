@@ -1,9 +1,8 @@
 import { z } from "zod";
 
-import type { ApiBackend } from "./api-backend.ts";
 import { ApiError } from "./problem-details.ts";
 import { requireHostAccess } from "./route-scope.ts";
-import { route, type ApiRoute } from "./route.ts";
+import { type ApiBackend, type ApiRoute, route } from "./route.ts";
 
 const newUpload = z.strictObject({
   bytes: z.int().min(1).describe("The size of the source archive in bytes."),
@@ -30,11 +29,9 @@ const UPLOAD_KEY = /(?:\/|%2f)uploads(?:\/|%2f)([\w-]+)$/i;
 export function uploadRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { uploads } = product;
   // The response does not wait for the source to be fetched. If fetching fails, the workflow polls for the source itself.
-  const look = (upload: string): void => void uploads.arrived(upload).catch(() => undefined);
+  const checkUpload = (upload: string): void => void uploads.arrived(upload).catch(() => undefined);
   return [
-    route({
-      method: "POST",
-      path: "/v1/uploads",
+    route("POST", "/v1/uploads", {
       summary: "Creates an upload for a source archive. The response contains the upload URL.",
       role: "deploy",
       scope: "none",
@@ -45,9 +42,7 @@ export function uploadRoutes(product: ApiBackend): readonly ApiRoute[] {
         return uploads.create(request.body, request.origin, request);
       },
     }),
-    route({
-      method: "PUT",
-      path: "/v1/uploads/{upload}",
+    route("PUT", "/v1/uploads/{upload}", {
       summary: "Receives a source archive at its upload URL.",
       role: "none",
       scope: "none",
@@ -59,28 +54,22 @@ export function uploadRoutes(product: ApiBackend): readonly ApiRoute[] {
         await uploads.arrived(params.upload);
       },
     }),
-    route({
-      method: "POST",
-      path: "/v1/uploads/{upload}/address",
+    route("POST", "/v1/uploads/{upload}/address", {
       summary: "Returns a new upload URL. Use it if the bucket no longer accepts the original URL.",
       role: "deploy",
       scope: "upload",
       handle: ({ params, origin }) => uploads.renew(params.upload, origin),
     }),
-    route({
-      method: "POST",
-      path: "/v1/uploads/{upload}/complete",
+    route("POST", "/v1/uploads/{upload}/complete", {
       summary: "Reports that an upload to a bucket is complete, so that Slipway checks for it immediately.",
       role: "deploy",
       scope: "upload",
       handle: async ({ params }) => {
         await uploads.require(params.upload);
-        look(params.upload);
+        checkUpload(params.upload);
       },
     }),
-    route({
-      method: "POST",
-      path: "/v1/store/events",
+    route("POST", "/v1/store/events", {
       summary:
         "Receives bucket event notifications. Slipway checks the bucket for the uploads that they name, and ignores all other fields.",
       role: "read",
@@ -89,7 +78,7 @@ export function uploadRoutes(product: ApiBackend): readonly ApiRoute[] {
       handle: ({ body }) => {
         for (const { eventName, s3 } of body.Records ?? []) {
           const upload = UPLOAD_KEY.exec(s3.object.key)?.[1];
-          if (upload !== undefined && eventName.includes("ObjectCreated")) look(upload);
+          if (upload !== undefined && eventName.includes("ObjectCreated")) checkUpload(upload);
         }
         return Promise.resolve();
       },

@@ -7,17 +7,11 @@ import { outOfScopeMessage, type TokenScope } from "../../model/token-scope.ts";
 import { PackError } from "../../sources/git-repositories.ts";
 import { NoGitError } from "../../sources/run-git.ts";
 import { encodeSideBand, SideBand, FLUSH_PACKET, encodePacket } from "./pkt-line.ts";
-import {
-  readPushRequest,
-  writeRefs,
-  encodePushReport,
-  type PushRequest,
-  type GitRef,
-} from "./push-protocol.ts";
+import { readPushRequest, writeRefs, encodeReport, type PushRequest, type GitRef } from "./push-protocol.ts";
 
 const SERVICE = "git-receive-pack";
 /** The keep-alive interval. Proxies close idle connections. */
-const SIGN_OF_LIFE_MS = 15_000;
+const KEEP_ALIVE_MS = 15_000;
 
 /** Processes pushes. */
 export interface PushTarget {
@@ -87,15 +81,15 @@ export class GitServer {
   async #advertiseRefs(project: string, service: string): Promise<Uint8Array> {
     const start = [encodePacket(`# service=${service}\n`), FLUSH_PACKET];
     // Report errors in an ERR packet, because Git shows ERR packets to the user and hides other error responses.
-    const refuse = (reason: string): Buffer => Buffer.concat([...start, encodePacket(`ERR ${reason}\n`)]);
+    const reject = (reason: string): Buffer => Buffer.concat([...start, encodePacket(`ERR ${reason}\n`)]);
     if (service !== SERVICE)
-      return refuse("Slipway supports only git push. Clone or fetch from your original repository.");
+      return reject("Slipway supports only git push. Clone or fetch from your original repository.");
     if (!isName(project))
-      return refuse(`"${project}" is not a valid project name. Use "${hostLabel(project)}".`);
+      return reject(`"${project}" is not a valid project name. Use "${hostLabel(project)}".`);
     try {
       return Buffer.concat([...start, writeRefs(await this.#options.target.refs(project))]);
     } catch (error) {
-      if (error instanceof NoGitError) return refuse(error.message);
+      if (error instanceof NoGitError) return reject(error.message);
       throw error;
     }
   }
@@ -110,9 +104,9 @@ export class GitServer {
     const say = (text: string): void => {
       if (hasBands) write(encodeSideBand(SideBand.progress, text));
     };
-    const signs = setInterval(() => say(""), SIGN_OF_LIFE_MS);
+    const keepAlive = setInterval(() => say(""), KEEP_ALIVE_MS);
     void this.#report({ ...requested, say }).then((report) => {
-      clearInterval(signs);
+      clearInterval(keepAlive);
       if (requested.capabilities.includes("report-status"))
         write(hasBands ? encodeSideBand(SideBand.result, report) : report);
       if (hasBands) write(FLUSH_PACKET);
@@ -124,16 +118,16 @@ export class GitServer {
   /** Processes a push and returns the status report. Never rejects. */
   async #report(pushed: ReceivedPush): Promise<Buffer> {
     const { project, updates } = pushed;
-    const refuseAll = (unpack: string, reason: string): Buffer =>
-      encodePushReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
+    const rejectAll = (unpack: string, reason: string): Buffer =>
+      encodeReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
     try {
       // Before a large push, Git sends an empty one to check its authorization.
       const rejections = updates.length === 0 ? new Map() : await this.#options.target.accept(pushed);
-      return encodePushReport("ok", updates, rejections);
+      return encodeReport("ok", updates, rejections);
     } catch (error) {
-      if (error instanceof PackError) return refuseAll(error.message, "the pushed objects were rejected");
+      if (error instanceof PackError) return rejectAll(error.message, "the pushed objects were rejected");
       this.#options.onWarning(`A push to ${project} failed: ${String(error)}`);
-      return refuseAll("ok", "internal error; see the Slipway server log");
+      return rejectAll("ok", "internal error; see the Slipway server log");
     }
   }
 }

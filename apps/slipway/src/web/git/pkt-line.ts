@@ -5,7 +5,7 @@
 
 const HEAD_BYTES = 4;
 /** The maximum payload per packet, leaving one byte for the band. */
-const PIECE_BYTES = 65_519 - HEAD_BYTES;
+const CHUNK_BYTES = 65_519 - HEAD_BYTES;
 /** The maximum total size of the packets in one section. It is enough for a push of 100,000 tags. */
 const PART_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -26,9 +26,9 @@ export function encodePacket(content: string | Uint8Array): Buffer {
 export function encodeSideBand(band: number, content: string | Uint8Array): Buffer {
   const bytes = Buffer.from(content);
   const chunks: Buffer[] = [];
-  for (let start = 0; start < Math.max(1, bytes.length); start += PIECE_BYTES)
+  for (let start = 0; start < Math.max(1, bytes.length); start += CHUNK_BYTES)
     chunks.push(
-      encodePacket(Buffer.concat([Buffer.from([band]), bytes.subarray(start, start + PIECE_BYTES)])),
+      encodePacket(Buffer.concat([Buffer.from([band]), bytes.subarray(start, start + CHUNK_BYTES)])),
     );
   return Buffer.concat(chunks);
 }

@@ -22,7 +22,7 @@ import { HAVE_REF, type GitRef } from "./push-protocol.ts";
 /** The width of the progress output. It leaves room for the "remote: " prefix that Git adds to each line. */
 const COLUMNS = 72;
 const HEADS = "refs/heads/";
-const LOOK_AGAIN_MS = 50;
+const POLL_MS = 50;
 
 export interface PushDeps {
   readonly views: Views;
@@ -50,16 +50,16 @@ type Begin = () => Promise<() => Promise<Rejection>>;
  * objects. If the crash happens after the transaction, Slipway resumes the deployment at its next start.
  */
 export class PushDeployments implements PushTarget {
-  readonly #parts: PushDeps;
+  readonly #deps: PushDeps;
   /** The most recently queued operation for each project. */
-  readonly #turns = new Map<string, Promise<unknown>>();
+  readonly #locks = new Map<string, Promise<unknown>>();
 
-  constructor(parts: PushDeps) {
-    this.#parts = parts;
+  constructor(deps: PushDeps) {
+    this.#deps = deps;
   }
 
   async refs(project: string): Promise<readonly GitRef[]> {
-    const { repositories, views } = this.#parts;
+    const { repositories, views } = this.#deps;
     await this.#withLock(project, () => repositories.open(project));
     const branches = await views.branches(project);
     const { whole, refs } = await repositories.contents(project);
@@ -74,7 +74,7 @@ export class PushDeployments implements PushTarget {
   }
 
   async accept(pushed: ReceivedPush): Promise<ReadonlyMap<string, string>> {
-    const { repositories, onWarning } = this.#parts;
+    const { repositories, onWarning } = this.#deps;
     const { project, updates, pack } = pushed;
     await this.#withLock(project, () => repositories.open(project));
     if (updates.some(({ to }) => to !== NULL_OBJECT_ID)) await repositories.receive(project, pack);
@@ -92,29 +92,29 @@ export class PushDeployments implements PushTarget {
 
   /** Serializes reading and updating a project's branches. Receiving objects and building still run concurrently. */
   #withLock<Result>(project: string, work: () => Promise<Result>): Promise<Result> {
-    const turn = (this.#turns.get(project) ?? Promise.resolve()).then(work, work);
-    this.#turns.set(project, turn);
-    return turn.finally(() => {
-      if (this.#turns.get(project) === turn) this.#turns.delete(project);
+    const result = (this.#locks.get(project) ?? Promise.resolve()).then(work, work);
+    this.#locks.set(project, result);
+    return result.finally(() => {
+      if (this.#locks.get(project) === result) this.#locks.delete(project);
     });
   }
 
   async #beginAll(pushed: ReceivedPush, rejections: Map<string, string>) {
     const { project, updates, capabilities } = pushed;
-    const branches = await this.#parts.views.branches(project);
-    const { whole } = await this.#parts.repositories.contents(project);
+    const branches = await this.#deps.views.branches(project);
+    const { whole } = await this.#deps.repositories.contents(project);
     const begins = new Map<string, Begin>();
     // Process "main" first, so that a "master" in the same push becomes a preview.
     const isMain = ({ name }: RefUpdate): number => Number(name === HEADS + MAIN_BRANCH);
     for (const update of updates.toSorted((one, other) => isMain(other) - isMain(one))) {
       const name = update.name.slice(HEADS.length);
-      const judged = !update.name.startsWith(HEADS)
+      const checked = !update.name.startsWith(HEADS)
         ? this.#checkOther(pushed, update)
         : update.to === NULL_OBJECT_ID
           ? this.#checkDeletion(pushed, name, branches.get(name))
           : await this.#checkCommit(pushed, update, branches.get(name)?.tip, whole);
-      if (typeof judged === "string") rejections.set(update.name, judged);
-      else begins.set(update.name, judged);
+      if (typeof checked === "string") rejections.set(update.name, checked);
+      else begins.set(update.name, checked);
     }
     const isOff = capabilities.includes("atomic") && rejections.size > 0;
     const ends = new Map<string, () => Promise<Rejection>>();
@@ -136,7 +136,7 @@ export class PushDeployments implements PushTarget {
     whole: ReadonlySet<string>,
   ): Promise<string | Begin> {
     const { project, actor, scope, isShallow } = pushed;
-    const { repositories, deployments } = this.#parts;
+    const { repositories, deployments } = this.#deps;
     const admitted = await repositories.admit(project, to, isShallow);
     if (admitted === undefined) return "the ref is not a commit, or some of its objects are missing";
     // The client checked its commit against `from`, but another push may have moved the branch since then.
@@ -174,7 +174,7 @@ export class PushDeployments implements PushTarget {
     return async () => {
       if (branch === undefined) return accepted;
       if (branch.environment !== PRODUCTION) return this.#remove(pushed, branch);
-      await this.#parts.environments.releaseBranch(branch.environmentId);
+      await this.#deps.environments.releaseBranch(branch.environmentId);
       say(`The live deployment is still running. To stop it, run: slipway stop ${project}\n`);
       return accepted;
     };
@@ -184,7 +184,7 @@ export class PushDeployments implements PushTarget {
     return async () => {
       // A ref requires the full history, which a shallow push lacks.
       const isKept = !isShallow || update.to === NULL_OBJECT_ID;
-      if (isKept) await this.#parts.repositories.store(project, update);
+      if (isKept) await this.#deps.repositories.store(project, update);
       if (update.to !== NULL_OBJECT_ID)
         say(`${update.name} was ${isKept ? "stored" : "skipped"}. Only branches are deployed.\n`);
       return accepted;
@@ -196,7 +196,7 @@ export class PushDeployments implements PushTarget {
    * deletes the branch and stops routing traffic.
    */
   async #remove({ project, actor, say }: ReceivedPush, { environmentId, environment }: Branch) {
-    const { deployments, environments, views, signal } = this.#parts;
+    const { deployments, environments, views, signal } = this.#deps;
     const { host } = await views.place(project, environment);
     // Cancel in-flight deployments first. The removal would otherwise wait for them.
     for (const { id } of await views.deployments({ environmentId, status: IN_FLIGHT_STATUSES })) {
@@ -206,7 +206,7 @@ export class PushDeployments implements PushTarget {
     }
     const removal = await environments.removePreview(environmentId, actor);
     return async (): Promise<Rejection> => {
-      while (!signal.aborted && !(await removal.hasEnded())) await pause(LOOK_AGAIN_MS, signal);
+      while (!signal.aborted && !(await removal.hasEnded())) await pause(POLL_MS, signal);
       say(
         `The preview ${host} ${signal.aborted ? "will be removed when Slipway restarts" : "was removed"}.\n`,
       );
@@ -218,8 +218,8 @@ export class PushDeployments implements PushTarget {
     started: WithPlan<Pick<DeploymentView, "id" | "number" | "source">>,
     { say, scope }: ReceivedPush,
   ) {
-    const { signal, urlOf } = this.#parts;
-    const views = this.#parts.views.within(scope);
+    const { signal, urlOf } = this.#deps;
+    const views = this.#deps.views.within(scope);
     const style = createStyle(false);
     const screen = { isTerminal: false, columns: COLUMNS, write: (text: string) => say(printable(text)) };
     const view = new ProgressView({ screen, style, now: () => Date.now() });
@@ -249,7 +249,7 @@ export class PushDeployments implements PushTarget {
 
   /** Streams the build log. Builds can take minutes, and a silent push would appear to hang. */
   async #showBuild(deployment: string, view: ProgressView, signal: AbortSignal): Promise<void> {
-    const { logs } = this.#parts;
+    const { logs } = this.#deps;
     try {
       const after = logs.endOf(deployment, BUILD_LOG);
       for await (const { entries } of logs.follow({ deployment, source: BUILD_LOG, signal }, after))

@@ -4,11 +4,11 @@ import { join } from "node:path";
 
 import type { ImageStore } from "../../images/image-store.ts";
 import { requireFreeSpace } from "../../storage/free-space.ts";
-import { RegistryError } from "./registry-error.ts";
+import { digestMismatch, RegistryError } from "./registry-error.ts";
 
 const MB = 1024 * 1024;
 /** Free space is checked each time this many bytes have been written. */
-const LOOK_BYTES = 32 * MB;
+const SPACE_CHECK_BYTES = 32 * MB;
 const PRIVATE_FILE = 0o600;
 
 export interface UploadLimits {
@@ -50,15 +50,10 @@ export class BlobUploads {
 
   begin(project: string): string {
     const { atOnce, idleMs } = this.#limits;
-    if (this.#uploads.size >= atOnce)
-      throw new RegistryError(
-        429,
-        "TOOMANYREQUESTS",
-        `Too many concurrent uploads. The limit is ${atOnce}.`,
-        {
-          "Retry-After": "10",
-        },
-      );
+    if (this.#uploads.size >= atOnce) {
+      const message = `Too many concurrent uploads. The limit is ${atOnce}.`;
+      throw new RegistryError(429, "TOOMANYREQUESTS", message, { "Retry-After": "10" });
+    }
     const id = randomUUID();
     const idle = setTimeout(() => {
       if (upload.isBusy) idle.refresh();
@@ -100,12 +95,7 @@ export class BlobUploads {
       await this.#write(id, upload, content, true);
       try {
         const actual = `sha256:${upload.hash.digest("hex")}`;
-        if (actual !== digest)
-          throw new RegistryError(
-            400,
-            "DIGEST_INVALID",
-            `Digest mismatch: expected ${digest}, received ${actual}.`,
-          );
+        if (actual !== digest) throw digestMismatch(digest, actual);
         await this.#imageStore.moveIn(digest, upload.file);
       } finally {
         await this.#drop(id);
@@ -120,7 +110,7 @@ export class BlobUploads {
   async #write(id: string, upload: Upload, content: Content, isLast: boolean): Promise<void> {
     const { blobBytes } = this.#limits;
     await using file = await open(upload.file, "a", PRIVATE_FILE);
-    let lookAt = 0;
+    let checkAt = 0;
     for await (const chunk of content) {
       try {
         if (upload.bytes + chunk.length > blobBytes)
@@ -129,9 +119,9 @@ export class BlobUploads {
             "SIZE_INVALID",
             `A layer must not exceed ${Math.floor(blobBytes / MB)} MB.`,
           );
-        if (upload.bytes >= lookAt) {
+        if (upload.bytes >= checkAt) {
           await requireFreeSpace(this.#directory, 0);
-          lookAt = upload.bytes + LOOK_BYTES;
+          checkAt = upload.bytes + SPACE_CHECK_BYTES;
         }
         await file.appendFile(chunk);
       } catch (error) {

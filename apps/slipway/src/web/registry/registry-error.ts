@@ -12,3 +12,8 @@ export class RegistryError extends Error {
     this.headers = headers;
   }
 }
+
+export function digestMismatch(expected: string, actual: string): RegistryError {
+  const message = `Digest mismatch: expected ${expected}, received ${actual}.`;
+  return new RegistryError(400, "DIGEST_INVALID", message);
+}

@@ -18,7 +18,7 @@ import { isDiskFull } from "../../storage/free-space.ts";
 import { extractToken, type Principal } from "../api/access.ts";
 import { ApiError } from "../api/problem-details.ts";
 import { BlobUploads, UPLOAD_LIMITS, type UploadLimits } from "./blob-uploads.ts";
-import { RegistryError } from "./registry-error.ts";
+import { digestMismatch, RegistryError } from "./registry-error.ts";
 
 const PATH = /^\/v2\/(.+)\/(manifests|blobs\/uploads|blobs|tags)\/([^/]*)$/;
 
@@ -169,12 +169,7 @@ export class RegistryServer {
           "The body is not an OCI or Docker (1.10 or later) manifest or index.",
       );
     const isTag = TAG_PATTERN.test(item);
-    if (!isTag && checkedDigest(item) !== manifest.digest)
-      throw new RegistryError(
-        400,
-        "DIGEST_INVALID",
-        `Digest mismatch: expected ${item}, received ${manifest.digest}.`,
-      );
+    if (!isTag && checkedDigest(item) !== manifest.digest) throw digestMismatch(item, manifest.digest);
     const lacking = (await access.hiddenPart(scope, manifest)) ?? (await imageStore.lacking(manifest));
     if (lacking !== undefined)
       throw new RegistryError(
@@ -253,8 +248,8 @@ export class RegistryServer {
     if (error instanceof RegistryError) return error;
     const message = errorReason(error);
     if (error instanceof ApiError && error.status === 401) {
-      const way = `${message} Run docker login with any user name and a token as the password.`;
-      return new RegistryError(401, "UNAUTHORIZED", way, { "WWW-Authenticate": 'Basic realm="Slipway"' });
+      const advice = `${message} Run docker login with any user name and a token as the password.`;
+      return new RegistryError(401, "UNAUTHORIZED", advice, { "WWW-Authenticate": 'Basic realm="Slipway"' });
     }
     if (error instanceof ApiError) return new RegistryError(error.status, "DENIED", message, error.headers);
     if (error instanceof StoreUnavailableError)
@@ -294,14 +289,8 @@ function parseRange(header: string, size: number): Required<BlobRange> | undefin
   if (from === undefined) return undefined;
   const range = { first: Number(from), last: Math.min(size - 1, to === "" ? size : Number(to)) };
   if (range.first <= range.last) return range;
-  throw new RegistryError(
-    416,
-    "SIZE_INVALID",
-    `The requested range is invalid for a blob of ${size} bytes.`,
-    {
-      "Content-Range": `bytes */${size}`,
-    },
-  );
+  const message = `The requested range is invalid for a blob of ${size} bytes.`;
+  throw new RegistryError(416, "SIZE_INVALID", message, { "Content-Range": `bytes */${size}` });
 }
 
 function contentHeaders(digest: string, bytes: number): Readonly<Record<string, string>> {

@@ -10,9 +10,9 @@ import { Operations } from "../../../operations/operations.ts";
 import { TrafficStats } from "../../../operations/traffic.ts";
 import { systemClock } from "../../../platform/system-clock.ts";
 import { TestSlipway } from "../../../testing/test-slipway.ts";
-import type { ApiBackend } from "../api-backend.ts";
 import { ApiServer, type ApiOptions } from "../api-server.ts";
 import { SlipwayClient } from "../client.ts";
+import type { ApiBackend } from "../route.ts";
 
 /** Serves the API of an in-process Slipway on its own port. */
 export class ApiHarness implements AsyncDisposable {
