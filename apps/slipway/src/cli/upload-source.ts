@@ -8,7 +8,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { findSource } from "../builders/source.ts";
 import type { NewUpload } from "../operations/upload-requests.ts";
 import { packArchive } from "../storage/archive-file.ts";
-import { isPresignedUrl, SlipwayError, type SlipwayClient, type UploadedSource } from "../web/api/client.ts";
+import {
+  isBucketUploadUrl,
+  SlipwayError,
+  type SlipwayClient,
+  type UploadedSource,
+} from "../web/api/client.ts";
 
 const ATTEMPTS_MAX = 3;
 /** The maximum number of attempts while the store is unavailable. With backoff, they take about half an hour. */
@@ -39,7 +44,7 @@ export async function uploadSource<Result>(
     const origin = `${hostname()}:${directory}`;
     const source = { upload: upload.upload, name, origin, ...(folder === undefined ? {} : { folder }) };
     const started = await deploy(source);
-    if (isPresignedUrl(upload.url)) await sendToBucket(client, upload, file, onNotice);
+    if (isBucketUploadUrl(upload.url)) await sendToBucket(client, upload, file, onNotice);
     else await sendToSlipway(client, upload, file);
     return started;
   } finally {

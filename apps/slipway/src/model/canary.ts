@@ -114,10 +114,7 @@ const REGION_SHARE_MIN = 0.25;
 const WAIT_MS_MIN = 3_600_000;
 
 /** Returns the steps of a rollout. Each region goes through all configured steps before the next region starts. */
-export function planCanarySteps(
-  { steps }: CanarySettings,
-  regions: readonly string[],
-): readonly CanaryStep[] {
+export function canarySteps({ steps }: CanarySettings, regions: readonly string[]): readonly CanaryStep[] {
   return regions.flatMap((region) => steps.map((step) => ({ region, ...step, measuredMs: 0, evidence: [] })));
 }
 

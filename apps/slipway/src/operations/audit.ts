@@ -6,6 +6,8 @@ import { deploymentIdPrefix, DEPLOYMENT_ID_DIGITS } from "../model/deployment-id
 import type { TokenScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
+export type AuditQuery = { readonly before?: number; readonly limit?: number; readonly scope?: TokenScope };
+
 /** An audit log entry for a user's action. */
 export interface AuditEntryView extends Required<AuditEntry> {
   readonly id: string;
@@ -40,11 +42,7 @@ const ON_ENVIRONMENT = [
 /** Returns audit log entries, newest first. */
 export async function listAuditEntries(
   { database }: Pick<OperationDeps, "database">,
-  {
-    before,
-    limit = LIMIT,
-    scope,
-  }: { readonly before?: number; readonly limit?: number; readonly scope?: TokenScope } = {},
+  { before, limit = LIMIT, scope }: AuditQuery = {},
 ): Promise<readonly AuditEntryView[]> {
   let query = database.read.selectFrom("audit").selectAll().orderBy("at", "desc").orderBy("id").limit(limit);
   if (before !== undefined) query = query.where("at", "<", before);

@@ -1,6 +1,6 @@
 import type { DbAvailability } from "../database/availability.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
-import { listAuditEntries, type AuditEntryView } from "./audit.ts";
+import { type AuditEntryView, type AuditQuery, listAuditEntries } from "./audit.ts";
 import { Canaries } from "./canaries.ts";
 import { ProjectDeletions } from "./deletions.ts";
 import type { OperationDeps } from "./dependencies.ts";
@@ -35,7 +35,7 @@ export class Operations {
   readonly uploads: UploadRequests;
   readonly inventory: () => Promise<Inventory>;
   /** Returns audit log entries, newest first. */
-  readonly auditEntries: (page: Parameters<typeof listAuditEntries>[1]) => Promise<readonly AuditEntryView[]>;
+  readonly auditEntries: (page: AuditQuery) => Promise<readonly AuditEntryView[]>;
 
   /** `logs` has one subdirectory per deployment. */
   constructor(deps: OperationDeps, logs: string, onDeployment?: (deployment: StartedDeployment) => void) {

@@ -337,13 +337,8 @@ export type DatabaseConfig = Pick<Config, "dataDirectory" | "database">;
 export function readDatabaseConfig(input: SettingFlags, environment: EnvVars, cwd: string): DatabaseConfig {
   const dataDirectory = resolveDataDir(input, environment, cwd);
   const url = settingReader(input, environment)("database");
-  try {
-    const database =
-      url === undefined ? undefined : readMysqlAddress(url, workingDirectory(environment, cwd));
-    return { dataDirectory, database };
-  } catch (error) {
-    throw new UsageError(`--database ${errorReason(error)}.`);
-  }
+  const read = (text: string): MysqlAddress => readMysqlAddress(text, workingDirectory(environment, cwd));
+  return { dataDirectory, database: url === undefined ? undefined : checked("--database", () => read(url)) };
 }
 
 function parseKind(flag: string, input = "all"): "all" | "images" {
@@ -428,14 +423,12 @@ function clustersConfig(
   local: readonly string[],
   from: string,
 ): Config["kubernetes"] {
-  try {
+  return checked("--kubernetes", () => {
     const clusters = json === undefined ? [] : readClusters(parse(json), from);
     const taken = clusters.find(({ name }) => local.includes(name));
     if (taken !== undefined) throw new Error(`defines "${taken.name}", which is already a local region`);
     return clusters;
-  } catch (error) {
-    throw new UsageError(`--kubernetes ${errorReason(error)}.`);
-  }
+  });
 }
 
 function edgeConfig(input: SettingReader, from: string): EdgeConfig {
@@ -451,11 +444,7 @@ function edgeConfig(input: SettingReader, from: string): EdgeConfig {
     throw new UsageError(`--certificates: the directory ${certificateFolder} does not exist.`);
   const proxies = input("trustProxies");
   const trustedProxies = proxies === undefined ? LISTENER_DEFAULTS.trustedProxies : proxies.split(/[\s,]+/);
-  try {
-    parseTrustedProxies(trustedProxies);
-  } catch (error) {
-    throw new UsageError(`--trust-proxies: ${errorReason(error)}.`);
-  }
+  checked("--trust-proxies:", () => parseTrustedProxies(trustedProxies));
   return {
     host,
     tlsPort: tlsPort === undefined ? undefined : readSetting(TLS_PORT, tlsPort),
@@ -467,10 +456,15 @@ function edgeConfig(input: SettingReader, from: string): EdgeConfig {
 }
 
 function readTrustedHeaders(list = ""): readonly string[] {
+  return checked("--trust-headers:", () => parseTrustedHeaders(list));
+}
+
+/** Reports a parser's error as a `UsageError` about `subject`. */
+function checked<Value>(subject: string, read: () => Value): Value {
   try {
-    return parseTrustedHeaders(list);
+    return read();
   } catch (error) {
-    throw new UsageError(`--trust-headers: ${errorReason(error)}.`);
+    throw new UsageError(`${subject} ${errorReason(error)}.`);
   }
 }
 

@@ -46,6 +46,8 @@ export function describeDeployment(
 ): string {
   const { bold, dim } = style;
   const { id, number, project, environment, failure, actor, trigger, createdAt, canary } = detail;
+  const row = (name: string, text: string): string => `  ${dim(name.padEnd(NAME_WIDTH))}  ${text}`;
+  const commandRow = (name: string, command: string): string => row(name, formatCommand(words, command));
   const blocker = releaseBlocker(detail);
   const fields: readonly (readonly [string, string | undefined])[] = [
     ["status", statusText(detail, now)],
@@ -65,37 +67,22 @@ export function describeDeployment(
   return [
     `${bold(id)}: deployment #${number} of ${project}${environment === PRODUCTION ? "" : `, ${environment}`}`,
     "",
-    ...fields.flatMap(([name, value]) =>
-      value === undefined ? [] : [`  ${dim(name.padEnd(NAME_WIDTH))}  ${formatMessage(value)}`],
-    ),
+    ...fields.flatMap(([name, value]) => (value === undefined ? [] : [row(name, formatMessage(value))])),
     ...(failure?.lines ?? []).map((line) => `  ${" ".repeat(NAME_WIDTH)}  ${dim("│")} ${formatLine(line)}`),
     ...stepLines(detail, now, style),
     ...(canary === undefined || canary.steps.length === 0 ? [] : ["", ...canaryLines(canary, style)]),
     ...instanceLines(detail, now, style),
     "",
-    ...(blocker === undefined
-      ? []
-      : [`  ${dim("cancel blocker".padEnd(NAME_WIDTH))}  ${formatCommand(words, `cancel ${blocker}`)}`]),
-    ...(canary?.actions ?? []).map(
-      (action) =>
-        `  ${dim(`${action} canary`.padEnd(NAME_WIDTH))}  ${formatCommand(words, `canary ${action} ${id}`)}`,
-    ),
-    ...detail.actions.map((action) => {
-      const [what, command] = ACTIONS[action](detail);
-      return `  ${dim(what.padEnd(NAME_WIDTH))}  ${formatCommand(words, command)}`;
-    }),
-    `  ${dim("view logs".padEnd(NAME_WIDTH))}  ${formatCommand(words, `logs ${id}`)}`,
+    ...(blocker === undefined ? [] : [commandRow("cancel blocker", `cancel ${blocker}`)]),
+    ...(canary?.actions ?? []).map((action) => commandRow(`${action} canary`, `canary ${action} ${id}`)),
+    ...detail.actions.map((action) => commandRow(...ACTIONS[action](detail))),
+    commandRow("view logs", `logs ${id}`),
   ].join("\n");
 }
 
 /** Describes the state of a live deployment, which is not necessarily running. */
-export function formatLiveState({
-  isLive,
-  awaited,
-  isDown,
-  unwell,
-  status,
-}: DeploymentView): string | undefined {
+export function formatLiveState(view: DeploymentView): string | undefined {
+  const { isLive, awaited, isDown, unwell, status } = view;
   if (!isLive) return undefined;
   if (awaited !== undefined) return `live, but requests are waiting for ${awaited}`;
   if (unwell !== undefined) return `live, but ${formatInstanceFailure(unwell)}`;

@@ -14,7 +14,7 @@ import type { DbReader } from "../database/database.ts";
 import { dispatch } from "../database/environment-state.ts";
 import { selectDeployment } from "../database/queries.ts";
 import { formatCanarySteps } from "../model/canary-settings.ts";
-import { advanceCanary, nextCheckAt, passedStepText, planCanarySteps, type Canary } from "../model/canary.ts";
+import { advanceCanary, nextCheckAt, passedStepText, canarySteps, type Canary } from "../model/canary.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { reasonToSkipCanary } from "../model/environment-state-machine.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
@@ -101,7 +101,7 @@ async function decide(deps: Dependencies, claim: RequestRef): Promise<Decision> 
     throw unavailable(`${baseline} keeps persistent files, so two versions cannot run concurrently`);
   const regions = plan.regions.filter((region) => liveRegions.includes(region));
   if (regions.length === 0) throw unavailable(`${baseline} runs in none of the regions of the new version`);
-  await store({ state: "pending", steps: planCanarySteps(settings, regions), baseline });
+  await store({ state: "pending", steps: canarySteps(settings, regions), baseline });
   const others = plan.regions.filter((region) => !regions.includes(region));
   const untested = others.length === 0 ? "" : `; not in ${others.join(", ")}, where ${baseline} does not run`;
   return { isNeeded: true, note: `${formatCanarySteps(settings)} in ${regions.join(", then ")}${untested}` };

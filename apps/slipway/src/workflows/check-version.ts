@@ -4,7 +4,7 @@ import { TerminalError, type Context } from "@holdfast/sdk";
 
 import { deploymentsWithProject } from "../database/queries.ts";
 import { withWarnings } from "../model/image-warnings.ts";
-import type { RegionCheckRequest, RegionCheckResult, Region } from "../model/interfaces/region.ts";
+import type { CheckRequest, CheckResult, Region } from "../model/interfaces/region.ts";
 import { parsePlan, type RunPlan, toleratedRegions } from "../model/run-plan.ts";
 import { trackedStep, type Dependencies } from "./dependencies.ts";
 import { buildWebSpec, buildWorkerSpecs } from "./desired-state.ts";
@@ -61,14 +61,14 @@ export async function checkVersion(
   const replacesLive =
     row.liveId !== null &&
     (await mustStopLiveFirst(deps.regions, { live: row.liveId, environment: row.environmentId }, plan));
-  const results = new Map<string, RegionCheckResult>();
+  const results = new Map<string, CheckResult>();
   const hasProblems = (): boolean => [...results.values()].some(({ problems }) => problems.length > 0);
   const isOptional = toleratedRegions(plan) > 0;
   await Promise.all(
     plan.regions.map(async (name, index) => {
       // Only the first region runs workers and the release command.
       const programs = index === 0 ? { workers: buildWorkerSpecs(web, plan), release } : { workers: [] };
-      const isDispensable: RegionCheckRequest["isDispensable"] = (state) => {
+      const isDispensable: CheckRequest["isDispensable"] = (state) => {
         if (hasProblems()) return true; // The deployment fails anyway.
         // An unreachable region cannot be skipped if it runs the release command. The command must wait for that region
         // anyway, and must not run without a dry run.
@@ -80,7 +80,7 @@ export async function checkVersion(
       results.set(name, result ?? { problems: [], warnings: [] });
     }),
   );
-  const linesOf = (field: keyof RegionCheckResult): readonly string[] => {
+  const linesOf = (field: keyof CheckResult): readonly string[] => {
     const all = plan.regions.flatMap((name) =>
       (results.get(name)?.[field] ?? []).map((line) => `${name}: ${line}`),
     );

@@ -24,7 +24,7 @@ import {
 } from "./deployment-rows.ts";
 import { decryptVariables } from "./desired-state.ts";
 import { requireFileAccess } from "./file-handover.ts";
-import { warningsBeforeStart } from "./image-warnings.ts";
+import { preStartWarnings } from "./image-warnings.ts";
 import { executeRequest, finishRequest } from "./request.ts";
 import { resolveImage } from "./resolve-image.ts";
 import { fetchArtifact, unpackArtifact, UNPACK_RETRY } from "./start-deployment.ts";
@@ -96,7 +96,7 @@ export function defineDeployment(deps: Dependencies) {
               deployment,
               name: "pull",
               retry: UNPACK_RETRY,
-              warn: () => warningsBeforeStart(deps, deployment),
+              warn: () => preStartWarnings(deps, deployment),
             },
             async ({ attempt }) => {
               await requireFileAccess(deps, deployment);

@@ -47,6 +47,7 @@ const DRAIN_BEFORE_STOP = "10s";
 const STARTS_MAX = 3;
 
 const POLL_INTERVAL = "2s";
+const SWITCH_COLUMNS = ["liveId", "replacingId", "isHandingOver"] as const;
 
 const CUT_OFF = { code: "engine_killed", message: "The deployment was interrupted while starting." } as const;
 
@@ -148,11 +149,8 @@ async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
     .where("environmentId", "=", environment)
     .where("status", "in", RUNNING_STATUSES)
     .execute();
-  const { liveId, replacingId, isHandingOver } = await readRow(database.read, "environment", environment, [
-    "liveId",
-    "replacingId",
-    "isHandingOver",
-  ]);
+  const row = await readRow(database.read, "environment", environment, SWITCH_COLUMNS);
+  const { liveId, replacingId, isHandingOver } = row;
   const isUp =
     rows.some(({ id, status }) => id === request.deployment && UP.includes(status)) &&
     !lacksCapacity(regions, request.deployment) &&
@@ -415,11 +413,7 @@ async function restartLive(ctx: ObjectContext, deps: Dependencies, live: string)
  * request is waiting for must have been abandoned.
  */
 async function findInterrupted({ database }: Dependencies, environment: string) {
-  const row = await findRow(database.read, "environment", environment, [
-    "liveId",
-    "replacingId",
-    "isHandingOver",
-  ]);
+  const row = await findRow(database.read, "environment", environment, SWITCH_COLUMNS);
   const halfway = await database.read
     .selectFrom("deployment")
     .select("id")

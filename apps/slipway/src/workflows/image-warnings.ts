@@ -14,10 +14,7 @@ import { fileWarnings } from "./file-handover.ts";
  * Returns the warnings that are known once the image has been pulled, including the files that will be lost with the live
  * version's containers.
  */
-export async function warningsBeforeStart(
-  deps: Dependencies,
-  deployment: string,
-): Promise<readonly string[]> {
+export async function preStartWarnings(deps: Dependencies, deployment: string): Promise<readonly string[]> {
   const row = await selectDeployment(deps.database.read, deployment)
     .select(["deployment.plan", "deployment.environmentId", "environment.liveId"])
     .executeTakeFirst();
@@ -66,7 +63,7 @@ async function linkWarnings(
 }
 
 /** Returns the warnings that are known only after the release command and the first containers have run. */
-export async function warningsAfterStart(
+export async function postStartWarnings(
   deps: Dependencies,
   deployment: string,
   plan: RunPlan,

@@ -73,12 +73,8 @@ export function defineProject(deps: Dependencies) {
       if (restored.call !== null) ctx.cancel(restored.call);
       for (const { environment, live } of restored.stopped) {
         const id = `restore:${restored.id}:${live}`;
-        await ctx.send(
-          environmentActivate,
-          environment,
-          { id, kind: "wake", deployment: live, actor },
-          { id },
-        );
+        const request = { id, kind: "wake", deployment: live, actor } as const;
+        await ctx.send(environmentActivate, environment, request, { id });
       }
       return true;
     }),

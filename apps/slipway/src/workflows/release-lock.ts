@@ -48,7 +48,7 @@ export async function withReleaseLock(
   step: (run: RunReleaseCommand) => Promise<void>,
 ): Promise<void> {
   await ctx.run("wait for other release commands", async ({ signal }) => {
-    if (await holdsReleaseLock(deps, claim)) return;
+    if (await hasReleaseLock(deps, claim)) return;
     const failure = await runUntilPreempted(deps, claim, signal, (inner) => acquireLock(deps, claim, inner));
     if (failure === undefined) return;
     await reportEvent(deps, claim, "supersede", { deployment: claim.request.deployment, failure });
@@ -69,10 +69,7 @@ export async function withReleaseLock(
   await ctx.run("end release turn", () => reportEvent(deps, claim, "endRelease", claim.request));
 }
 
-export async function holdsReleaseLock(
-  { database }: Dependencies,
-  { request }: RequestRef,
-): Promise<boolean> {
+export async function hasReleaseLock({ database }: Dependencies, { request }: RequestRef): Promise<boolean> {
   const own = await findRequest(database.read, request.id);
   return own !== undefined && own.releasingSince !== null;
 }

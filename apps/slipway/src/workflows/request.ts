@@ -17,7 +17,7 @@ import {
   environmentStop,
 } from "./handler-references.ts";
 import { mustStopLiveFirst } from "./regions.ts";
-import { holdsReleaseLock } from "./release-lock.ts";
+import { hasReleaseLock } from "./release-lock.ts";
 import {
   isInterruption,
   reportEvent,
@@ -118,7 +118,7 @@ async function awaitPrecedence(
 ): Promise<Preparation | "conclude"> {
   const { database, regions } = deps;
   const { kind, deployment } = claim.request;
-  if (await holdsReleaseLock(deps, claim)) return "release";
+  if (await hasReleaseLock(deps, claim)) return "release";
   await reportEvent(deps, claim, "enter", claim.request);
   await waitUntil(deps, signal, async () => ({
     isMet: (await readPrecedence(deps, claim)).state !== "behind",

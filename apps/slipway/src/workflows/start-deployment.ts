@@ -25,7 +25,7 @@ import {
 import { trackedStep, type Dependencies } from "./dependencies.ts";
 import { decryptVariables } from "./desired-state.ts";
 import { awaitFiles } from "./file-handover.ts";
-import { warningsAfterStart, warningsBeforeStart } from "./image-warnings.ts";
+import { postStartWarnings, preStartWarnings } from "./image-warnings.ts";
 import { requireRegion, untilAbandonedStopped } from "./regions.ts";
 import { withReleaseLock, type RunReleaseCommand } from "./release-lock.ts";
 import {
@@ -72,7 +72,7 @@ export async function startDeployment(ctx: Context, deps: Dependencies, claim: R
     return readStartInfo(deps, claim);
   });
   const { plan } = info;
-  if (info.isFirstTime && plan.release !== undefined) await releaseWithLock(ctx, deps, claim, info);
+  if (info.isFirstTime && plan.release !== undefined) await runRelease(ctx, deps, claim, info);
   const describe = (): string => plan.regions.join(", ");
   await trackedStep(ctx, deps, { deployment, name: "start", retry: UNPACK_RETRY, describe }, (step) =>
     start(deps, claim, step),
@@ -88,15 +88,10 @@ export async function startDeployment(ctx: Context, deps: Dependencies, claim: R
  */
 export async function resumeRelease(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
   const info = await ctx.run(`look at ${claim.request.deployment}`, () => readStartInfo(deps, claim));
-  await releaseWithLock(ctx, deps, claim, info);
+  await runRelease(ctx, deps, claim, info);
 }
 
-function releaseWithLock(
-  ctx: Context,
-  deps: Dependencies,
-  claim: RequestRef,
-  info: StartInfo,
-): Promise<void> {
+function runRelease(ctx: Context, deps: Dependencies, claim: RequestRef, info: StartInfo): Promise<void> {
   return withReleaseLock(ctx, deps, claim, info.plan.settings.releaseGraceMs, (run) =>
     release(ctx, deps, claim.request.deployment, info, run),
   );
@@ -377,12 +372,12 @@ function smokeTest(
       // With a public domain, `host` is an internal name that users cannot open.
       describe: (status) =>
         `${deps.publicDomains.length === 0 ? `http://${host}` : "GET /"} returned ${status}`,
-      // Report `warningsBeforeStart` here for a rollback. A new deployment reports them in its "pull" step, which a rollback
+      // Report `preStartWarnings` here for a rollback. A new deployment reports them in its "pull" step, which a rollback
       // does not have.
       warn: async () => [
         ...fallback,
-        ...(isFirstTime ? [] : await warningsBeforeStart(deps, deployment)),
-        ...(await warningsAfterStart(deps, deployment, plan)),
+        ...(isFirstTime ? [] : await preStartWarnings(deps, deployment)),
+        ...(await postStartWarnings(deps, deployment, plan)),
       ],
     },
     ({ signal: cancelled, attempt }) =>

@@ -94,7 +94,7 @@ async function runChecks(context: CommandContext): Promise<readonly DoctorFindin
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
     ...(await checkConnectors(config)),
-    ...(isRunning ? await findRegionProblems(context, dataDirectory) : []),
+    ...(isRunning ? await regionProblems(context, dataDirectory) : []),
     ...(await findBackups(dataDirectory)),
     isRunning
       ? { subject: "Slipway", isFine: true, text: describeProcess(run) }
@@ -136,10 +136,7 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
 }
 
 /** Only the running server knows whether the edge replicas have its routes, which regions it lacks, and what is stopped. */
-async function findRegionProblems(
-  { caller }: CommandContext,
-  data: string,
-): Promise<readonly DoctorFinding[]> {
+async function regionProblems({ caller }: CommandContext, data: string): Promise<readonly DoctorFinding[]> {
   try {
     // All findings describe the server on this data directory, so use that server's own URL and token. The user's URL and
     // token may belong to another server.

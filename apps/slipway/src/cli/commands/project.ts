@@ -74,11 +74,8 @@ async function removePreview(
   isConfirmed: boolean,
 ): Promise<ExitCode> {
   const name = `${place.project} (${place.environment})`;
-  if (
-    !isConfirmed &&
-    !(await confirm(context.caller, `${name} will be deleted with all its files. Continue?`))
-  )
-    return ExitCode.overtaken;
+  const question = `${name} will be deleted with all its files. Continue?`;
+  if (!isConfirmed && !(await confirm(context.caller, question))) return ExitCode.overtaken;
   await context.client.removePreview(place);
   context.result({ removed: place }, () => `${name} is being removed.`);
   return ExitCode.ok;

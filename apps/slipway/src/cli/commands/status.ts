@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { renderLine } from "../../builders/build-log.ts";
 import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
 import { formatInstanceFailure } from "../../model/instance-failure.ts";
-import type { DeploymentView, ProjectView } from "../../operations/views.ts";
+import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
 import { reportBackups } from "../../text/backup-report.ts";
 import { canaryProgress } from "../../text/canary-report.ts";
 import { certificateProblems } from "../../text/certificate-report.ts";
@@ -120,24 +120,12 @@ async function showAll(context: CommandContext): Promise<void> {
   if (open.length > 0) context.print(`\nIn flight\n${deploymentTable(context, open)}`);
 }
 
-function formatState(
-  { deletion }: ProjectView,
-  {
-    live,
-    isStopped,
-    isStoppedUnexpectedly,
-    awaited,
-    instances,
-    held,
-    missingRegions,
-    unavailableWorkers,
-  }: ProjectView["environments"][number],
-  now: number,
-): string {
+function formatState({ deletion }: ProjectView, environment: EnvironmentView, now: number): string {
+  const { live, isStopped, awaited, instances, held, missingRegions, unavailableWorkers } = environment;
   if (deletion !== undefined) return `deletion due ${formatRelative(deletion.dueAt, now)}`;
   if (live === undefined) return "not live";
   if (isStopped) return "stopped";
-  if (isStoppedUnexpectedly === true) return "stopped unexpectedly";
+  if (environment.isStoppedUnexpectedly === true) return "stopped unexpectedly";
   if (awaited !== undefined) return "requests waiting";
   if (instances.trouble !== undefined) return formatInstanceFailure(instances.trouble);
   // Having no instances is normal for an idle preview, unless a missing region prevents it from starting.

@@ -105,7 +105,7 @@ export interface SetAsideFiles {
 }
 
 /** The programs that a version would run in a region. */
-export interface RegionCheckRequest {
+export interface CheckRequest {
   readonly web: InstanceSpec;
   readonly workers: readonly InstanceSpec[];
   /** The release command, if it needs to run. */
@@ -117,7 +117,7 @@ export interface RegionCheckRequest {
 }
 
 /** The problems and warnings that a check found. Each entry is a sentence without its final period. */
-export interface RegionCheckResult {
+export interface CheckResult {
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -265,7 +265,7 @@ export interface Region {
    */
   prepare(version: VersionSpec): Promise<void>;
   /** Checks whether the region would accept a version, without starting anything. Waits while the region is unreachable. */
-  check?(request: RegionCheckRequest, signal: AbortSignal): Promise<RegionCheckResult>;
+  check?(request: CheckRequest, signal: AbortSignal): Promise<CheckResult>;
   /**
    * Returns warnings for a prepared deployment. They describe how its image behaves differently here than under Docker, and
    * which stored files it will not see.

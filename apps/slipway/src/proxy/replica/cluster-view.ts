@@ -19,7 +19,7 @@ import {
   type PodHealth,
   type PodInstance,
 } from "../../runtimes/kubernetes/pod-instances.ts";
-import { appContainerStatus, LABELS, type ClusterObject } from "../../runtimes/kubernetes/resource-kinds.ts";
+import { appStatus, LABELS, type ClusterObject } from "../../runtimes/kubernetes/resource-kinds.ts";
 import type { RegionView } from "../routing-snapshot.ts";
 
 export interface ClusterViewOptions {
@@ -75,7 +75,7 @@ export class ClusterView implements RegionView {
       instance.answeredAt > 0 ||
       instance.misses > 0 ||
       podAddress(instance) === undefined ||
-      appContainerStatus(instance.pod)?.state?.running === undefined;
+      appStatus(instance.pod)?.state?.running === undefined;
     return (
       this.isCurrent &&
       this.routes !== undefined &&

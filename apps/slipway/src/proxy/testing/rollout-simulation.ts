@@ -7,13 +7,7 @@
 import { seededRandom } from "@holdfast/testkit";
 
 import { CanaryMeasurements } from "../../model/canary-measurements.ts";
-import {
-  addMeasurements,
-  advanceCanary,
-  canarySplit,
-  planCanarySteps,
-  type Canary,
-} from "../../model/canary.ts";
+import { addMeasurements, advanceCanary, canarySplit, canarySteps, type Canary } from "../../model/canary.ts";
 import { countRequest, emptyCounts, type TrafficCounts } from "../../model/traffic-counts.ts";
 import { CanarySplit, type SplitRoute } from "../canary-split.ts";
 import { LoadBalancer } from "../load-balancer.ts";
@@ -168,7 +162,7 @@ export function simulateRollout(seed: number, fault?: Fault): Outcome {
     traffic: new TrafficCounter(),
     random,
   }));
-  const steps = planCanarySteps({ steps: STEPS, limits: {} }, ["fra"]);
+  const steps = canarySteps({ steps: STEPS, limits: {} }, ["fra"]);
   Object.assign(steps[0] ?? {}, { startedAt: 0 });
   const beforeRelease = random() < 0.5 ? application.history() : null;
   const canary: Canary = { state: "running", run: 1, limits: {}, steps, current: 0, beforeRelease };

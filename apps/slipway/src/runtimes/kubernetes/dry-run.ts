@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { errorReason } from "../../model/error-reason.ts";
 import type { Images } from "../../model/interfaces/images.ts";
-import type { RegionCheckRequest, RegionCheckResult } from "../../model/interfaces/region.ts";
+import type { CheckRequest, CheckResult } from "../../model/interfaces/region.ts";
 import { omit } from "../../model/patch/cluster-patch.ts";
 import { ANTI_AFFINITY_WARNING, repelsOtherVersions } from "./anti-affinity.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
@@ -70,10 +70,7 @@ interface Findings {
 }
 
 /** See `Region.check`. */
-export async function dryRun(
-  request: RegionCheckRequest,
-  options: DryRunOptions,
-): Promise<RegionCheckResult> {
+export async function dryRun(request: CheckRequest, options: DryRunOptions): Promise<CheckResult> {
   const { site, images, signal, onWait } = options;
   const { web, workers, release, isDispensable } = request;
   const programs = [
@@ -111,7 +108,7 @@ export async function dryRun(
 /** Runs the dry run once. Throws if the cluster neither accepts nor rejects the objects. */
 async function attempt(
   desired: ReadonlyMap<Workload, readonly DesiredObject[]>,
-  { web, replacesLive }: RegionCheckRequest,
+  { web, replacesLive }: CheckRequest,
   options: DryRunOptions,
 ): Promise<Findings> {
   const findings: Findings = { problems: new Map(), warnings: new Map(), delays: new Map() };

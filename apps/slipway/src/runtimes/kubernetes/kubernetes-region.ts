@@ -6,8 +6,8 @@ import { TerminalError } from "@holdfast/sdk";
 import type { Images } from "../../model/interfaces/images.ts";
 import type {
   Address,
-  RegionCheckRequest,
-  RegionCheckResult,
+  CheckRequest,
+  CheckResult,
   DesiredInstances,
   Instance,
   InstanceSpec,
@@ -375,7 +375,7 @@ export class KubernetesRegion implements Region {
     return image === undefined ? Promise.reject(imageRequiredError(this.name)) : Promise.resolve();
   }
 
-  async check(request: RegionCheckRequest, signal: AbortSignal): Promise<RegionCheckResult> {
+  async check(request: CheckRequest, signal: AbortSignal): Promise<CheckResult> {
     const { deployment } = request.web;
     const { images, onWarning, rolloutTimeout = ROLLOUT_S } = this.#options;
     try {

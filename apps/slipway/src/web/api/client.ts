@@ -200,7 +200,7 @@ export class SlipwayClient {
   /** Uploads a source archive. If the URL points to a bucket, every failure has the code "store_unavailable". */
   async upload({ url }: Pick<NewUpload, "url">, content: Blob): Promise<void> {
     const { fetch = globalThis.fetch, retry = (send) => send() } = this.#options;
-    if (isPresignedUrl(url)) return putIntoBucket(fetch, url, content);
+    if (isBucketUploadUrl(url)) return putIntoBucket(fetch, url, content);
     await retry(async () => {
       const response = await fetch(url, { method: "PUT", body: content });
       if (!response.ok) throw await readError(response);
@@ -526,7 +526,7 @@ function path(texts: TemplateStringsArray, ...values: readonly string[]): string
   return String.raw({ raw: texts }, ...values.map(encodeURIComponent));
 }
 
-export function isPresignedUrl(url: string): boolean {
+export function isBucketUploadUrl(url: string): boolean {
   return /[?&]X-Amz-Signature=/.test(url);
 }
 

@@ -1,7 +1,7 @@
 import { z } from "zod";
 
 import type { StartedCommand, CommandExit } from "../../operations/one-off-commands.ts";
-import { eventStream, type StreamedEvent } from "./event-stream.ts";
+import { eventStream } from "./event-stream.ts";
 import { requireHostAccess } from "./route-scope.ts";
 import { type ApiBackend, type ApiRoute, ENVIRONMENT_PATH, resolveEnvId, route } from "./route.ts";
 
@@ -78,12 +78,8 @@ export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRout
   ];
 }
 
-async function* commandEvents({
-  id,
-  deployment,
-  output,
-  ended,
-}: StartedCommand): AsyncGenerator<StreamedEvent & { readonly data: CommandEvent }> {
+async function* commandEvents(started: StartedCommand): AsyncGenerator<{ readonly data: CommandEvent }> {
+  const { id, deployment, output, ended } = started;
   yield { data: { kind: "begun", id, deployment } };
   for await (const { kind, data } of output)
     yield { data: { kind, data: Buffer.from(data).toString("base64") } };

@@ -2,9 +2,9 @@
 
 import { hostLabel } from "../../model/host-label.ts";
 import { RefusedError, requireInScope } from "../../operations/dependencies.ts";
+import type { Operations } from "../../operations/operations.ts";
 import type { Principal } from "./access.ts";
 import { ApiError } from "./problem-details.ts";
-import type { ApiBackend } from "./route.ts";
 
 /** The kinds of scope check. Every route declares one. The values are descriptions for the API documentation. */
 export const ROUTE_SCOPES = {
@@ -33,7 +33,7 @@ export type RouteScope = keyof typeof ROUTE_SCOPES;
  * the same response as one that does not exist.
  */
 export async function requireRouteScope(
-  { views, uploads }: ApiBackend,
+  { views, uploads }: Operations,
   principal: Principal,
   kind: RouteScope,
   { project = "", deployment = "", upload = "" }: Readonly<Record<string, string>>,
