@@ -43,6 +43,11 @@ export function mayBeFailing(health: HandlerHealth | undefined): boolean {
   return health?.verdict === "failing" || health?.verdict === "unproven";
 }
 
+/** Returns true if a failure rate has risen by its margin, but chance could explain the increase. */
+export function isInconclusive({ verdict, outcomes, baseline }: HandlerHealth): boolean {
+  return verdict === "unproven" && compare(outcomes, baseline).includes("insufficient-data");
+}
+
 export function rateHandlers(
   all: ReadonlyArray<Readonly<HandlerOutcomes>>,
   baselines: ReadonlyMap<string, OutcomeCounts>,

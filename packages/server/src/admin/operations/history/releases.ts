@@ -14,7 +14,7 @@ import { countNoun, formatNumber, releaseId, type ReleaseInfo } from "@holdfast/
 import { toIso } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { BASELINE_CALLS_MIN } from "./failure-rate.ts";
-import { rateHandlers, totalOutcomes, type HandlerHealth } from "./handler-health.ts";
+import { isInconclusive, rateHandlers, totalOutcomes, type HandlerHealth } from "./handler-health.ts";
 
 export type ReleaseSource = Pick<EngineAccess, "tables"> & {
   readonly store: Pick<EngineAccess["store"], "countInvocations">;
@@ -210,7 +210,7 @@ function healthOf(
       health: "unproven",
       healthReason: "it may have been rolled back before release history was recorded",
     };
-  const isHealthy = handlers.some(({ verdict }) => verdict === "healthy");
+  const isHealthy = handlers.some(({ verdict }) => verdict === "healthy") && !handlers.some(isInconclusive);
   return { health: isHealthy ? "healthy" : "unproven", healthReason: evidence };
 }
 
