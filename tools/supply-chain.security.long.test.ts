@@ -11,7 +11,7 @@ import { ROOT } from "./source-files.ts";
 const TIMEOUT = { timeout: 300_000 };
 const RUNTIME_DEPENDENCIES_MAX = 3;
 /** The workspace dependencies that are bundled into the package instead of being installed with it. */
-const BUNDLED = ["jose"];
+const BUNDLED = ["@uwdata/flechette", "jose"];
 const LICENCES = new Set([
   "MIT",
   "Apache-2.0",

@@ -177,7 +177,7 @@ describe("the executable", { timeout: 900_000 }, () => {
   it("contains the licenses of the bundled packages", () => {
     const bytes = readFileSync(executable);
     // `pg` is bundled into a worker thread.
-    for (const path of ["jose/LICENSE.md", "pg/LICENSE"]) {
+    for (const path of ["@uwdata/flechette/LICENSE", "jose/LICENSE.md", "pg/LICENSE"]) {
       const text = readFileSync(join(ROOT, "node_modules", path), "utf8").trim();
       assert.ok(bytes.includes(text), path);
     }

@@ -29,6 +29,10 @@ export function toCell(value: CellInput): Cell {
   return typeof value === "number" && Number.isSafeInteger(value) ? BigInt(value) : value;
 }
 
+export function cellText(cell: Exclude<Cell, null>): string {
+  return cell instanceof Uint8Array ? Buffer.from(cell).toString("hex") : String(cell);
+}
+
 const YEAR_9999 = Date.parse("9999-12-31T23:59:59.999Z");
 
 /** Formats a timestamp, where 0 means "not set". Years are capped at four digits, so that the strings sort chronologically. */
@@ -39,6 +43,11 @@ export function instantCell(at: number): string | undefined {
 /** Formats a duration as ISO 8601 seconds, such as PT86400S or PT0.25S. */
 export function durationCell(ms: number): string {
   return `PT${ms / 1_000}S`;
+}
+
+/** Parses the format that `durationCell` writes. */
+export function durationMs(text: string): number {
+  return Math.round(Number(text.slice(2, -1)) * 1_000);
 }
 
 /** Returns SQL that formats a column of epoch milliseconds as an instant. */

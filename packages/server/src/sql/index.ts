@@ -1,8 +1,8 @@
 // The names that other parts of the server import from `sql`.
 
-export { ARROW_STREAM_TYPE } from "./arrow/arrow-stream.ts";
 export { QueryHost } from "./query-host.ts";
 export {
+  ARROW_STREAM_TYPE,
   type QueryFailure,
   type QueryFormat,
   type QueryParameter,

@@ -1,7 +1,6 @@
 /** Writes a result as JSON: one object per row for Restate's clients, and one array per row for Holdfast's clients. */
 
-import { cellText } from "./arrow/arrow-column.ts";
-import type { Cell } from "./cell.ts";
+import { type Cell, cellText } from "./cell.ts";
 import type { ResultColumn, ResultType } from "./result-column.ts";
 
 type Rows = ReadonlyArray<readonly Cell[]>;

@@ -3,6 +3,8 @@
 /** The result format: "json" for Restate's clients, "table" for Holdfast's clients, or a stream of Arrow record batches. */
 export type QueryFormat = "json" | "table" | "arrow";
 
+export const ARROW_STREAM_TYPE = "application/vnd.apache.arrow.stream";
+
 export type QueryParameter = string | number | null;
 
 export type QueryLimits = {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { batchMessage } from "./arrow/arrow-stream.ts";
+import { batchMessage } from "./arrow-stream.ts";
 import { durationCell, type Cell } from "./cell.ts";
 import { resultColumns, type ResultType } from "./result-column.ts";
 

@@ -2,7 +2,7 @@
 
 import type { StatementSync } from "node:sqlite";
 
-import { batchMessage, endOfStream, schemaMessage } from "./arrow/arrow-stream.ts";
+import { batchMessage, endOfStream, schemaMessage } from "./arrow-stream.ts";
 import { booleanColumnNames } from "./boolean-columns.ts";
 import type { Cell } from "./cell.ts";
 import { exportRows, importRows } from "./exported-rows.ts";

@@ -1,14 +1,15 @@
-/** Tests Arrow streams by decoding them with a third-party reader. */
+/** Tests Arrow streams by decoding them with Flechette's reader, and against bytes that Apache Arrow has validated. */
 
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { test } from "node:test";
 
 import { tableFromIPC } from "@uwdata/flechette";
 import fc from "fast-check";
 
-import type { Cell } from "../cell.ts";
-import type { ResultColumn, ResultType } from "../result-column.ts";
 import { batchMessage, endOfStream, schemaMessage } from "./arrow-stream.ts";
+import type { Cell } from "./cell.ts";
+import type { ResultColumn, ResultType } from "./result-column.ts";
 
 const UINT64 = 2n ** 64n;
 
@@ -62,7 +63,7 @@ function readBack(value: unknown): unknown {
   return ArrayBuffer.isView(value) || Array.isArray(value) ? [...(value as Iterable<unknown>)] : value;
 }
 
-test("a third-party reader decodes arbitrary column names, types and values", () => {
+test("a reader decodes arbitrary column names, types and values", () => {
   const column = fc
     .record({
       name: fc.string({ maxLength: 12 }).map((text) => text.toWellFormed()),
@@ -127,4 +128,26 @@ test("the types match those of Restate's tables", () => {
     integers: [12],
     texts: [12],
   });
+});
+
+// Flechette's reader could share a defect with its writer. Before you change the digest, check the new bytes and their values
+// with another implementation: `pyarrow.ipc.open_stream(bytes).read_all().validate(full=True)`.
+test("a stream with every type has the bytes that PyArrow validated", () => {
+  const cells: Readonly<Record<ResultType, Cell>> = {
+    text: "é",
+    integer: 2n ** 32n - 1n,
+    unsigned: -1n,
+    whole: -1n,
+    boolean: 1n,
+    instant: "2026-02-28T23:59:59.999Z",
+    duration: "PT0.25S",
+    binary: Uint8Array.of(0, 255),
+    float: 1.5,
+    integers: "[0,7]",
+    texts: '["","a"]',
+  };
+  const columns = Object.keys(cells).map((type) => ({ name: type, type: type as ResultType }));
+  const row = Object.values(cells);
+  const stream = streamOf(columns, [[row, row.map(() => null)], [row]]);
+  assert.equal(hash("sha256", stream), "008940aafdf551589179e5e95297ee01fdb749341c0512f00921af04db8a63d3");
 });

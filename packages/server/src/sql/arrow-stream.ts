@@ -1,0 +1,58 @@
+/**
+ * Writes a result as an Arrow IPC stream: a schema message, one message per batch of rows, and an end-of-stream marker.
+ * Format: https://arrow.apache.org/docs/format/Columnar.html. Flechette writes only whole streams, so each message is taken
+ * from a stream of its own. This keeps one encoded batch in memory at a time.
+ */
+
+import * as arrow from "@uwdata/flechette";
+
+import { type Cell, cellText, durationMs } from "./cell.ts";
+import type { ResultColumn, ResultType } from "./result-column.ts";
+
+type Rows = ReadonlyArray<readonly Cell[]>;
+type Encoding = { readonly type: arrow.DataType; readonly value: (cell: Exclude<Cell, null>) => unknown };
+
+/** A message starts with a 32-bit marker and the 32-bit length of its metadata. A length of zero ends the stream. */
+const PREFIX_BYTES = 8;
+const { MILLISECOND } = arrow.TimeUnit;
+
+/** The types are those of Restate's tables, which its CLI requires. */
+const ENCODINGS: Readonly<Record<ResultType, Encoding>> = {
+  text: { type: arrow.utf8(), value: cellText },
+  binary: { type: arrow.binary(), value: (cell) => cell },
+  boolean: { type: arrow.bool(), value: (cell) => cell === 1n },
+  integer: { type: arrow.uint32(), value: Number },
+  unsigned: { type: arrow.uint64(), value: (cell) => cell },
+  whole: { type: arrow.int64(), value: (cell) => cell },
+  float: { type: arrow.float64(), value: Number },
+  instant: { type: arrow.timestamp(MILLISECOND, "UTC"), value: (cell) => Date.parse(String(cell)) },
+  duration: { type: arrow.duration(MILLISECOND), value: (cell) => durationMs(String(cell)) },
+  integers: listEncoding(arrow.uint32()),
+  texts: listEncoding(arrow.utf8()),
+};
+
+export function schemaMessage(columns: readonly ResultColumn[]): Uint8Array {
+  return encodeStream(columns, []).subarray(0, -PREFIX_BYTES);
+}
+
+export function batchMessage(columns: readonly ResultColumn[], rows: Rows): Uint8Array {
+  return encodeStream(columns, rows).subarray(schemaMessage(columns).length, -PREFIX_BYTES);
+}
+
+export function endOfStream(): Uint8Array {
+  return Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0);
+}
+
+function encodeStream(columns: readonly ResultColumn[], rows: Rows): Uint8Array {
+  const entries = columns.map((column, index): [string, arrow.Column<unknown>] => {
+    const { type, value } = ENCODINGS[column.type];
+    const values = rows.map((row) => row[index] ?? null).map((cell) => (cell === null ? null : value(cell)));
+    return [column.name, arrow.columnFromArray(values, type)];
+  });
+  // The result is null only with a custom sink.
+  return arrow.tableToIPC(arrow.tableFromColumns(entries), { format: "stream" }) as Uint8Array;
+}
+
+function listEncoding(item: arrow.DataType): Encoding {
+  return { type: arrow.list(arrow.field("item", item)), value: (cell): unknown => JSON.parse(String(cell)) };
+}
