@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { EntryMemory, MemoryEntryStore } from "@holdfast/storage/shared";
-
+import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
 import { checkBeforeHandover } from "./handover-check.ts";
 import { LogRepair } from "./log-repair.ts";
 

@@ -3,9 +3,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
+import { SharedLog } from "@holdfast/storage/shared";
 import { temporaryDirectory } from "@holdfast/testkit";
 
+import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
 import { recordLastEntry, requireLastEntry } from "./last-seen-entry.ts";
 
 const openLog = (memory) =>

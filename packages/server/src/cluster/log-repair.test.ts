@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EntryMemory, MemoryEntryStore } from "@holdfast/storage/shared";
-
+import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
 import { LogRepair } from "./log-repair.ts";
 
 const KEY = Uint8Array.of(1);

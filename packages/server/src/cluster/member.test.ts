@@ -3,8 +3,9 @@ import { it } from "node:test";
 
 import { HoldfastError } from "@holdfast/protocol";
 import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
-import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
+import { SharedLog } from "@holdfast/storage/shared";
 
+import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
 import type { Clock } from "../base/clock.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
 import { ClusterMember, type Standby } from "./member.ts";

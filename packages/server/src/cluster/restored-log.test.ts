@@ -3,9 +3,10 @@ import { it } from "node:test";
 
 import { serve, service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
-import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
+import { SharedLog } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 
+import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
 import { serverProblems } from "../admin/operations/health/server-problems.ts";
 import { systemClock } from "../base/clock.ts";
 import { LocalClient } from "../hosts/embedded/local-client.ts";

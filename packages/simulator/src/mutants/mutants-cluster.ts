@@ -46,7 +46,7 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: "ended-session-believed",
     breaks: "An entry counts as stored although its session was terminated while it waited for the standby.",
-    file: "packages/storage/src/shared/memory-entry-store.ts",
+    file: "packages/storage/src/testing/memory-entry-store.ts",
     find: "      if (memory.isStandbyAway) memory.doubtful = copy;",
     replace: `      if (memory.isStandbyAway) return ((memory.doubtful = copy), "stored");`,
   },

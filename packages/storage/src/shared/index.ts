@@ -9,7 +9,6 @@ export type {
 } from "./entry-store.ts";
 export { FileIncompleteError } from "./entry-store.ts";
 export { decodeEntry, NO_HASH_BYTES } from "./entry-codec.ts";
-export { EntryMemory, MemoryEntryStore, type RequestTransport } from "./memory-entry-store.ts";
 export {
   newMarkerId,
   putPartitionMarker,

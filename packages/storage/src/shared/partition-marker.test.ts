@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { evenLayout } from "@holdfast/engine";
 
-import { EntryMemory, MemoryEntryStore } from "./memory-entry-store.ts";
+import { EntryMemory, MemoryEntryStore } from "../testing/memory-entry-store.ts";
 import { putPartitionMarker, readPartitionMarker } from "./partition-marker.ts";
 import { SharedLog } from "./shared-log.ts";
 

@@ -5,8 +5,8 @@ import { seededRandom } from "@holdfast/testkit";
 
 import { batchOf, readAll } from "../log/log.contract.ts";
 import { LogCorruptError, LogTrimmedError, LogVersionError } from "../log/log.ts";
+import { EntryMemory, MemoryEntryStore, type RequestTransport } from "../testing/memory-entry-store.ts";
 import { encodeEntry } from "./entry-codec.ts";
-import { EntryMemory, MemoryEntryStore, type RequestTransport } from "./memory-entry-store.ts";
 import { LogMovedError, SharedLog } from "./shared-log.ts";
 
 const soon = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

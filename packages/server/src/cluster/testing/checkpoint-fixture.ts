@@ -4,8 +4,9 @@ import { setImmediate } from "node:timers/promises";
 
 import { MemoryStore } from "@holdfast/storage";
 import { packBackup, unpackBackup } from "@holdfast/storage/backup";
-import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
+import { SharedLog } from "@holdfast/storage/shared";
 
+import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { LOG_MARK_KEY } from "../../runtime/processor/checkpointer.ts";
 import { checkpointOwner, verifyCheckpoint } from "../checkpoint-storage.ts";
 import { openReplica } from "../replica.ts";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
+import { SharedLog } from "@holdfast/storage/shared";
 
+import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { ClusterPartition } from "./cluster-partition.ts";
 
 test("a follower is no rebalancing target while the leader has an older edition", async () => {

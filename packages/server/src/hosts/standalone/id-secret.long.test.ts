@@ -5,9 +5,10 @@ import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
-import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
+import { SharedLog } from "@holdfast/storage/shared";
 import { temporaryDirectory } from "@holdfast/testkit";
 
+import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { systemClock } from "../../base/clock.ts";
 import { Engine } from "../../runtime/engine/engine.ts";
 import { IdSecret } from "../../runtime/processor/id-secret.ts";

@@ -6,9 +6,9 @@ import { evenLayout } from "@holdfast/engine";
 import { service } from "@holdfast/sdk";
 import { isDirectoryMoved } from "@holdfast/storage/backup";
 import { createLayout } from "@holdfast/storage/data-directory";
-import { EntryMemory, MemoryEntryStore } from "@holdfast/storage/shared";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { copyToShared } from "./partitioned-copy.ts";
 import { COPY_COMPLETE_NAME } from "./shared-partitions.ts";
 import { servePartitions } from "./testing/partitions.ts";

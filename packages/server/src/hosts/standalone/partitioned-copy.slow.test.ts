@@ -10,9 +10,10 @@ import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
 import { object } from "@holdfast/sdk";
 import { isDirectoryMoved, markDirectoryMoved, replaceStore } from "@holdfast/storage/backup";
 import { createLayout, partitionDirectory } from "@holdfast/storage/data-directory";
-import { EntryMemory, MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
+import { SharedLog } from "@holdfast/storage/shared";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { copyLogToDirectory } from "./log-copy.ts";
 import { copyToDirectory, copyToShared } from "./partitioned-copy.ts";
 import { openMainLog } from "./shared-log-backend.ts";

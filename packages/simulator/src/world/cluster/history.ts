@@ -10,8 +10,9 @@
 import { hash } from "node:crypto";
 
 import { decodeRecords, type Tables } from "@holdfast/engine";
-import { decodeEntry, type EntryMemory } from "@holdfast/storage/shared";
+import { decodeEntry } from "@holdfast/storage/shared";
 
+import type { EntryMemory } from "../../../../storage/src/testing/memory-entry-store.ts";
 import type { Effect, LoggedBatch, WorldEvent } from "../../invariants/world-event.ts";
 import type { WorldMarker } from "../world-markers.ts";
 

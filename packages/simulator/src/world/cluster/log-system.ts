@@ -3,8 +3,9 @@
  * duplicated. Some arrive long after the sender has timed out or died.
  */
 
-import { decodeEntry, EntryMemory, type RequestTransport } from "@holdfast/storage/shared";
+import { decodeEntry } from "@holdfast/storage/shared";
 
+import { EntryMemory, type RequestTransport } from "../../../../storage/src/testing/memory-entry-store.ts";
 import type { Random } from "../../random.ts";
 import type { Lifetime } from "../lifetime.ts";
 import type { Scheduler } from "../scheduler.ts";

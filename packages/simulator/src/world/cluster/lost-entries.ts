@@ -3,7 +3,7 @@
  * guarantee is that every server that had read the lost entries detects the loss and stops.
  */
 
-import type { EntryMemory } from "@holdfast/storage/shared";
+import type { EntryMemory } from "../../../../storage/src/testing/memory-entry-store.ts";
 
 export class LostEntries {
   readonly #memory: EntryMemory;

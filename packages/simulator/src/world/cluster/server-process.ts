@@ -23,8 +23,9 @@ import {
   toWriterId,
 } from "@holdfast/server/internals";
 import { type CheckpointStore, MemoryStore, type StoreMemory } from "@holdfast/storage";
-import { MemoryEntryStore, SharedLog } from "@holdfast/storage/shared";
+import { SharedLog } from "@holdfast/storage/shared";
 
+import { MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import type { Effect } from "../../invariants/world-event.ts";
 import { EngineEnvironment } from "../engine-environment.ts";
 import type { EngineMachine } from "../engine-machine.ts";

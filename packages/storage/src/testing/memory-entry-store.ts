@@ -3,7 +3,7 @@
  * network.
  */
 
-import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "./entry-store.ts";
+import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "../shared/entry-store.ts";
 
 /** The maximum number of entries in one response. */
 const READ_MAX = 64;
