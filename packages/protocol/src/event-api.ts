@@ -81,12 +81,14 @@ export function requireValidEvent(event: EncodedEvent): EncodedEvent {
     eventProblem(event, event.value.length) ??
     (scope === undefined ? undefined : flowControlProblem({ scope }));
   if (reason === undefined) return event;
-  throw invalid(reason);
+  throw invalidEvent(reason);
 }
 
 export function requireEventListLength(length: number): void {
   if (length > EVENT_LIST_MAX)
-    throw invalid(`the list has ${length} events, but the limit is ${EVENT_LIST_MAX}. Send several lists`);
+    throw invalidEvent(
+      `the list has ${length} events, but the limit is ${EVENT_LIST_MAX}. Send several lists`,
+    );
 }
 
 /** Rethrows the error of a list's entry. A HoldfastError gets the entry's index in its message and details. */
@@ -108,20 +110,20 @@ export function validatePayload({ event, payload }: EventToSend): ReturnType<Val
 export function encodeEvent({ event, payload, ...options }: EventToSend, validated: Validated): EncodedEvent {
   const { name, keyOf } = (event ?? {}) as Partial<Definition>;
   if (typeof name !== "string")
-    throw invalid('pass the result of event(), or an object such as { name: "paid" }');
+    throw invalidEvent('pass the result of event(), or an object such as { name: "paid" }');
   const [issue] = validated.issues ?? [];
   if (issue !== undefined) {
     const path = (issue.path ?? []).map((part) => String((part as { key?: unknown }).key ?? part)).join(".");
-    throw invalid(
+    throw invalidEvent(
       `the payload of "${name}" does not match its schema: ${path && `${path}: `}${issue.message}`,
     );
   }
   const input: unknown = options.key ?? (keyOf === undefined ? "" : keyOf(payload as never));
   const id: unknown = options.id ?? options.idempotencyKey ?? undefined;
   if (typeof input !== "string")
-    throw invalid(`the key of "${name}" must be a string, but its type is ${typeof input}`);
+    throw invalidEvent(`the key of "${name}" must be a string, but its type is ${typeof input}`);
   if (id !== undefined && typeof id !== "string")
-    throw invalid(`the ID of "${name}" must be a string, but its type is ${typeof id}`);
+    throw invalidEvent(`the ID of "${name}" must be a string, but its type is ${typeof id}`);
   // A lone surrogate has no UTF-8 encoding. It becomes U+FFFD, as it does in a handler.
   const address = { name, key: input.toWellFormed(), ...(options.scope ? { scope: options.scope } : {}) };
   const root = `event "${name}"`;
@@ -131,6 +133,6 @@ export function encodeEvent({ event, payload, ...options }: EventToSend, validat
   return requireValidEvent({ ...address, id: id?.toWellFormed(), value });
 }
 
-function invalid(reason: string): HoldfastError {
+export function invalidEvent(reason: string): HoldfastError {
   return new HoldfastError("event-invalid", { reason });
 }

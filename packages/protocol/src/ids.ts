@@ -12,7 +12,7 @@
 
 import { readBase62, writeBase62 } from "./base62.ts";
 import { decodeBase64Url, encodeBase64Url } from "./base64url.ts";
-import { readUint32 } from "./bytes.ts";
+import { readUint32, writeUint32 } from "./bytes.ts";
 import { xxh3 } from "./xxh3.ts";
 
 export const RAW_INVOCATION_ID_BYTES = 24;
@@ -166,13 +166,6 @@ function writeUlid(bytes: Uint8Array, at: number, timeMs: number, random: Uint8A
   bytes[at + 4] = timeMs / 2 ** 8;
   bytes[at + 5] = timeMs;
   bytes.set(random, at + 6);
-}
-
-function writeUint32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
 }
 
 function requireLength(bytes: Uint8Array, length: number, what: string): void {

@@ -188,6 +188,7 @@ export {
   getCompletionIds,
   getCompletionType,
   messageTypeName,
+  tryDecodeEntry,
 } from "./message-codec.ts";
 export { commandDifference, type CommandDifference } from "./command-comparison.ts";
 export {
@@ -507,6 +508,7 @@ export {
   encodeEvent,
   EVENT_LIST_MAX,
   requireEventListLength,
+  invalidEvent,
   requireValidEvent,
   throwEventListError,
   validatePayload,

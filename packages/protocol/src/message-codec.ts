@@ -70,6 +70,15 @@ export function decodeJournalMessage(type: number, body: Uint8Array): JournalMes
   return message;
 }
 
+/** Returns undefined for a journal entry that cannot be decoded, so that one bad entry does not hide the others. */
+export function tryDecodeEntry(entry: { type: number; body: Uint8Array }): JournalMessage | undefined {
+  try {
+    return decodeJournalMessage(entry.type, entry.body);
+  } catch {
+    return undefined;
+  }
+}
+
 /**
  * Returns the completion id in a message. For a command, this is the id that its completion will carry. For a call, which
  * has two ids, it is the id of the result. For a completion, proposal or acknowledgement, it is the id of the corresponding

@@ -5,6 +5,8 @@
  * working value is the pair `low` and `high`, and each function's comment describes its effect on that pair.
  */
 
+import { writeUint32 } from "./bytes.ts";
+
 const SECRET_HEX =
   "b8fe6c3923a44bbe7c01812cf721ad1cded46de9839097db7240a4a4b7b3671fcb79e64eccc0e578825ad07dccff7221" +
   "b8084674f743248ee03590e6813a264c3c2852bb91c300cb88d0658b1b532ea371644897a20df94e3819ef46a9deacd8" +
@@ -41,8 +43,8 @@ export function xxh3(input: Uint8Array): Uint8Array {
   else if (length <= 240) hashUpTo240(input, length);
   else hashLong(input, length);
   const output = new Uint8Array(8);
-  writeWord(output, 0, high);
-  writeWord(output, 4, low);
+  writeUint32(output, 0, high);
+  writeUint32(output, 4, low);
   return output;
 }
 
@@ -269,13 +271,6 @@ function word(bytes: Uint8Array, at: number): number {
   return (
     byte(bytes, at) | (byte(bytes, at + 1) << 8) | (byte(bytes, at + 2) << 16) | (byte(bytes, at + 3) << 24)
   );
-}
-
-function writeWord(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
 }
 
 function byte(bytes: Uint8Array, at: number): number {

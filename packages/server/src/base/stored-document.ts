@@ -8,7 +8,7 @@
  * server or a repair may still need its content.
  */
 
-import { HoldfastError, parseExactJson } from "@holdfast/protocol";
+import { HoldfastError, isJsonObject, parseExactJson } from "@holdfast/protocol";
 
 /** Returns the path of the first invalid part of a value ("" for the value itself), or undefined if the value is a valid `T`. */
 export type ShapeCheck<T> = ((value: unknown) => string | undefined) & { readonly type?: readonly [T] };
@@ -81,13 +81,9 @@ export class StoredDocument<T extends object> {
 }
 
 function splitVersion(stored: unknown): readonly [version: unknown, content: unknown] {
-  if (!isObject(stored)) return [1, stored];
+  if (!isJsonObject(stored)) return [1, stored];
   const { version = 1, ...content } = stored;
   return [version, content];
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function matching<T>(isValid: (value: unknown) => boolean): ShapeCheck<T> {
@@ -141,13 +137,13 @@ export const shape = {
   record:
     <T>(item: ShapeCheck<T>): ShapeCheck<Record<string, T>> =>
     (value) =>
-      isObject(value) ? firstInvalid(Object.entries(value), () => item) : "",
+      isJsonObject(value) ? firstInvalid(Object.entries(value), () => item) : "",
 
   /** Fields that `fields` does not name are kept without validation. */
   object:
     <T extends object>(fields: { readonly [K in keyof Required<T>]: ShapeCheck<T[K]> }): ShapeCheck<T> =>
     (value) =>
-      isObject(value)
+      isJsonObject(value)
         ? firstInvalid(
             Object.keys(fields).map((name) => [name, value[name]] as const),
             (name) => fields[name as keyof T],
@@ -155,5 +151,5 @@ export const shape = {
         : "",
 
   /** Accepts any object. Use it for data that is only passed on to clients, and whose fields the server does not depend on. */
-  opaque: <T extends object>(): ShapeCheck<T> => matching(isObject),
+  opaque: <T extends object>(): ShapeCheck<T> => matching(isJsonObject),
 };

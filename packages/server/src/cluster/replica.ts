@@ -6,13 +6,14 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { HoldfastError, describeError } from "@holdfast/protocol";
+import { describeError, type HoldfastError } from "@holdfast/protocol";
 import { type CheckpointStore, StoreCorruptError } from "@holdfast/storage";
 import { removeStore, replaceStore } from "@holdfast/storage/backup";
 import { readLayout } from "@holdfast/storage/data-directory";
 import { SqliteStore } from "@holdfast/storage/internals";
 import type { SharedLog } from "@holdfast/storage/shared";
 
+import { configError } from "../base/index.ts";
 import { LOG_MARK_KEY } from "../runtime/index.ts";
 import {
   CheckpointsUnavailableError,
@@ -90,7 +91,7 @@ async function requireNewLog(log: SharedLog, storage: CheckpointStorage): Promis
   const message = `The shared log is empty, but the checkpoint ${owned.name} shows that it had entries`;
   const hint =
     "Restore the log's backend, or restore a Holdfast backup into a new log. To start without the old data, use a different schema, prefix or name in the address.";
-  throw new HoldfastError("config-invalid", {}, { message, hint });
+  throw configError(message, hint);
 }
 
 async function loadNewest<Store extends CheckpointStore>(options: ReplicaOptions<Store>): Promise<Store> {
@@ -123,7 +124,7 @@ async function loadNewest<Store extends CheckpointStore>(options: ReplicaOptions
   }
   if (unavailable !== undefined) throw unavailable;
   const message = `The shared log starts at position ${log.head()}, and no checkpoint covers the earlier positions`;
-  throw new HoldfastError("config-invalid", {}, { message, hint: options.noCheckpointHint ?? HINT_LOST });
+  throw configError(message, options.noCheckpointHint ?? HINT_LOST);
 }
 
 const HINT_LOST =
@@ -172,12 +173,8 @@ async function openIfUsable<Store extends CheckpointStore>({
 }
 
 function hasOwnLog(directory: string): HoldfastError {
-  return new HoldfastError(
-    "config-invalid",
-    {},
-    {
-      message: `${directory} already contains data with a local log`,
-      hint: `Choose another directory with --data, or move the data: holdfast log copy ${directory} URL`,
-    },
+  return configError(
+    `${directory} already contains data with a local log`,
+    `Choose another directory with --data, or move the data: holdfast log copy ${directory} URL`,
   );
 }

@@ -1,7 +1,7 @@
 /** The routes under `/restate/events`, which send one event or a list. */
 
 import { COORDINATOR, type NewEvent } from "@holdfast/engine";
-import { EVENT_BYTES_MAX, HoldfastError, IngressHeader, requireValidEvent } from "@holdfast/protocol";
+import { EVENT_BYTES_MAX, IngressHeader, invalidEvent, requireValidEvent } from "@holdfast/protocol";
 
 import { decodeUtf8, type HttpRequest, type HttpResponse, readBody, sendJson } from "../base/index.ts";
 import { confirmEvents, confirmSubscribers, sendEvent, sendEvents } from "../runtime/index.ts";
@@ -36,7 +36,7 @@ export function handleEvents(
   if (path.length === 0) {
     parseQueryString(query, {});
     if (req.headers[IngressHeader.idempotencyKey] !== undefined)
-      throw invalid('a list takes no idempotency-key header. Give each event an "id" instead');
+      throw invalidEvent('a list takes no idempotency-key header. Give each event an "id" instead');
     const sendList = async (body: Uint8Array): Promise<void> => {
       const parsed = await engine.bodies.runOrReject("parseEventList", body, {
         contentType,
@@ -79,9 +79,9 @@ function idOf(req: HttpRequest, inQuery: string | undefined): string | undefined
   if (typeof header !== "string") return inQuery;
   // Node decodes header bytes as Latin-1, but the same ID in a query is UTF-8.
   const id = decodeUtf8(Buffer.from(header, "latin1"));
-  if (id === undefined) throw invalid("the idempotency-key header is not valid UTF-8");
+  if (id === undefined) throw invalidEvent("the idempotency-key header is not valid UTF-8");
   if (inQuery !== undefined && inQuery !== id)
-    throw invalid("the query and the idempotency-key header give different IDs");
+    throw invalidEvent("the query and the idempotency-key header give different IDs");
   return id;
 }
 
@@ -89,8 +89,4 @@ function idOf(req: HttpRequest, inQuery: string | undefined): string | undefined
 function withEventId({ forwarded }: HttpRequest, event: NewEvent, index: number): NewEvent {
   if (forwarded === undefined || event.id !== undefined) return event;
   return { ...event, id: `evt_${forwarded.requestId}_${index}` };
-}
-
-function invalid(reason: string): HoldfastError {
-  return new HoldfastError("event-invalid", { reason });
 }

@@ -1,7 +1,7 @@
 /** Reads and decodes journals from the snapshot. Caches the last few, because a query reads entries one at a time. */
 
 import type { Invocation, JournalEntry, JournalPart, Tables } from "@holdfast/engine";
-import { decodeJournalMessage, isCommandType, MessageType, type JournalMessage } from "@holdfast/protocol";
+import { isCommandType, type JournalMessage, MessageType, tryDecodeEntry } from "@holdfast/protocol";
 
 const JOURNALS_KEPT = 8;
 /** The size limit of the cache. A larger journal is still cached, but as the only entry. */
@@ -31,7 +31,7 @@ export class LazyJournal {
   at(index: number): DecodedEntry & { readonly index: number } {
     if (this.#last?.index === index) return this.#last;
     const entry = this.#entry(index);
-    return (this.#last = { index, entry, message: decode(entry) });
+    return (this.#last = { index, entry, message: tryDecodeEntry(entry) });
   }
 
   /** Returns the entry of a command, given its index among the commands. */
@@ -69,7 +69,7 @@ export class LazyJournal {
     const completed = new Map<number, string>();
     for (const index of this.#indexes()) {
       const entry = this.#entry(index);
-      const message = isCommandType(entry.type) ? undefined : decode(entry);
+      const message = isCommandType(entry.type) ? undefined : tryDecodeEntry(entry);
       if (message === undefined || message.type === MessageType.Signal || !("completionId" in message))
         continue;
       const { result } = message as Extract<JournalMessage, { readonly result: unknown }>;
@@ -99,13 +99,5 @@ export class JournalReader {
     this.#cache.set(row.id, journal);
     this.#bytes += row.journalBytes;
     return journal;
-  }
-}
-
-function decode(entry: JournalEntry): JournalMessage | undefined {
-  try {
-    return decodeJournalMessage(entry.type, entry.body);
-  } catch {
-    return undefined; // The view still shows its type and bytes. One bad entry must not hide the others.
   }
 }

@@ -4,13 +4,13 @@
  */
 import {
   bareFailureMessage,
-  stripStepPrefix,
-  decodeJournalMessage,
   isCommandType,
-  MessageType,
-  truncateText,
-  maskMessageValues,
   type JournalMessage,
+  maskMessageValues,
+  MessageType,
+  stripStepPrefix,
+  truncateText,
+  tryDecodeEntry,
 } from "@holdfast/protocol";
 
 import { hashText } from "../../hash.ts";
@@ -138,7 +138,7 @@ function failureLocation(
   let completionId: number | undefined;
   for (const entry of newestFirst()) {
     if (left-- === 0) break;
-    const found = decodeEntry(entry);
+    const found = tryDecodeEntry(entry);
     if (found === undefined || !("completionId" in found)) continue;
     if (isCommandType(found.type)) {
       if (completionId === found.completionId) return commandName(found);
@@ -168,13 +168,5 @@ function commandName(command: JournalMessage): string {
       return `promise ${command.key}`;
     default:
       return "";
-  }
-}
-
-function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
-  try {
-    return decodeJournalMessage(entry.type, entry.body);
-  } catch {
-    return undefined;
   }
 }

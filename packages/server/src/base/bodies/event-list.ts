@@ -1,15 +1,15 @@
 /** Parses and validates the body of a request that sends a list of events. */
 
 import {
+  type EncodedEvent,
   EVENT_LIST_MAX,
-  HoldfastError,
+  findRoundedInteger,
+  invalidEvent,
   isExactNumber,
   oversizedNumbers,
   requireValidEvent,
-  findRoundedInteger,
   stringifyExactJson,
   throwEventListError,
-  type EncodedEvent,
 } from "@holdfast/protocol";
 
 import { bodyText, parseBody, rejectOversized } from "../http/json-request.ts";
@@ -29,11 +29,11 @@ const TEXT_FIELDS = new Set(["name", "key", "id", "scope", "base64"]);
 export function parseEventList(body: Uint8Array, request: EventListRequest): EncodedEvent[] {
   // Count the entries first, because parsing millions of them takes seconds.
   if (hasMoreMembers(bodyText(body, request.contentType), 2, EVENT_LIST_MAX))
-    throw invalid(`the list has too many events: the limit is ${EVENT_LIST_MAX}. Send several lists`);
+    throw invalidEvent(`the list has too many events: the limit is ${EVENT_LIST_MAX}. Send several lists`);
   const list = (parseBody(body, request.contentType) ?? {}) as { readonly events?: unknown };
   const { events } = list;
   if (!Array.isArray(events) || Object.keys(list).length > 1)
-    throw invalid('the body must have the form { "events": [...] }, without other fields');
+    throw invalidEvent('the body must have the form { "events": [...] }, without other fields');
   rejectOversized(findRoundedInteger(body));
   return events.map((entry: unknown, index) => {
     try {
@@ -46,19 +46,21 @@ export function parseEventList(body: Uint8Array, request: EventListRequest): Enc
 
 function eventOf(entry: unknown, { depthMax, scope: outer }: EventListRequest): EncodedEvent {
   if (typeof entry !== "object" || entry === null || isExactNumber(entry))
-    throw invalid("an event must be an object");
+    throw invalidEvent("an event must be an object");
   const { payload, ...fields } = entry as Record<string, unknown>;
   for (const [field, value] of Object.entries(fields)) {
-    if (!TEXT_FIELDS.has(field)) throw invalid(`the field ${JSON.stringify(field.slice(0, 100))} is unknown`);
+    if (!TEXT_FIELDS.has(field))
+      throw invalidEvent(`the field ${JSON.stringify(field.slice(0, 100))} is unknown`);
     if (typeof value !== "string" || !value.isWellFormed())
-      throw invalid(`"${field}" must be a valid string`);
+      throw invalidEvent(`"${field}" must be a valid string`);
   }
   const { name = "", key = "", id, scope = outer, base64 } = fields as Partial<Record<string, string>>;
-  if (outer !== undefined && scope !== outer) throw invalid("its scope differs from the scope in the path");
+  if (outer !== undefined && scope !== outer)
+    throw invalidEvent("its scope differs from the scope in the path");
   if (base64 !== undefined) {
     const value = Buffer.from(base64, "base64");
     if (payload !== undefined || value.toString("base64") !== base64)
-      throw invalid('"base64" must be padded Base64, and cannot be combined with "payload"');
+      throw invalidEvent('"base64" must be padded Base64, and cannot be combined with "payload"');
     return { name, key, id, scope, value: new Uint8Array(value) };
   }
   const text = payload === undefined ? "" : stringifyExactJson(payload);
@@ -66,8 +68,4 @@ function eventOf(entry: unknown, { depthMax, scope: outer }: EventListRequest): 
   const value = new TextEncoder().encode(text);
   checkInput(value, undefined, { what: { service: "events", handler: name }, certain: undefined }, depthMax);
   return { name, key, id, scope, value };
-}
-
-function invalid(reason: string): HoldfastError {
-  return new HoldfastError("event-invalid", { reason });
 }

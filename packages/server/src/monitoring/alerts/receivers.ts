@@ -6,8 +6,9 @@
 import { createHash } from "node:crypto";
 import { unescape } from "node:querystring";
 
-import { ALERT_FORMATS, HoldfastError, type AlertFormat } from "@holdfast/protocol";
+import { ALERT_FORMATS, type AlertFormat } from "@holdfast/protocol";
 
+import { configError } from "../../base/index.ts";
 import { detectFormat, productOfHost } from "./detect-format.ts";
 
 /** Name of the receiver that `incidents.webhook` configures. */
@@ -50,21 +51,21 @@ export function readReceivers(
     const where = `Entry ${index + 1} of incidents.receivers`;
     const [, name, rest] = /^\s*([a-z\d][\w-]{0,39})=(.*)$/is.exec(entry) ?? [];
     if (name === undefined || rest === undefined)
-      throw invalid(
+      throw configError(
         `${where} does not have the form NAME=URL`,
         "A name has up to 40 letters, digits, hyphens and underscores. Write a comma in a URL as %2C.",
       );
     const receiver = readReceiver(name, rest.trim(), where, warn);
     const twin = receivers.find((other) => other.name === name || other.fingerprint === receiver.fingerprint);
     if (twin !== undefined)
-      throw invalid(
+      throw configError(
         `${where} has the same ${twin.name === name ? "name" : "destination"} as the receiver "${twin.name}"`,
         "Each receiver needs its own name and destination.",
       );
     receivers.push(receiver);
   }
   if (receivers.length <= RECEIVERS_MAX) return receivers;
-  throw invalid(
+  throw configError(
     `There are more than ${RECEIVERS_MAX} alert receivers`,
     "Remove some from incidents.receivers.",
   );
@@ -74,7 +75,7 @@ export function readReceivers(
 export function readHttpUrl(where: string, text: string): URL {
   const url = URL.parse(text);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;
-  throw invalid(
+  throw configError(
     `${where} is not a valid HTTP URL`,
     "The URL must begin with https:// or http://. Percent-encode special characters in a password.",
   );
@@ -125,17 +126,17 @@ function readReceiver(
   const format = options.choice("format", ALERT_FORMATS) ?? detectFormat(url);
   const signingKeys = options.all("secret").map((secret) => readSigningKey(secret, where));
   if (format === "pagerduty" && !/^[a-z\d]{32}$/i.test(routingKey ?? ""))
-    throw invalid(
+    throw configError(
       `${where} needs a PagerDuty integration key of 32 letters and digits`,
       "Add key=KEY after the URL, with the key of an Events API v2 integration.",
     );
   if (format !== "pagerduty" && routingKey !== undefined)
-    throw invalid(
+    throw configError(
       `${where} sets the "key" option, which does not apply to the format ${format}`,
       "Use https://events.pagerduty.com/v2/enqueue, or add format=pagerduty for a proxy.",
     );
   if (format !== "webhook" && signingKeys.length > 0)
-    throw invalid(
+    throw configError(
       `${where} sets the "secret" option, but the format ${format} is not signed`,
       "Remove the option, or add format=webhook.",
     );
@@ -159,7 +160,7 @@ function readReceiver(
 /** Removes the user and password from `url`, and returns them decoded as "user:password". */
 function takeCredentials(url: URL, where: string): string | undefined {
   if (!isEncoded(url))
-    throw invalid(`${where} has a user or password that is not percent-encoded`, ENCODING_HINT);
+    throw configError(`${where} has a user or password that is not percent-encoded`, ENCODING_HINT);
   const encoded = `${url.username}:${url.password}`;
   [url.username, url.password] = ["", ""];
   return encoded === ":" ? undefined : decodeURIComponent(encoded);
@@ -177,7 +178,7 @@ function isEncoded({ username, password, hash }: URL): boolean {
 
 function readOptions(words: readonly string[], where: string) {
   if (!words.every((word) => OPTIONS.some((option) => word.startsWith(`${option}=`))))
-    throw invalid(
+    throw configError(
       `${where} has an unknown option after its URL`,
       `Options have the form NAME=VALUE. The names are ${OPTIONS.join(", ")}. Separate receivers with commas, and write a space in a URL as %20.`,
     );
@@ -185,14 +186,14 @@ function readOptions(words: readonly string[], where: string) {
     words.filter((word) => word.startsWith(`${name}=`)).map((word) => word.slice(name.length + 1));
   const one = (name: string): string | undefined => {
     if (all(name).length > 1)
-      throw invalid(`${where} sets the "${name}" option twice`, "Remove one of them.");
+      throw configError(`${where} sets the "${name}" option twice`, "Remove one of them.");
     return all(name)[0];
   };
   const choice = <Choice extends string>(name: string, choices: readonly Choice[]): Choice | undefined => {
     const value = one(name)?.toLowerCase();
     const chosen = choices.find((each) => each === value);
     if (chosen !== undefined || value === undefined) return chosen;
-    throw invalid(`${where} has an unknown ${name}`, `Use one of ${choices.join(", ")}.`);
+    throw configError(`${where} has an unknown ${name}`, `Use one of ${choices.join(", ")}.`);
   };
   return { all, one, choice };
 }
@@ -202,12 +203,8 @@ function readSigningKey(secret: string, where: string): Buffer {
   const key = Buffer.from(base64, "base64");
   if (secret.startsWith(SECRET_PREFIX) && key.toString("base64") === base64 && key.length >= SECRET_BYTES_MIN)
     return key;
-  throw invalid(
+  throw configError(
     `${where} has an invalid signing secret`,
     `A secret is ${SECRET_PREFIX} followed by at least ${SECRET_BYTES_MIN} bytes in base64. Generate one: echo "${SECRET_PREFIX}$(openssl rand -base64 32)"`,
   );
-}
-
-function invalid(message: string, hint: string): HoldfastError {
-  return new HoldfastError("config-invalid", {}, { message, hint });
 }

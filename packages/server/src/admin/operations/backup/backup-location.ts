@@ -9,7 +9,8 @@ import { requireDiskSpace, SYNC_CHUNK_BYTES, type PackedBackup } from "@holdfast
 import { NodeDisk } from "@holdfast/storage/internals";
 import type { SharedFiles } from "@holdfast/storage/shared";
 
-import { invalidS3Config, openBucket, type S3Options } from "./s3-address.ts";
+import { configError } from "../../../base/index.ts";
+import { openBucket, type S3Options } from "./s3-address.ts";
 
 const NAME = /^holdfast-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar$/;
 const PARTIAL = ".partial";
@@ -124,7 +125,7 @@ export function isS3Address(text: string): boolean {
 export function openBackupLocation(address: string, options: S3Options): BackupLocation {
   if (isS3Address(address)) return openBackupBucket(address, options);
   if (/^[a-z][\w+.-]*:\/\//i.test(address))
-    throw invalidS3Config(
+    throw configError(
       `"${redactAddress(address)}" is not a supported backup location`,
       "Use s3://bucket/prefix or a directory.",
     );
@@ -148,7 +149,7 @@ export function openBackupBucket(address: string, options: S3Options): BackupLoc
 /** Opens an S3 location as the shared storage for a cluster's checkpoints. */
 export function openCheckpointFiles(address: string, options: S3Options): SharedFiles {
   if (!isS3Address(address))
-    throw invalidS3Config(
+    throw configError(
       `"${redactAddress(address)}" is not a shared location that all servers can read`,
       "Use s3://bucket/prefix.",
     );

@@ -2,8 +2,9 @@
 
 import { readFileSync } from "node:fs";
 
-import { HoldfastError, limitOption, warnOfUnknownOptions, type OptionNames } from "@holdfast/protocol";
+import { limitOption, type OptionNames, warnOfUnknownOptions } from "@holdfast/protocol";
 
+import { configError } from "../../../base/index.ts";
 import { S3Bucket, S3Error, type S3Credentials, type S3Settings } from "./s3.ts";
 
 const HINT = "Set the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
@@ -55,7 +56,7 @@ export function openBucket(
   };
   // The message omits the address, which may contain credentials.
   if (!/^s3:\/\//i.test(address))
-    throw invalidS3Config("The bucket address must start with s3://", "Use the form s3://bucket/prefix.");
+    throw configError("The bucket address must start with s3://", "Use the form s3://bucket/prefix.");
   const [bucket = "", ...prefix] = address
     .slice("s3://".length)
     .split("/")
@@ -64,22 +65,22 @@ export function openBucket(
     names.map((name) => environment[name]?.trim()).find((text) => text !== undefined && text !== "");
   // Reject credentials in the address. They would otherwise be sent as the bucket name and appear in every error message.
   if (/[:@]/.test(bucket) && address.includes("@"))
-    throw invalidS3Config("The bucket address must not contain credentials", HINT);
+    throw configError("The bucket address must not contain credentials", HINT);
   if (bucket === "")
-    throw invalidS3Config(`"${address}" does not specify a bucket`, "Use the form s3://bucket/prefix.");
+    throw configError(`"${address}" does not specify a bucket`, "Use the form s3://bucket/prefix.");
   const credentials =
     credentialsFile === undefined
       ? credentialsOf(value)
       : { credentials: () => readCredentialsFile(credentialsFile, value("AWS_PROFILE") ?? "default") };
-  if (credentials === undefined) throw invalidS3Config(`No credentials are configured for ${address}`, HINT);
+  if (credentials === undefined) throw configError(`No credentials are configured for ${address}`, HINT);
   const region = given.region || value("AWS_REGION", "AWS_DEFAULT_REGION") || "us-east-1";
   const endpoint =
     given.endpoint ||
     value("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ||
     `https://s3.${region}.amazonaws.com`;
-  if (endpoint.includes("@")) throw invalidS3Config("The S3 endpoint must not contain credentials", HINT);
+  if (endpoint.includes("@")) throw configError("The S3 endpoint must not contain credentials", HINT);
   if (!/^https?:$/.test(URL.parse(endpoint)?.protocol ?? ""))
-    throw invalidS3Config(`"${endpoint}" is not a valid S3 endpoint`, "Use a URL that starts with https://.");
+    throw configError(`"${endpoint}" is not a valid S3 endpoint`, "Use a URL that starts with https://.");
   const settings = { ...given, endpoint, region, ...credentials };
   return { bucket: new S3Bucket(settings, bucket), prefix: prefix.map((part) => `${part}/`).join("") };
 }
@@ -114,8 +115,4 @@ function readCredentialsFile(file: string, profile: string): S3Credentials {
   throw new S3Error(
     `The credentials file is missing aws_access_key_id or aws_secret_access_key in [${profile}]`,
   );
-}
-
-export function invalidS3Config(message: string, hint: string): HoldfastError {
-  return new HoldfastError("config-invalid", {}, { message, hint });
 }

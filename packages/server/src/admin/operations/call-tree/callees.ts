@@ -1,10 +1,9 @@
 /** Reads the callees of invocations from their journals, within a budget for one request. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { readCancelReason, MessageType } from "@holdfast/protocol";
+import { MessageType, readCancelReason, tryDecodeEntry } from "@holdfast/protocol";
 
 import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
-import { decodeEntry } from "../journal/journal-view.ts";
 
 /** The limits for one request. A journal is read in chunks, so the last chunk can exceed them. */
 const ENTRIES_MAX = 20_000;
@@ -104,7 +103,7 @@ class JournalCalls {
 
   see(entry: JournalEntry): void {
     if (!CALL_TYPES.has(entry.type)) return;
-    const message = decodeEntry(entry);
+    const message = tryDecodeEntry(entry);
     if (message?.type === MessageType.Call) {
       this.#resultIds.set(message.invocationIdCompletionId, message.completionId);
     } else if (message?.type === MessageType.CallCompletion) {

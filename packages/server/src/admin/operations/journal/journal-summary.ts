@@ -1,10 +1,16 @@
 /** Collects facts about an invocation's whole journal for the detail view, which shows only the first entries. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { isCommandType, MessageType, type FailureInfo, type InvocationDetail } from "@holdfast/protocol";
+import {
+  type FailureInfo,
+  type InvocationDetail,
+  isCommandType,
+  MessageType,
+  tryDecodeEntry,
+} from "@holdfast/protocol";
 
 import { DETAILED_LENGTH_MAX, truncatePairs, truncateForList } from "../../../base/index.ts";
-import { calleeText, decodeEntry } from "./journal-view.ts";
+import { calleeText } from "./journal-view.ts";
 
 const CALLEES_MAX = 10_000;
 
@@ -38,7 +44,7 @@ export class JournalSummary {
     if (isCall) this.#callCount += 1;
     const isCallee = type === MessageType.CallInvocationIdCompletion && this.#calls.size > 0;
     if (!isCallee && !(isCall && this.#callCount <= CALLEES_MAX) && type !== MessageType.Input) return;
-    const message = decodeEntry(entry);
+    const message = tryDecodeEntry(entry);
     if (message === undefined) return;
     if (message.type === MessageType.Input)
       this.#headers = truncatePairs(message.headers, DETAILED_LENGTH_MAX).pairs;

@@ -3,22 +3,21 @@
 import { parseStepFailures, type Invocation, type JournalEntry } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
-  getCompletionIds,
-  decodeJournalMessage,
+  type Command,
   formatAwakeableId,
+  getCompletionIds,
+  type InvocationTarget,
   isCommandType,
+  type JournalEntryInfo,
   MessageType,
   messageTypeName,
-  parseSinceName,
-  type Command,
-  type InvocationTarget,
-  type JournalEntryInfo,
-  type JournalMessage,
   type Notification,
   type NotificationResult,
-  type SchemaNote,
+  parseSinceName,
   type RunCommand,
+  type SchemaNote,
   type StepKeys,
+  tryDecodeEntry,
   type ValuePreview,
 } from "@holdfast/protocol";
 
@@ -78,7 +77,7 @@ export class JournalView {
       ...(entry.cause === "" || isCommandType(entry.type) ? {} : { cause: causeOf(entry) }),
     };
     this.#views.push(view);
-    const message = decodeEntry(entry);
+    const message = tryDecodeEntry(entry);
     if (message === undefined) view.detail = `${entry.body.length} bytes that cannot be decoded`;
     else if (message.type === MessageType.Signal) formatSignal(this.#row, view, message);
     else if (view.kind === "command") this.#formatCommand(view, message as Command);
@@ -103,7 +102,7 @@ export class JournalView {
     // name.
     const countsNames = entry.type === MessageType.Run && this.#row.inherited !== undefined;
     if (this.#orphans.size === 0 && !countsNames) return;
-    const command = decodeEntry(entry) as Command | undefined;
+    const command = tryDecodeEntry(entry) as Command | undefined;
     if (command === undefined) return;
     if (countsNames) this.#keys?.next(command.name ?? "", 0);
     for (const id of getCompletionIds(command)) {
@@ -117,7 +116,7 @@ export class JournalView {
 
   /** Call for the entries after the last one, while `lacksCompletions` is true. */
   visitLater(entry: JournalEntry, index: number): void {
-    const message = isCommandType(entry.type) ? undefined : decodeEntry(entry);
+    const message = isCommandType(entry.type) ? undefined : tryDecodeEntry(entry);
     if (message !== undefined && "completionId" in message)
       this.#complete(message as Completion, { entry, index });
   }
@@ -175,14 +174,6 @@ export class JournalView {
       if (step !== undefined) step.result = placed;
     }
     return command;
-  }
-}
-
-export function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
-  try {
-    return decodeJournalMessage(entry.type, entry.body);
-  } catch {
-    return undefined; // The entry is shown as undecodable. One bad entry must not hide the others.
   }
 }
 

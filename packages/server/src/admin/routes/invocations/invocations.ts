@@ -2,20 +2,21 @@
 
 import { withListItems, remoteOwnerOfStream } from "@holdfast/engine";
 import {
-  HoldfastError,
-  INVOCATION_SORTS,
-  SORT_DIRECTIONS,
+  COUNT_GROUP_FIELDS,
+  DAY,
   defaultSortDirection,
+  HoldfastError,
   type Identity,
+  INVOCATION_SORTS,
   type InvocationDetail,
   type InvocationSort,
   type InvocationSummary,
   type JournalEntryInfo,
   type Page,
-  TAG_GROUP_PREFIX,
-  COUNT_GROUP_FIELDS,
-  DAY,
+  SORT_DIRECTIONS,
   type StepOutput,
+  TAG_GROUP_PREFIX,
+  tryDecodeEntry,
 } from "@holdfast/protocol";
 import type { InvocationOrder, InvocationCursor } from "@holdfast/storage";
 
@@ -52,7 +53,6 @@ import { slotHolders } from "../../operations/invocations/slot-holders.ts";
 import { READ_STEP_OUTPUT } from "../../operations/invocations/step-output.ts";
 import { extensionPayload } from "../../operations/journal/extension-view.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "../../operations/journal/journal-page.ts";
-import { decodeEntry } from "../../operations/journal/journal-view.ts";
 import { mergeByText, type PartitionPage } from "../../operations/pagination/merge-pages.ts";
 import {
   type AdminExchange,
@@ -165,7 +165,7 @@ export function getPayload(exchange: AdminExchange): AdminResponse | undefined {
     throw invalidRequest(`the journal entry index must be between 0 and ${row.journalLength - 1}`, {
       field: "index",
     });
-  const message = decodeEntry(withListItems(engine.tables, entry));
+  const message = tryDecodeEntry(withListItems(engine.tables, entry));
   const result = message !== undefined && "result" in message ? message.result : undefined;
   if (result?.kind === "failure")
     return { body: { ...result.failure, metadata: Object.fromEntries(result.failure.metadata ?? []) } };
