@@ -33,8 +33,13 @@ const PARTS: Readonly<Record<string, readonly [contents: string, ...imports: str
   ],
 };
 
-/** This part imports single files, because an entry file would load the whole engine into each query process. */
-const LOADS_SINGLE_FILES = "sql";
+/** The query worker's code imports single files, because an entry file would add the whole engine to its bundle. */
+const QUERY_WORKER_PATHS = [
+  "sql/",
+  "runtime/engine/audit-entry.ts",
+  "runtime/engine/invocation-names.ts",
+  "runtime/engine/wait-reasons.ts",
+];
 
 export const serverParts: Rule = {
   name: "server-parts",
@@ -44,20 +49,21 @@ export const serverParts: Rule = {
     files.flatMap((file) =>
       (file.syntax?.imports ?? []).flatMap(({ specifier, offset }) => {
         if (!specifier.startsWith(".") || specifier.endsWith(".json")) return [];
-        const problem = checkImport(partOf(file.path), posix.join(posix.dirname(file.path), specifier));
+        const problem = checkImport(file.path, posix.join(posix.dirname(file.path), specifier));
         return problem === undefined ? [] : findingAt(file, offset, problem);
       }),
     ),
 };
 
-function checkImport(from: string, target: string): string | undefined {
-  const to = partOf(target);
+function checkImport(path: string, target: string): string | undefined {
+  const [from, to] = [partOf(path), partOf(target)];
   const imports = PARTS[from]?.slice(1);
   if (imports === undefined) return `add ${from}/ to the parts in tools/tidy/rules/server-parts.ts`;
   if (to === from) return undefined;
   if (!imports.includes(to))
     return `${from} must not import ${to}: move the shared code to a part that both import`;
-  if (from === LOADS_SINGLE_FILES || target === `${SOURCE}${to}/index.ts`) return undefined;
+  if (QUERY_WORKER_PATHS.some((prefix) => path.startsWith(SOURCE + prefix))) return undefined;
+  if (target === `${SOURCE}${to}/index.ts`) return undefined;
   return `import this name from ${to}/index.ts`;
 }
 

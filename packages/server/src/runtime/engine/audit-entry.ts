@@ -6,7 +6,8 @@
 import { documentKey, type DocumentChange } from "@holdfast/engine";
 import { HoldfastError, ROLES, type AuditEntry } from "@holdfast/protocol";
 
-import { shape, type ShapeCheck, StoredDocument, toIso } from "../../base/index.ts";
+import { toIso } from "../../base/clock.ts";
+import { shape, type ShapeCheck, StoredDocument } from "../../base/stored-document.ts";
 
 const PREFIX = "audit/";
 /** The key prefix of all audit entries in the engine's table. */

@@ -2,7 +2,7 @@
 
 import { releaseHistory, type Invocation, type Tables, type HandlerTarget } from "@holdfast/engine";
 
-import { truncateForList } from "../../base/index.ts";
+import { truncateForList } from "../../base/truncation.ts";
 
 export function targetText({ service, handler, key, kind }: HandlerTarget): string {
   return kind === "plain" ? `${service}/${handler}` : `${service}/${truncateForList(key)}/${handler}`;

@@ -28,7 +28,8 @@ import {
   type WaitInfo,
 } from "@holdfast/protocol";
 
-import { toIso, truncateForList } from "../../base/index.ts";
+import { toIso } from "../../base/clock.ts";
+import { truncateForList } from "../../base/truncation.ts";
 import { releaseName, targetText } from "./invocation-names.ts";
 import { canBeSuperseded, limitWaitText, ordinal } from "./limit-wait.ts";
 
