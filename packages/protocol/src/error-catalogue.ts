@@ -819,7 +819,7 @@ export const errorCatalogue = {
     status: 500,
     source: "invocation",
     message: "The handler threw an error: {reason}",
-    hint: "The handler's retry policy determines when the next attempt starts. To fail the invocation without a retry, throw a TerminalError.",
+    hint: "A paused invocation waits until you resume it. Otherwise, the handler's retry policy applies. To fail the invocation without a retry, throw a TerminalError.",
   },
   "step-outcome-unknown": {
     status: 500,

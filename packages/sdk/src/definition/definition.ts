@@ -44,6 +44,8 @@ export interface Definition {
 export interface DefinedHandler {
   readonly service: string;
   readonly name: string;
+  /** The current "service/handler", if `service` and `name` are a former name. */
+  readonly currentName?: string;
   readonly kind: HandlerKind;
   readonly options: ExecutionOptions &
     WebhookOptions & { readonly schedule?: HandlerSchedule | readonly HandlerSchedule[] };
@@ -233,7 +235,12 @@ export function withFormerNames(definitions: readonly Definition[]): readonly De
           handlers: new Map<string, DefinedHandler>(),
         };
         all.set(service, owner);
-        owner.handlers.set(name, { ...handler, service, name });
+        owner.handlers.set(name, {
+          ...handler,
+          service,
+          name,
+          currentName: `${definition.name}/${handler.name}`,
+        });
       }
     }
   }

@@ -139,6 +139,7 @@ function toProgram(
 ): ReplayCheck["program"] {
   return {
     callSites: new CallSites(),
+    currentName: handler.currentName,
     output: handler.output,
     cancellation: handler.options.cancellation ?? defaults.cancellation,
     undoIfUnknown: handler.options.undoIfUnknown ?? defaults.undoIfUnknown,

@@ -93,6 +93,8 @@ import type { RunUndoStep } from "./undo.ts";
 
 /** The handler that a session runs. */
 export interface HandlerProgram extends FinalizerOptions {
+  /** The current "service/handler", if the program is served under a former name. */
+  readonly currentName?: string | undefined;
   readonly callSites: CallSites;
   readonly cancellation?: CancellationRule | undefined;
   readonly undoIfUnknown?: boolean | undefined;

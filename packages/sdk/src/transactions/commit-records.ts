@@ -123,7 +123,7 @@ export class CommitRecord {
 
   #stepPath(): string {
     const { session, name } = this.#plan;
-    return `${session.start.service}/${session.start.handler}/${name}`;
+    return `${session.program.currentName ?? `${session.start.service}/${session.start.handler}`}/${name}`;
   }
 
   #requireSameStep(writer: string): void {

@@ -155,6 +155,20 @@ export function restoredDatabaseContract(kind) {
       assert.deepEqual(await ledger(), [5]);
     });
 
+    it("shares a commit between the current and former names of a handler", async (t) => {
+      const { db, book, ledger } = await openShop(t, server);
+      const pay = (ctx, cents) =>
+        transaction(ctx, db, "debit", (tx) => book(tx, cents).then(() => cents), {
+          deduplicate: { ...deduplicate, renamedFrom: "shop/pay/debit" },
+        });
+      const store = service("store", { renamedFrom: "shop" }, { pay });
+      const engine = await open(t, undefined, [store]);
+      await engine.call(store.pay, 5);
+      const { invocationId: id } = await engine.send(service("shop", { pay }).pay, 6);
+      assert.equal(await until(() => /completed|paused/.exec(statusOf(engine, id))?.[0]), "completed");
+      assert.deepEqual([await engine.handle(id).attach(), await ledger()], [5, [5]]);
+    });
+
     it("pauses the second of two transactions that share a key, instead of skipping it", async (t) => {
       const { db, book, ledger, outcome } = await openShop(t, server);
       const transfer = (key) =>
