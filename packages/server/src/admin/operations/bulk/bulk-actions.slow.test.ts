@@ -62,8 +62,12 @@ const checkMoves: BulkDeps["checkMoves"] = async (engine, request, ids, verdicts
 
 type Order = Partial<BulkJobSpec> & Pick<BulkJobSpec, "request" | "filter">;
 
-async function finished(engine: FakeEngine, order: Order): Promise<BulkProgress> {
-  const progress = await bulkActions(engine).start({
+async function finished(
+  engine: FakeEngine,
+  order: Order,
+  actions = bulkActions(engine),
+): Promise<BulkProgress> {
+  const progress = await actions.start({
     dryRun: false,
     limit: 1_000,
     repeat: false,
@@ -231,6 +235,16 @@ async function ordered(engine: FakeEngine): Promise<readonly [order: string, pay
 function fail(engine: FakeEngine, id: string): void {
   engine.send(id, 1, [{ type: MessageType.Output, result: NO }, { type: MessageType.End }]);
 }
+
+test("only one of two concurrent restarts counts an invocation", async () => {
+  const engine = await shop();
+  const [, payment] = await ordered(engine);
+  fail(engine, payment);
+  const order = { request: readAction("restart", { fromCommand: "failed" }), filter: { ids: [payment] } };
+  const actions = bulkActions(engine);
+  const [first, second] = await Promise.all([1, 2].map(() => finished(engine, order, actions)));
+  assert.deepEqual([first.done + second.done, first.leftOutCount + second.leftOutCount], [1, 1]);
+});
 
 async function shop(): Promise<FakeEngine> {
   const engine = await FakeEngine.open();

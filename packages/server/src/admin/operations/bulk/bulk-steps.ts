@@ -67,7 +67,7 @@ export type BulkStepResult = {
   readonly error?: Pick<HoldfastError, "code" | "message"> & {
     readonly questions?: readonly RestartQuestion[];
   };
-  /** The reason why a move leaves the invocation out. */
+  /** The reason why the action leaves the invocation out. */
   readonly skipped?: string | undefined;
   /** For a preview. See `isResumeObsolete`. */
   readonly hasGoneOn?: boolean;
@@ -196,7 +196,9 @@ async function perform(
     documents,
     onProposed,
   });
-  return outcome === "done" ? { ...restartResult(engine, newInvocationId), skippedCallees } : {};
+  return outcome === "done"
+    ? { ...restartResult(engine, newInvocationId), skippedCallees }
+    : { skipped: `it was already restarted as ${newInvocationId}` };
 }
 
 function restartResult({ tables }: EngineAccess, newInvocationId: string | undefined): BulkStepResult {
