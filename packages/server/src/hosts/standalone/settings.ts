@@ -429,7 +429,11 @@ export const settings = {
     "",
     "Destination of scheduled backups: s3://bucket/prefix or a directory. If empty, scheduled backups are disabled",
   ),
-  "backup.interval": duration(1 * DAY, "Interval between scheduled backups", MINUTE),
+  "backup.interval": duration(
+    1 * DAY,
+    "Interval between scheduled backups. The minimum is one minute",
+    MINUTE,
+  ),
   "backup.keep": count(7, "Number of scheduled backups to keep. Older backups are removed"),
   "backup.endpoint": text(
     "",
