@@ -10,6 +10,7 @@ export {
   readManifest,
   unpackBackup,
 } from "./backup/archive.ts";
+export { directoryOwner } from "./backup/directory-owner.ts";
 export { backUpOffline, DirectoryDamagedError } from "./backup/offline-backup.ts";
 export {
   createEmptyLog,

@@ -5,7 +5,7 @@ import { restoreBackup } from "@holdfast/server/backup";
 
 import { defineCommand, type Command } from "../command.ts";
 import { backupFailure } from "../server/backup-failure.ts";
-import { openBackup } from "../shared/open-backup.ts";
+import { openBackup, requireOneInstallation } from "../shared/open-backup.ts";
 
 export const restore: Command = defineCommand({
   description:
@@ -33,24 +33,17 @@ export const restore: Command = defineCommand({
   async run({ args, out, environment }) {
     const [source = "", target = ""] = args;
     const directory = resolve(environment.directory, target);
-    const warnings: string[] = [];
     try {
-      const { name, contents } = await openBackup(source, environment, (message) => {
-        warnings.push(message);
-      });
-      out.warnings(warnings);
+      const { name, contents } = await openBackup(source, environment, requireOneInstallation);
       const { time, position, version, bytes } = await restoreBackup(contents, directory, {
         onManifest: (manifest) =>
           out.note(`Restoring ${formatBytes(manifest.bytes)} from ${formatLine(name)}`),
         onNotice: (message) => out.note(formatLine(message)),
       });
-      out.result(
-        { directory, backup: name, time, position, version, bytes, ...(warnings.length > 0 && { warnings }) },
-        () => {
-          out.print(`${formatLine(directory)} contains everything acknowledged up to ${formatLine(time)}.`);
-          out.note("Steps recorded after that time will run again when a server starts on this directory.");
-        },
-      );
+      out.result({ directory, backup: name, time, position, version, bytes }, () => {
+        out.print(`${formatLine(directory)} contains everything acknowledged up to ${formatLine(time)}.`);
+        out.note("Steps recorded after that time will run again when a server starts on this directory.");
+      });
     } catch (error) {
       throw backupFailure(error, directory);
     }

@@ -6,13 +6,12 @@ import { test } from "node:test";
 import { BackupDirectory, backupName, packBackup, readManifest } from "@holdfast/server/backup";
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { openBackup } from "./open-backup.ts";
+import { openBackup, requireOneInstallation } from "./open-backup.ts";
 
-test("the newest backup of another installation is not selected silently", async (t) => {
+test("no backup is selected from a location with several installations", async (t) => {
   const directory = temporaryDirectory(t);
-  const warnings: string[] = [];
   const open = async (source: string) => {
-    const { contents } = await openBackup(source, { directory }, (warning) => warnings.push(warning));
+    const { contents } = await openBackup(source, { directory }, requireOneInstallation);
     return (await readManifest(contents)).position;
   };
   const write = (position: number, installation?: string) =>
@@ -22,13 +21,14 @@ test("the newest backup of another installation is not selected silently", async
     );
   writeFileSync(join(directory, backupName(0)), "damaged");
   await write(1);
+  assert.equal(await open("."), 1);
   await write(2, "production");
-  assert.deepEqual([await open("."), warnings], [2, []]);
-  await write(3, "staging");
-  assert.equal(await open("."), 3);
-  assert.ok(warnings[0].includes(backupName(2_000)));
-  await write(4, "production");
-  await write(5, "staging");
-  await assert.rejects(open("."), { code: "usage" });
-  assert.equal(await open(backupName(4_000)), 4);
+  assert.equal(await open("."), 2);
+  for (let position = 3; position <= 30; position++) await write(position, "staging");
+  await write(31);
+  await assert.rejects(open("."), ({ code, message }) => {
+    assert.deepEqual(message.match(/holdfast-\w+\.tar/g), [backupName(2_000), backupName(30_000)]);
+    return code === "usage";
+  });
+  assert.equal(await open(backupName(2_000)), 2);
 });

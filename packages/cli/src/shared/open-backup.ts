@@ -14,36 +14,36 @@ import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 
 export type OpenedBackup = { readonly name: string; readonly contents: AsyncIterable<Uint8Array> };
-type Warn = (message: string) => void;
+type Check = typeof requireOneInstallation;
 
-/** Opens the backup at `source`, or the newest backup if `source` is a directory or a bucket prefix. `warn` enables `checkInstallations`. */
+/** Opens the backup at `source`, or the newest backup if `source` is a directory or a bucket prefix. `check` can reject such a location. */
 export async function openBackup(
   source: string,
   environment: Environment,
-  warn?: Warn,
+  check?: Check,
 ): Promise<OpenedBackup> {
   if (source === "-") return { name: "stdin", contents: environment.stdin as AsyncIterable<Buffer> };
   if (isS3Address(source)) {
     const [, parent = source, name] = /^(.*)\/([^/]*\.tar)$/.exec(source) ?? [];
     const location = openBackupBucket(parent, { environment: environment.variables });
     return name === undefined
-      ? newest(location, source, warn)
+      ? newest(location, source, check)
       : { name: source, contents: await location.read(name) };
   }
   const path = resolve(environment.directory, source);
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined) throw notFound(`File not found: ${path}`);
-  if (found.isDirectory()) return newest(new BackupDirectory(path), path, warn);
+  if (found.isDirectory()) return newest(new BackupDirectory(path), path, check);
   return { name: path, contents: createReadStream(path) as AsyncIterable<Buffer> };
 }
 
-async function newest(location: BackupLocation, address: string, warn?: Warn): Promise<OpenedBackup> {
+async function newest(location: BackupLocation, address: string, check?: Check): Promise<OpenedBackup> {
   const names = await location.list();
   const name = names.at(-1);
   if (name === undefined) throw notFound(`No backup found in ${address}`);
-  const warning = warn && (await checkInstallations(location, names));
-  if (warning !== undefined) warn?.(warning);
-  return { name: `${address.replace(/\/+$/, "")}/${name}`, contents: await location.read(name) };
+  const prefix = `${address.replace(/\/+$/, "")}/`;
+  await check?.(location, names, prefix);
+  return { name: prefix + name, contents: await location.read(name) };
 }
 
 function notFound(message: string): CliError {
@@ -53,35 +53,34 @@ function notFound(message: string): CliError {
   });
 }
 
-/** The number of recent backups that are compared. Each one costs a request. */
-const BACKUPS_MAX = 50;
+const CONCURRENT_READS = 25;
 
-/**
- * Throws if another installation ran concurrently with the one that wrote the last of `names`. Returns a warning if it only
- * wrote earlier backups, because a copy then cannot be distinguished from a replacement of the original.
- */
-async function checkInstallations(
+/** Throws if the backups record several installations, because a copy cannot be distinguished from a replacement. `names` is oldest first. */
+export async function requireOneInstallation(
   location: BackupLocation,
   names: readonly string[],
-): Promise<string | undefined> {
-  const recent = names.slice(-BACKUPS_MAX);
-  // An older backup that is damaged or archived must not prevent a restore.
-  const manifests = await Promise.all(
-    recent.map((name) =>
-      location
-        .read(name)
-        .then(readManifest)
-        .catch(() => undefined),
-    ),
-  );
-  const installations = manifests.map((manifest) => manifest?.installation);
-  const selected = installations.at(-1);
-  const other = installations.findLastIndex((each) => each !== undefined && each !== selected);
-  if (selected === undefined || other < 0) return undefined;
-  const message = `Different installations wrote the backups ${recent.at(-1)} and ${recent[other]}`;
-  if (other < installations.indexOf(selected))
-    return `${message}. This is expected after a restore or a move. If a copy, such as a staging server, wrote the newer one, restore the older one instead.`;
-  throw usageError(`${message}, and they ran concurrently`, {
-    hint: "Specify the full path of the backup to restore, and give each installation its own backup.to.",
+  prefix: string,
+): Promise<void> {
+  const newestPaths = new Map<string, string>();
+  for (let start = 0; start < names.length; start += CONCURRENT_READS) {
+    const batch = names.slice(start, start + CONCURRENT_READS);
+    // An older backup that is damaged or archived must not prevent a restore.
+    const manifests = await Promise.all(
+      batch.map((name) =>
+        location
+          .read(name)
+          .then(readManifest)
+          .catch(() => undefined),
+      ),
+    );
+    for (const [index, name] of batch.entries()) {
+      const installation = manifests[index]?.installation;
+      if (installation !== undefined) newestPaths.set(installation, prefix + name);
+    }
+  }
+  if (newestPaths.size <= 1) return;
+  const paths = [...newestPaths.values()].toSorted().join(", ");
+  throw usageError(`The backups come from ${newestPaths.size} installations. The newest of each: ${paths}`, {
+    hint: "Specify the full path of the backup to restore. Restored or copied data is a new installation, which needs its own backup location.",
   });
 }

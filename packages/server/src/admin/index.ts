@@ -6,7 +6,7 @@ export { adminAuthenticator, readAdminTokens } from "./operations/access/operato
 export { performActionById, wasMoveRejected } from "./operations/actions/move-verdicts.ts";
 export { openBackupLocation, openCheckpointFiles } from "./operations/backup/backup-location.ts";
 export { backUp, readableOnce, throttleChunks } from "./operations/backup/engine-backup.ts";
-export { directoryOwner, ownedBackups, type RecordingEngine } from "./operations/backup/owned-backups.ts";
+export { ownedBackups, type RecordingEngine } from "./operations/backup/owned-backups.ts";
 export { type BackedUpPartition, PartitionBackups } from "./operations/backup/partition-backup.ts";
 export type { S3Options } from "./operations/backup/s3-address.ts";
 export { type BackupState, ScheduledBackups } from "./operations/backup/scheduled-backups.ts";

@@ -46,7 +46,7 @@ export type BackupManifest = {
   readonly bytes: number;
   /** Set if the data has several partitions. */
   readonly layout?: PartitionLayout;
-  /** Identifies the data directory or shared log that scheduled the backup. Absent in a manual backup. */
+  /** Identifies the data directory or shared log that was backed up. Older versions did not record it. */
   readonly installation?: string | undefined;
 };
 

@@ -19,6 +19,7 @@ import {
   type StoredLayout,
 } from "../partition-layout.ts";
 import { packBackup, partitionFileName, type BackupFile, type PackedBackup } from "./archive.ts";
+import { directoryOwner } from "./directory-owner.ts";
 
 const CHUNK_BYTES = 256 * 1024;
 
@@ -48,10 +49,8 @@ export async function backUpOffline(directory: string, version: string): Promise
   const stored = readLayout(directory);
   const files = toBackupFile(directory, "identity.pem");
   let position = 0;
-  for (const [partition, path] of (stored
-    ? partitionDirectories(directory, stored)
-    : [directory]
-  ).entries()) {
+  const paths = stored ? partitionDirectories(directory, stored) : [directory];
+  for (const [partition, path] of paths.entries()) {
     // The process of a partition can outlive its supervisor for a moment.
     if (stored !== undefined) await lock(path);
     const log = join(path, "log");
@@ -61,7 +60,9 @@ export async function backUpOffline(directory: string, version: string): Promise
     for (const file of names.flatMap((name) => toBackupFile(path, name)))
       files.push(stored === undefined ? file : { ...file, name: partitionFileName(partition, file.name) });
   }
-  const about = { version, time: new Date().toISOString(), position };
+  // A running server creates its backups in partition 0.
+  const installation = directoryOwner(paths[0] ?? directory);
+  const about = { version, time: new Date().toISOString(), position, installation };
   const held = locks.move();
   return packBackup(stored ? { ...about, layout: withoutGeneration(stored) } : about, files, () =>
     held.disposeAsync(),

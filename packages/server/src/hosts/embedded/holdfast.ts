@@ -15,7 +15,7 @@ import {
   type OptionNames,
   type Interceptor,
 } from "@holdfast/protocol";
-import type { PackedBackup } from "@holdfast/storage/backup";
+import { directoryOwner, type PackedBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
 
 import {
@@ -305,7 +305,9 @@ export class Holdfast extends LocalClient {
     warnOfUnknownOptions(options, { rateMax: true }, "backup", this.#parts.onWarning);
     const rateMax = options.rateMax ?? Number.POSITIVE_INFINITY;
     if (!(rateMax > 0)) throw new TypeError("rateMax must be a positive number of bytes per second.");
-    return readableOnce(await backUp(this.engine, { keyPath: identityKeyPath(this.#parts.dir), rateMax }));
+    const { dir } = this.#parts;
+    const installation = directoryOwner(dir);
+    return readableOnce(await backUp(this.engine, { keyPath: identityKeyPath(dir), rateMax, installation }));
   }
 
   /**

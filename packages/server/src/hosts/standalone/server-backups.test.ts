@@ -1,12 +1,33 @@
 import assert from "node:assert/strict";
-import { createReadStream, readdirSync, writeFileSync } from "node:fs";
+import { cpSync, createReadStream, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { readManifest } from "@holdfast/storage/backup";
+import { backUpOffline, readManifest } from "@holdfast/storage/backup";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig, startServer } from "../../index.ts";
+import { Holdfast } from "../embedded/holdfast.ts";
+
+async function installationOf(pending) {
+  await using backup = await pending;
+  return (await readManifest(backup.contents)).installation;
+}
+
+test("all manual backups of a directory record one installation, and a copy records another", async (t) => {
+  const [data, copy] = [temporaryDirectory(t), temporaryDirectory(t)];
+  const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0 } });
+  const server = await startServer({ config, onLog: () => {} });
+  const file = await fetch(`${server.adminUrl}/backup`)
+    .then((response) => response.blob())
+    .finally(() => server.close());
+  const { installation } = await readManifest(file.stream());
+  assert.equal(await installationOf(backUpOffline(data, "1")), installation);
+  cpSync(data, copy, { recursive: true });
+  assert.notEqual(await installationOf(backUpOffline(copy, "1")), installation);
+  await using engine = await Holdfast.open({ dir: data, services: [] });
+  assert.equal(await installationOf(engine.backup()), installation);
+});
 
 test("a server recognizes its own backup after a restart, and keeps other backups", async (t) => {
   const [data, location] = [temporaryDirectory(t), temporaryDirectory(t)];

@@ -2,13 +2,12 @@
 
 import { COORDINATOR } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
-import type { PackedBackup } from "@holdfast/storage/backup";
+import { directoryOwner, type PackedBackup } from "@holdfast/storage/backup";
 
 import {
   type BackedUpPartition,
   backUp,
   type BackupState,
-  directoryOwner,
   openBackupLocation,
   ownedBackups,
   PartitionBackups,
@@ -24,6 +23,7 @@ export class ServerBackups {
   readonly #partitions: PartitionBackups | undefined;
   readonly #keyPath: string | undefined;
   readonly #values: Config;
+  readonly #getOwner: () => string;
   readonly #scheduled: ScheduledBackups | undefined;
   readonly #closing = new AbortController();
   #isMaking = false;
@@ -37,6 +37,7 @@ export class ServerBackups {
   ) {
     this.#engine = engine;
     this.#values = values;
+    this.#getOwner = () => fencingId ?? directoryOwner(values.data);
     const { partitions } = engine;
     this.#partitions = partitions && new PartitionBackups(engine, partitions, clock);
     // A key that is stored elsewhere is not part of the data directory, so it is not backed up. The supervisor sets the
@@ -48,15 +49,14 @@ export class ServerBackups {
     if (address === "" || (partitions?.placement.partition ?? COORDINATOR) !== COORDINATOR) return;
     const { signal } = this.#closing;
     const location = openBackupLocation(address, { endpoint, region, environment: process.env, signal });
-    const getOwner = (): string => fencingId ?? directoryOwner(values.data);
     this.#scheduled = new ScheduledBackups({
       clock,
       place: location,
       address,
       intervalMs: values["backup.interval"],
       keep: values["backup.keep"],
-      owned: ownedBackups(engine, getOwner),
-      make: () => this.make(getOwner()),
+      owned: ownedBackups(engine, this.#getOwner),
+      make: () => this.make(),
     });
   }
 
@@ -64,11 +64,12 @@ export class ServerBackups {
    * Creates a backup. If another backup is in progress, rejects instead of waiting, because the reader of that backup might
    * have stalled.
    */
-  async make(installation?: string): Promise<PackedBackup> {
+  async make(): Promise<PackedBackup> {
     if (this.#isMaking)
       throw new HoldfastError("backup-unavailable", { reason: "another backup is in progress" });
     this.#isMaking = true;
     try {
+      const installation = this.#getOwner();
       const options = { keyPath: this.#keyPath, rateMax: this.#values["backup.rateMax"], installation };
       const backup = await (this.#partitions?.make(options) ?? backUp(this.#engine, options));
       const dispose = async (): Promise<void> => {

@@ -4,15 +4,10 @@
  * never learns the names of the original's later backups.
  */
 
-import { closeSync, openSync, statSync } from "node:fs";
-import { join } from "node:path";
-
 import { shape, StoredDocument } from "../../../base/index.ts";
 import { documentText, type EngineAccess } from "../../../runtime/index.ts";
 
 const KEY = "backups/owned";
-const OWNER_FILE = "backup-owner";
-const FILE_MODE = 0o600;
 
 type Owned = { readonly owner: string; readonly names: readonly string[] };
 
@@ -42,12 +37,4 @@ export function ownedBackups(engine: RecordingEngine, getOwner: () => string): O
       await engine.propose({ kind: "keep-documents" }, [{ key: KEY, text }]);
     },
   };
-}
-
-/** Identifies a data directory by the metadata of an empty file. A rename preserves the result, and a copy or restore does not. */
-export function directoryOwner(directory: string): string {
-  const path = join(directory, OWNER_FILE);
-  closeSync(openSync(path, "a", FILE_MODE));
-  const { ino, birthtimeNs, mtimeNs } = statSync(path, { bigint: true });
-  return `${ino}-${birthtimeNs}-${mtimeNs}`;
 }

@@ -3,7 +3,7 @@ import { cpSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { packBackup, type PackedBackup } from "@holdfast/storage/backup";
+import { directoryOwner, packBackup, type PackedBackup } from "@holdfast/storage/backup";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
@@ -14,7 +14,7 @@ import {
   parseBackupTime,
   writeBackupFile,
 } from "./backup-location.ts";
-import { directoryOwner, ownedBackups } from "./owned-backups.ts";
+import { ownedBackups } from "./owned-backups.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
 
 const START = Date.parse("2030-01-01T00:00:00Z");
