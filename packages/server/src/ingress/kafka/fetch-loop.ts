@@ -5,9 +5,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { FetchedPartition, KafkaRecord } from "./fetch-response.ts";
+import type { FetchedPartition } from "./fetch-response.ts";
 import type { PartitionStalls } from "./partition-stalls.ts";
 import { skipGap, type ReaderSession } from "./positions.ts";
+import type { KafkaRecord } from "./record-to-call.ts";
 import { describeKafkaError, isOutOfRange } from "./topic-client.ts";
 
 /** The number of records after which the loop waits for durability, which also yields to the event loop. */

@@ -6,16 +6,7 @@
 import { errorMessage } from "@holdfast/protocol";
 import type * as KafkaClient from "@platformatic/kafka";
 
-export type KafkaRecord = {
-  readonly partition: number;
-  readonly offset: bigint;
-  /** In epoch milliseconds. */
-  readonly timestamp: bigint;
-  readonly key: Uint8Array | null;
-  /** Null for a tombstone. */
-  readonly value: Uint8Array | null;
-  readonly headers: ReadonlyArray<readonly [name: Uint8Array | null, value: Uint8Array | null]>;
-};
+import type { KafkaRecord } from "./record-to-call.ts";
 
 export type FetchedPartition = {
   readonly partition: number;

@@ -21,9 +21,14 @@ import {
   readRemoteInvocations,
 } from "../../runtime/index.ts";
 import { SubscriptionBacklog } from "./backlog.ts";
-import type { KafkaRecord } from "./fetch-response.ts";
 import type { ConsumerConfig } from "./properties.ts";
-import { findSink, prepareRecord, TRANSIENT_ERROR_CODES, type RecordLimits } from "./record-to-call.ts";
+import {
+  findSink,
+  type KafkaRecord,
+  prepareRecord,
+  type RecordLimits,
+  TRANSIENT_ERROR_CODES,
+} from "./record-to-call.ts";
 import {
   conflictsPrefix,
   STORED_FAILURES_MAX,

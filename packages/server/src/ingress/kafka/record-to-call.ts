@@ -11,8 +11,18 @@ import { findHandler, findService, requireKey, type CallAddress } from "../addre
 import { prepareCall } from "../call.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
 import { invokeRecord, validateCall, type InvokeRecord } from "../invoke-record.ts";
-import type { KafkaRecord } from "./fetch-response.ts";
 import type { StoredSubscription } from "./stored-documents.ts";
+
+export type KafkaRecord = {
+  readonly partition: number;
+  readonly offset: bigint;
+  /** In epoch milliseconds. */
+  readonly timestamp: bigint;
+  readonly key: Uint8Array | null;
+  /** Null for a tombstone. */
+  readonly value: Uint8Array | null;
+  readonly headers: ReadonlyArray<readonly [name: Uint8Array | null, value: Uint8Array | null]>;
+};
 
 // Selects the headers of a Kafka record that are stored in the journal and passed to the handler.
 
