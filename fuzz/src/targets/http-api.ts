@@ -7,7 +7,7 @@ import { inspect } from "node:util";
 
 import { BinaryWriter, encodeRecord, type RecordBody } from "@holdfast/engine";
 import { encodeMessage, formatInvocationId, MessageType } from "@holdfast/protocol";
-import { createAdmin, createIngress, PlainConnection, type HttpHandler } from "@holdfast/server/internals";
+import { createAdmin, createIngress, FastPathConnection, type HttpHandler } from "@holdfast/server/internals";
 
 import { adminSettings } from "../../../packages/server/src/admin/testing/admin-harness.ts";
 import {
@@ -84,7 +84,7 @@ async function run(input: Uint8Array): Promise<void> {
   if (api === undefined) return;
   const socket = new InMemorySocket();
   let handled = 0;
-  const connection = new PlainConnection({
+  const connection = new FastPathConnection({
     socket: socket.asSocket,
     limits: LIMITS,
     keepAliveS: 5,

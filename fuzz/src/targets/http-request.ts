@@ -10,7 +10,7 @@ import {
   decodeUtf8,
   headerFilter,
   exceededJsonLimit,
-  PlainRequestReader,
+  FastPathParser,
   readPath,
   findUnsafeKey,
 } from "@holdfast/server/internals";
@@ -39,7 +39,7 @@ async function run(input: Uint8Array): Promise<void> {
   checkPath(text);
   checkJson(input);
   const bytes = Buffer.from(input);
-  const reader = new PlainRequestReader(LIMITS);
+  const reader = new FastPathParser(LIMITS);
   const head = reader.read(bytes);
   if (head === "unusual") return;
   require(isDeepStrictEqual(

@@ -9,7 +9,7 @@ import { crc32 } from "node:zlib";
 import { type LogBatch, LogCorruptError, LogVersionError } from "@holdfast/storage";
 import {
   decodeFrame,
-  decodeHeader,
+  decodeFrameHeader,
   decodeSegmentHeader,
   encodeFrame,
   encodeSegmentHeader,
@@ -161,7 +161,7 @@ function run(input: Uint8Array): void {
 function checkHeaders(bytes: Uint8Array): void {
   const nonce = bytes.slice(40, 48);
   decodeSegmentHeader(bytes, crc32);
-  decodeHeader(bytes, 0, nonce, crc32);
+  decodeFrameHeader(bytes, 0, nonce, crc32);
   decodeFrame(bytes, 0, nonce, crc32);
 }
 

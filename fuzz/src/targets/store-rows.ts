@@ -31,7 +31,7 @@ function row<T>(what: string, decode: (value: Uint8Array) => T, encode: (value: 
 const rows: readonly Row[] = [
   row("an invocation", engine.decodeInvocation, engine.encodeInvocation),
   row("a journal chunk", engine.decodeJournalChunk, engine.encodeJournalChunk),
-  row("an object", engine.decodeObject, engine.encodeObject),
+  row("an object", engine.decodeObjectRow, engine.encodeObjectRow),
   row("an inbox entry", engine.decodeInbox, engine.encodeInbox),
   row("a timer", engine.decodeTimer, engine.encodeTimer),
   row("a deployment", engine.decodeDeployment, engine.encodeDeployment),

@@ -8,7 +8,7 @@ import {
   encodeValue,
   UnstorableValueError,
   ValueDecodeError,
-  VALUE_TAGS,
+  VALUE_TYPE_TAGS,
 } from "@holdfast/protocol";
 
 import { tryDecode, require, type Target } from "../engine/target.ts";
@@ -71,7 +71,7 @@ export const values: Target = {
   decodes: "stored handler values and base64",
   seeds: () => [...SAMPLES.map((value) => encodeValue(value)), Buffer.from("AQID"), Buffer.from("AQ==")],
   tokens: [
-    VALUE_TAGS.map((tag) => `{"${tag}":`),
+    VALUE_TYPE_TAGS.map((tag) => `{"${tag}":`),
     [
       "[",
       "{",

@@ -8,10 +8,10 @@ import { messageTypeName, type HandlerKind, type HandlerRef } from "@holdfast/pr
 import { LocalClient } from "@holdfast/server";
 import {
   Engine,
-  LogMemory,
+  MemoryLogData,
   MemoryLog,
   MemoryStore,
-  StoreMemory,
+  MemoryStoreData,
   systemClock,
 } from "@holdfast/server/internals";
 
@@ -65,8 +65,8 @@ export class World {
   readonly troubles: string[] = [];
   readonly #options: WorldOptions;
   readonly #endpoints: Closable[];
-  readonly #logMemory = new LogMemory();
-  readonly #storeMemory = new StoreMemory();
+  readonly #logMemory = new MemoryLogData();
+  readonly #storeMemory = new MemoryStoreData();
 
   private constructor(endpoints: readonly Closable[], options: WorldOptions) {
     this.#endpoints = [...endpoints];

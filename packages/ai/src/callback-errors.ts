@@ -8,7 +8,7 @@ const LISTENER = /^(experimental_)?on[A-Z]/;
 const INPUT_HOOK = /^(experimental_)?(repairToolCall|refineToolInput)$/;
 
 /** Returns a copy of the settings or of a tool, whose callbacks pass their errors to `report`. */
-export function watchCallbacks<Owner extends object>(owner: Owner, report: Report): Owner {
+export function watchCallbackErrors<Owner extends object>(owner: Owner, report: Report): Owner {
   const reportUnlessInvalid: Report = (error) => {
     if (error instanceof TerminalError || error instanceof PauseError) report(error);
   };

@@ -13,7 +13,7 @@ export interface ToolResponse {
 /** The responses to the tool calls in the last step of an answer. */
 export interface ToolResponses {
   readonly messageId: string;
-  /** The `countSteps` of the message that the user has seen. A provider may reuse a tool call ID in a later step. */
+  /** The `countMessageSteps` of the message that the user has seen. A provider may reuse a tool call ID in a later step. */
   readonly steps: number;
   readonly responses: readonly ToolResponse[];
 }
@@ -59,7 +59,7 @@ export type ChatAction =
   | { readonly type: "stop"; readonly id: string };
 
 /** Reports a permanent error in the response to "follow", whose status has already been sent. */
-export type FollowRejection = { readonly type: "rejected"; readonly message: string };
+export type ChatStreamError = { readonly type: "rejected"; readonly message: string };
 
 /** The end of a chat. */
 export interface ChatTail {
@@ -85,7 +85,7 @@ export type ChatStreamItem =
   | { readonly type: "fragment"; readonly json: string; readonly isLast: boolean };
 
 /** Omits empty steps, because a page keeps the start of a failed model call and the history does not. */
-export function countSteps({ parts }: UIMessage): number {
+export function countMessageSteps({ parts }: UIMessage): number {
   return parts.filter(({ type }, index) => type !== "step-start" && parts[index - 1]?.type === "step-start")
     .length;
 }

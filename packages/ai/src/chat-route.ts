@@ -7,12 +7,12 @@ import {
   matchesStoredEntry,
   chatStreamName,
   type ChatAction,
-  type FollowRejection,
+  type ChatStreamError,
   type ChatSubmission,
 } from "./chat-protocol.ts";
 import type { ChatDefinition } from "./chat.ts";
 import { isSubmissionStored, toMessages } from "./history.ts";
-import { readAction } from "./validate-request.ts";
+import { parseChatAction } from "./validate-request.ts";
 
 /** The methods that the route uses. The result of `connect`, the embedded engine and the test engine all have them. */
 export interface ChatClient {
@@ -63,7 +63,7 @@ export function chatRoute(options: ChatRouteOptions): (request: Request) => Prom
   if (typeof authorize !== "function") throw new TypeError("chatRoute requires an authorize function.");
   return async (request) => {
     try {
-      const action = readAction(await readBody(request, bodyBytesMax));
+      const action = parseChatAction(await readBody(request, bodyBytesMax));
       const isAllowed: unknown = await authorize(request, action.chatId);
       if (isAllowed !== true) throw rejection(403, "You do not have access to this chat.");
       return await perform(options, action.chatId, action).catch((error: unknown) =>
@@ -169,7 +169,7 @@ function follow(
       heartbeat = setInterval(() => controller.enqueue(encoder.encode(COMMENT)), HEARTBEAT_MS);
       const event = await read()
         .finally(() => clearInterval(heartbeat))
-        .catch((error: unknown): FollowRejection => ({
+        .catch((error: unknown): ChatStreamError => ({
           type: "rejected",
           message: permanentRejection(error).message,
         }));

@@ -8,16 +8,16 @@ import { type ListView, type ObjectContext, TerminalError } from "@holdfast/sdk"
 import { readUIMessageStream, type UIMessage, type UIMessageChunk } from "ai";
 
 import { failOpenToolCalls, isOpenToolCall } from "./history.ts";
-import { shrinkToFit } from "./message-size.ts";
+import { truncateLargeParts } from "./message-size.ts";
 import type { UnfinishedResponse } from "./response-retry.ts";
 
 export const HISTORY_KEY = "messages";
 export const CALLS_KEY = "calls";
 export const OPEN_RESPONSE_KEY = "open";
-export const UNFINISHED_KEY = "unfinished";
+export const UNFINISHED_RESPONSE_KEY = "unfinished";
 
 /** The answer that is in flight. Its stream starts after the entry at `index`. */
-export type OpenResponse = {
+export type InFlightResponse = {
   readonly invocationId: string;
   readonly index: number;
   readonly messageId: string;
@@ -26,7 +26,7 @@ export type OpenResponse = {
 /** Returns the entries of the history, after storing an answer that is still open. Such an answer has no invocation. */
 export async function recoverHistory(ctx: ObjectContext): Promise<UIMessage[]> {
   const entries = await readHistory(ctx.state.list<UIMessage>(HISTORY_KEY));
-  const open = await ctx.state.get<OpenResponse>(OPEN_RESPONSE_KEY);
+  const open = await ctx.state.get<InFlightResponse>(OPEN_RESPONSE_KEY);
   if (open === undefined) return entries;
   const chunks = await readHistory(ctx.state.list<UIMessageChunk>(CALLS_KEY));
   const last = entries.at(-1);
@@ -34,21 +34,21 @@ export async function recoverHistory(ctx: ObjectContext): Promise<UIMessage[]> {
     last?.id === open.messageId ? last : { id: open.messageId, role: "assistant", parts: [] };
   const hasChanged = chunks.length > 0 || base.parts.some(isOpenToolCall);
   const message = failOpenToolCalls(await applyChunks(base, chunks), "The answer was interrupted.");
-  closeResponse(ctx, entries, hasChanged ? message : undefined, base.id);
+  storeResponse(ctx, entries, hasChanged ? message : undefined, base.id);
   return entries;
 }
 
 /** Appends an answer to the history and to `entries`. `unfinishedId` is the ID of an answer that can be retried. */
-export function closeResponse(
+export function storeResponse(
   ctx: ObjectContext,
   entries: UIMessage[],
   message: UIMessage | undefined,
   unfinishedId?: string,
 ): void {
   if (message?.parts.some(({ type }) => type !== "step-start") === true)
-    appendMessages(ctx, entries, [{ ...message, parts: shrinkToFit(message.parts) }]);
+    appendMessages(ctx, entries, [{ ...message, parts: truncateLargeParts(message.parts) }]);
   if (unfinishedId !== undefined)
-    ctx.state.set(UNFINISHED_KEY, {
+    ctx.state.set(UNFINISHED_RESPONSE_KEY, {
       messageId: unfinishedId,
       version: entries.length,
     } satisfies UnfinishedResponse);

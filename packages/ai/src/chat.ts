@@ -16,29 +16,29 @@ import { convertToModelMessages, type UIMessage } from "ai";
 import { chatStreamName, type ChatTail, type ChatSubmission } from "./chat-protocol.ts";
 import {
   appendMessages,
-  closeResponse,
+  storeResponse,
   HISTORY_KEY,
   OPEN_RESPONSE_KEY,
-  type OpenResponse,
+  type InFlightResponse,
   readHistoryPage,
   recoverHistory,
-  UNFINISHED_KEY,
+  UNFINISHED_RESPONSE_KEY,
 } from "./chat-state.ts";
-import { DurableCall, type StreamTextSettings, type StepsOptions } from "./durable-call.ts";
-import { newHistoryEntries, toMessages, findStoredResponse, warnOfDifferences } from "./history.ts";
+import { DurableGeneration, type StreamTextSettings, type StepsOptions } from "./durable-call.ts";
+import { newHistoryEntries, toMessages, findStoredResponse, warnOfHistoryMismatch } from "./history.ts";
 import { messageToChunks } from "./message-chunks.ts";
 import { checkMessageSize, TOO_LARGE_CODE } from "./message-size.ts";
 import { toAiSdkError } from "./provider-error.ts";
 import {
-  isUnfinished,
+  isResponseUnfinished,
   prepareRetry,
-  findRetry,
+  findResponseRetry,
   type ResponseRetry,
   type UnfinishedResponse,
 } from "./response-retry.ts";
 import { ResponseWriter, writeChunk } from "./response-writer.ts";
 import { checkChatSettings } from "./unsupported-settings.ts";
-import { readSubmission } from "./validate-request.ts";
+import { parseSubmission } from "./validate-request.ts";
 
 /** The settings of `streamText`, without the prompt, and the options of the steps. */
 export type ChatSettings = Omit<StreamTextSettings, "prompt" | "messages"> & StepsOptions;
@@ -87,7 +87,7 @@ export function chat(
     answer: (ctx: ObjectContext, submission: ChatSubmission) =>
       generateResponse(ctx, name, settingsOf, options, submission),
     recover: async (ctx: ObjectContext) => {
-      if ((await ctx.state.get<OpenResponse>(OPEN_RESPONSE_KEY)) !== undefined) await recoverHistory(ctx);
+      if ((await ctx.state.get<InFlightResponse>(OPEN_RESPONSE_KEY)) !== undefined) await recoverHistory(ctx);
     },
     entries: shared(READ, (ctx: SharedContext, from: number) =>
       readHistoryPage(ctx.state.list<UIMessage>(HISTORY_KEY), from),
@@ -95,14 +95,14 @@ export function chat(
     latest: shared(READ, async (ctx: SharedContext): Promise<ChatTail> => {
       const history = ctx.state.list<UIMessage>(HISTORY_KEY);
       // An answer can complete between two reads. In the other order, a page would get neither its invocation nor its result.
-      const open = await ctx.state.get<OpenResponse>(OPEN_RESPONSE_KEY);
+      const open = await ctx.state.get<InFlightResponse>(OPEN_RESPONSE_KEY);
       const version = await history.length();
       let index = open?.index ?? Math.max(0, version - 1);
       const [message] = await history.read({ from: index, limit: 1 });
       let question = message;
       while (question?.role === "assistant" && index > 0)
         [question] = await history.read({ from: --index, limit: 1 });
-      const unfinished = await ctx.state.get<UnfinishedResponse>(UNFINISHED_KEY);
+      const unfinished = await ctx.state.get<UnfinishedResponse>(UNFINISHED_RESPONSE_KEY);
       return {
         invocationId: open?.invocationId,
         message,
@@ -119,7 +119,7 @@ export function chat(
       await ctx.call(definition.cancel, ctx.key);
     }),
     cancel: shared({}, async (ctx: SharedContext) => {
-      const open = await ctx.state.get<OpenResponse>(OPEN_RESPONSE_KEY);
+      const open = await ctx.state.get<InFlightResponse>(OPEN_RESPONSE_KEY);
       if (open !== undefined) ctx.cancel(open.invocationId);
     }),
   });
@@ -133,10 +133,10 @@ async function generateResponse(
   { cancellation }: ExecutionOptions,
   input: ChatSubmission,
 ): Promise<void> {
-  const submission = readSubmission(input);
+  const submission = parseSubmission(input);
   const stream = chatStreamName(name, ctx.key);
   const entries = await recoverHistory(ctx);
-  const unfinished = await ctx.state.get<UnfinishedResponse>(UNFINISHED_KEY);
+  const unfinished = await ctx.state.get<UnfinishedResponse>(UNFINISHED_RESPONSE_KEY);
   const show = (message: UIMessage): void => {
     for (const chunk of messageToChunks(message)) writeChunk(ctx.stream(stream), chunk);
   };
@@ -144,8 +144,8 @@ async function generateResponse(
   let retry: ResponseRetry | undefined;
   try {
     stored = findStoredResponse(submission, entries);
-    if (stored !== undefined && !isUnfinished(stored.id, entries, unfinished)) return show(stored);
-    retry = stored === undefined ? findRetry(submission, entries, unfinished) : prepareRetry(stored);
+    if (stored !== undefined && !isResponseUnfinished(stored.id, entries, unfinished)) return show(stored);
+    retry = stored === undefined ? findResponseRetry(submission, entries, unfinished) : prepareRetry(stored);
     if (retry === undefined) {
       const isLastUnfinished = unfinished?.version === entries.length;
       appendMessages(ctx, entries, newHistoryEntries(submission, entries, isLastUnfinished));
@@ -154,8 +154,8 @@ async function generateResponse(
     if (error instanceof TerminalError) ctx.stream(stream).write({ type: "error", errorText: error.message });
     throw error;
   }
-  warnOfDifferences(submission, entries);
-  ctx.state.clear(UNFINISHED_KEY);
+  warnOfHistoryMismatch(submission, entries);
+  ctx.state.clear(UNFINISHED_RESPONSE_KEY);
   const messages = toMessages(entries);
   const continued = retry?.message ?? (submission.type === "respond" ? messages.at(-1) : undefined);
   const base: UIMessage = continued ?? { id: ctx.uuid(), role: "assistant", parts: [] };
@@ -164,7 +164,7 @@ async function generateResponse(
   else if (retry?.isShortened === true) ctx.stream(stream).write({ type: "reset-step" });
   const index =
     stored === undefined ? entries.length - 1 : entries.findLastIndex(({ role }) => role === "user");
-  const open: OpenResponse = { invocationId: ctx.invocationId, index, messageId: base.id };
+  const open: InFlightResponse = { invocationId: ctx.invocationId, index, messageId: base.id };
   ctx.state.set(OPEN_RESPONSE_KEY, open);
   let writer: ResponseWriter | undefined;
   try {
@@ -174,17 +174,17 @@ async function generateResponse(
     const { tools = {} } = settings;
     writer = new ResponseWriter(ctx, stream, tools, base);
     const prompt = await convertToModelMessages(messages, { tools });
-    const call = new DurableCall(ctx, { modelStep, toolSteps }, writer);
+    const call = new DurableGeneration(ctx, { modelStep, toolSteps }, writer);
     await call.streamText({ ...settings, messages: prompt }).stream.pipeTo(new WritableStream());
     const message = await writer.finish();
     checkMessageSize(message);
-    closeResponse(ctx, entries, message);
+    storeResponse(ctx, entries, message);
   } catch (thrown) {
     const error = toAiSdkError(thrown);
     // Other errors fail only the attempt, so they must leave nothing in the journal.
     if (!(error instanceof TerminalError)) throw error;
     const close = async (c: ObjectContext): Promise<void> => {
-      closeResponse(c, entries, await writer?.interrupt(c, error), base.id);
+      storeResponse(c, entries, await writer?.interrupt(c, error), base.id);
       if (error.code === TOO_LARGE_CODE) c.stream(stream).write({ type: "error", errorText: error.message });
     };
     // In a handler that is not strict, `ctx.cleanup` would log a warning.

@@ -1,7 +1,7 @@
 /** Compares the messages that a page shows with stored ones. It runs in browsers, so it imports only types from the AI SDK. */
 import type { UIMessage } from "ai";
 
-import { countSteps } from "./chat-protocol.ts";
+import { countMessageSteps } from "./chat-protocol.ts";
 
 /** Ignores metadata, which a page may add for its own use. */
 export function isSameUserMessage(visible: UIMessage | undefined, other: UIMessage | undefined): boolean {
@@ -17,7 +17,7 @@ export function isSameUserMessage(visible: UIMessage | undefined, other: UIMessa
  * before it submits them. Showing such an answer again would discard them, and would run the browser's tools again.
  */
 export function showsFullResponse(visible: UIMessage | undefined, stored: UIMessage): boolean {
-  if (visible?.id !== stored.id || countSteps(visible) !== countSteps(stored)) return false;
+  if (visible?.id !== stored.id || countMessageSteps(visible) !== countMessageSteps(stored)) return false;
   // The stream delivers sources, files and custom parts after their step is recorded, so their positions differ on the page.
   const contentOf = ({ parts }: UIMessage): UIMessage["parts"] => {
     const groupOf = (part: UIMessage["parts"][number]): string =>

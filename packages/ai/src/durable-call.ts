@@ -27,11 +27,11 @@ import {
   type ToolSet,
 } from "ai";
 
-import { CallbackScope, checkAfterCallbacks, watchCallbacks } from "./callback-errors.ts";
+import { CallbackScope, checkAfterCallbacks, watchCallbackErrors } from "./callback-errors.ts";
 import { FileDownloads } from "./file-downloads.ts";
 import { callModel, streamModel, type Model, type ModelPart } from "./model-call.ts";
 import { toAiSdkError, toModelError, UNKNOWN_OUTCOME_TEXT } from "./provider-error.ts";
-import { isSecondRevision, nextStepName } from "./step-names.ts";
+import { usesAdapterRevision2, nextStepName } from "./step-names.ts";
 import { toStorable, withoutBigints } from "./tool-output.ts";
 import { checkSettings } from "./unsupported-settings.ts";
 
@@ -64,7 +64,7 @@ export type StreamTextSettings = Parameters<typeof streamText<ToolSet>>[0];
 export type ToolCall = { readonly toolCallId: string; readonly toolName: string; readonly input: unknown };
 
 /** Receives the progress of one call. Only `execution` is called inside a step. */
-export interface CallObserver {
+export interface GenerationObserver {
   beforeModel?(): void;
   /** Starts an execution of a model step. `parts` grows as the response arrives. */
   execution?(step: StepContext, parts: readonly ModelPart[]): (part: ModelPart) => void;
@@ -86,10 +86,10 @@ const steps = new WeakMap<object, StepContext>();
 export function durable(ctx: Context, options: DurableOptions = {}): DurableAi {
   warnOfUnknownOptions(options, { stream: true, modelStep: true, toolSteps: true }, "durable");
   const { stream: name } = options;
-  const execution: CallObserver["execution"] = (step) => (part) => {
+  const execution: GenerationObserver["execution"] = (step) => (part) => {
     if (name !== undefined && part.type === "text-delta") step.stream(name).write(part.delta);
   };
-  const call = (): DurableCall => new DurableCall(ctx, options, { execution });
+  const call = (): DurableGeneration => new DurableGeneration(ctx, options, { execution });
   return {
     generateText: ((settings: StreamTextSettings) => call().generateText(settings)) as typeof generateText,
     streamText: ((settings: StreamTextSettings) => call().streamText(settings)) as typeof streamText,
@@ -108,17 +108,17 @@ export function stepOf(toolOptions: { readonly toolCallId: string }): StepContex
 }
 
 /** One call of `generateText` or `streamText`. */
-export class DurableCall {
+export class DurableGeneration {
   readonly #ctx: Context;
   readonly #options: StepsOptions;
-  readonly #observer: CallObserver;
+  readonly #observer: GenerationObserver;
   /** An error that must end the call. The AI SDK catches the errors of tools and callbacks, and continues. */
   #error: Error | undefined;
   /** True if the call is part of the cleanup after a cancellation. */
   readonly #isCleanup: boolean;
   readonly #stepName: string;
 
-  constructor(ctx: Context, options: StepsOptions, observer: CallObserver) {
+  constructor(ctx: Context, options: StepsOptions, observer: GenerationObserver) {
     this.#ctx = ctx;
     this.#options = options;
     this.#observer = observer;
@@ -213,7 +213,7 @@ export class DurableCall {
     return (error) => {
       const callback = error instanceof CancelledError ? onAbort : onError;
       // Other errors fail only the attempt, so they must leave nothing in the journal.
-      if (error instanceof TerminalError && callback !== undefined && isSecondRevision(this.#ctx))
+      if (error instanceof TerminalError && callback !== undefined && usesAdapterRevision2(this.#ctx))
         return notify(error);
       throw error;
     };
@@ -231,9 +231,11 @@ export class DurableCall {
           );
     const prefix = this.#ctx.uuid();
     let ids = 0;
-    const downloads = new FileDownloads(settings.experimental_download, () => isSecondRevision(this.#ctx));
+    const downloads = new FileDownloads(settings.experimental_download, () =>
+      usesAdapterRevision2(this.#ctx),
+    );
     const result = {
-      ...watchCallbacks(settings, this.#report),
+      ...watchCallbackErrors(settings, this.#report),
       model: this.#model(model, downloads),
       maxRetries: 0,
       experimental_download: downloads.defer,
@@ -299,7 +301,7 @@ export class DurableCall {
   #tool(toolName: string, tool: ToolSet[string]): ToolSet[string] {
     const { execute } = tool;
     // The copy has no inherited methods or private fields, so `execute` is called on the original.
-    const watched = watchCallbacks(tool, this.#report);
+    const watched = watchCallbackErrors(tool, this.#report);
     if (execute === undefined) return watched;
     const { toolSteps = {} } = this.#options;
     const provided = Object.hasOwn(toolSteps, toolName) ? toolSteps[toolName] : undefined;

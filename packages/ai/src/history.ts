@@ -7,7 +7,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { isToolUIPart, type UIMessage } from "ai";
 
 import {
-  countSteps,
+  countMessageSteps,
   matchesStoredEntry,
   toStoredMessage,
   type ChatSubmission,
@@ -47,7 +47,7 @@ export function newHistoryEntries(
   if (submission.type === "respond") {
     if (
       last?.id !== submission.messageId ||
-      countSteps(last) !== submission.steps ||
+      countMessageSteps(last) !== submission.steps ||
       !last.parts.some(isPending)
     )
       throw conflictError("This answer is no longer waiting for a response");
@@ -114,7 +114,7 @@ function afterRemovals(
 }
 
 /** Warns if the model receives other messages than the page shows. `entries` includes the submission. */
-export function warnOfDifferences(submission: ChatSubmission, entries: readonly UIMessage[]): void {
+export function warnOfHistoryMismatch(submission: ChatSubmission, entries: readonly UIMessage[]): void {
   if (submission.type === "respond") return;
   const { firstId, removedIds } = submission;
   if (firstId !== undefined && !entries.some(({ id }) => id === firstId))
@@ -130,7 +130,7 @@ export function warnOfDifferences(submission: ChatSubmission, entries: readonly 
 
 /** Adds the results of the tools that have run in the browser. */
 function withResults(message: UIMessage, results: ToolResponses | undefined): UIMessage {
-  if (results?.messageId !== message.id || results.steps !== countSteps(message)) return message;
+  if (results?.messageId !== message.id || results.steps !== countMessageSteps(message)) return message;
   const { responses } = results;
   const hasResult = (part: Part): boolean =>
     isToolUIPart(part) &&

@@ -25,7 +25,7 @@ export function checkMessageSize(message: UIMessage): void {
 }
 
 /** Replaces the largest fields of message parts or chunks with a note, until the rest can be stored. */
-export function shrinkToFit<Part extends object>(parts: readonly Part[]): Part[] {
+export function truncateLargeParts<Part extends object>(parts: readonly Part[]): Part[] {
   const result = [...parts];
   let excess = byteSize(parts) - BYTES_MAX;
   if (excess <= 0) return result;

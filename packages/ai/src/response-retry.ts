@@ -1,7 +1,7 @@
 /** Continues an answer that is not waiting for the user after its completed tool calls, so that they do not run again. */
 import { isToolUIPart, type UIMessage } from "ai";
 
-import { countSteps, textLength, type ChatSubmission, type ToolResponse } from "./chat-protocol.ts";
+import { countMessageSteps, textLength, type ChatSubmission, type ToolResponse } from "./chat-protocol.ts";
 import { isOpenToolCall } from "./history.ts";
 
 /** An answer that has failed or was stopped. It can be retried while the history has `version` entries. */
@@ -17,7 +17,7 @@ export interface ResponseRetry {
 }
 
 /** Returns undefined unless the submission comes from a page that shows the last answer as it is stored. */
-export function findRetry(
+export function findResponseRetry(
   submission: ChatSubmission,
   entries: readonly UIMessage[],
   unfinished: UnfinishedResponse | undefined,
@@ -25,7 +25,7 @@ export function findRetry(
   if (submission.type !== "respond") return undefined;
   const { messageId: id, steps, responses } = submission;
   const last = entries.at(-1);
-  const isFinished = !isUnfinished(id, entries, unfinished);
+  const isFinished = !isResponseUnfinished(id, entries, unfinished);
   if (isFinished && (last?.id !== id || last.role !== "assistant")) return undefined;
   // An answer without content is not stored.
   const message: UIMessage = last?.id === id ? last : { id, role: "assistant", parts: [] };
@@ -38,7 +38,7 @@ export function findRetry(
         call.toolCallId === toolCallId &&
         JSON.stringify(call.output ?? null) === JSON.stringify(output ?? null),
     );
-  if (countSteps(message) !== steps || parts.some(isOpenToolCall) || !responses.every(isStored))
+  if (countMessageSteps(message) !== steps || parts.some(isOpenToolCall) || !responses.every(isStored))
     return undefined;
   if (!isFinished) return prepareRetry(message);
   // A page that has lost its connection has only a part of the answer, and its user has not asked for more.
@@ -53,7 +53,7 @@ export function findRetry(
   };
 }
 
-export function isUnfinished(
+export function isResponseUnfinished(
   id: string,
   entries: readonly UIMessage[],
   unfinished: UnfinishedResponse | undefined,

@@ -19,9 +19,9 @@ import {
 
 import type { ChatStreamItem } from "./chat-protocol.ts";
 import { applyChunks, CALLS_KEY } from "./chat-state.ts";
-import type { CallObserver, ToolCall } from "./durable-call.ts";
+import type { GenerationObserver, ToolCall } from "./durable-call.ts";
 import { failOpenToolCalls } from "./history.ts";
-import { shrinkToFit } from "./message-size.ts";
+import { truncateLargeParts } from "./message-size.ts";
 import type { ModelPart } from "./model-call.ts";
 import { toJsonValue } from "./tool-output.ts";
 
@@ -41,7 +41,7 @@ type Execution = { readonly signal: AbortSignal; readonly parts: readonly ModelP
 const executions = new Map<string, Execution>();
 const EXECUTIONS_MAX = 1_000;
 
-export class ResponseWriter implements CallObserver {
+export class ResponseWriter implements GenerationObserver {
   #ctx: ObjectContext;
   readonly #stream: string;
   readonly #tools: ToolSet;
@@ -209,7 +209,7 @@ export class ResponseWriter implements CallObserver {
       // Record the tool call, in case this invocation cannot store its message.
       this.#ctx.state
         .list<UIMessageChunk>(CALLS_KEY)
-        .append(...start, ...shrinkToFit([JSON.parse(JSON.stringify(chunk)) as UIMessageChunk]));
+        .append(...start, ...truncateLargeParts([JSON.parse(JSON.stringify(chunk)) as UIMessageChunk]));
       this.#isStepNew = false;
     }
     writeChunk(this.#ctx.stream(this.#stream), chunk);

@@ -15,7 +15,7 @@ const counts = new WeakMap<Context, number>();
 export function nextStepName(ctx: Context): string {
   const number = (counts.get(ctx) ?? 0) + 1;
   counts.set(ctx, number);
-  return number > 1 && isSecondRevision(ctx) ? `model ${number}` : "model";
+  return number > 1 && usesAdapterRevision2(ctx) ? `model ${number}` : "model";
 }
 
 /**
@@ -23,7 +23,7 @@ export function nextStepName(ctx: Context): string {
  * "model", downloaded files outside the step, and called neither `onError` nor `onAbort`. The first use delays the next step
  * until the result is durable, so call this function only where the revisions differ.
  */
-export function isSecondRevision(ctx: Context): boolean {
+export function usesAdapterRevision2(ctx: Context): boolean {
   try {
     return ctx.since(REVISION);
   } catch (error) {

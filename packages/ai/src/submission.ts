@@ -2,7 +2,7 @@
 import type { ChatTransport, UIMessage } from "ai";
 
 import {
-  countSteps,
+  countMessageSteps,
   matchesStoredEntry,
   textLength,
   type ChatSubmission,
@@ -73,7 +73,7 @@ function toolResponses(message: UIMessage): ToolResponses {
       ? [{ toolCallId, output, errorText }]
       : [];
   });
-  return { messageId: message.id, steps: countSteps(message), responses };
+  return { messageId: message.id, steps: countMessageSteps(message), responses };
 }
 
 /** Browsers provide `crypto.randomUUID` only in secure contexts. */

@@ -7,7 +7,7 @@ import {
   type ChatAction,
   type ChatStreamItem,
   type ChatTail,
-  type FollowRejection,
+  type ChatStreamError,
   type ChatSubmission,
 } from "./chat-protocol.ts";
 import { isSameUserMessage, showsFullResponse } from "./compare-messages.ts";
@@ -278,7 +278,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
           if (!line.startsWith("data: ")) continue;
           const event = JSON.parse(line.slice("data: ".length)) as
             | StreamEvent<ChatStreamItem>
-            | FollowRejection;
+            | ChatStreamError;
           if (event.type === "rejected") throw new RejectedError(event.message);
           onEvent(event);
           if (event.type === "end" || event.type === "trimmed") return;

@@ -7,11 +7,11 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const ID = /^[\x21-\x7e]{1,200}$/;
 
-export function readAction(body: unknown): ChatAction & { readonly chatId: string } {
+export function parseChatAction(body: unknown): ChatAction & { readonly chatId: string } {
   const action = fields(body, "The request");
   checkId(action["chatId"], "chatId");
   const { type, submission, after } = action;
-  if (type === "submit" || type === "queued") readSubmission(submission);
+  if (type === "submit" || type === "queued") parseSubmission(submission);
   else if (type === "stop") checkId(action["id"], "id");
   else if (type === "follow") {
     checkId(action["invocationId"], "invocationId");
@@ -20,7 +20,7 @@ export function readAction(body: unknown): ChatAction & { readonly chatId: strin
   return body as ChatAction & { readonly chatId: string };
 }
 
-export function readSubmission(value: unknown): ChatSubmission {
+export function parseSubmission(value: unknown): ChatSubmission {
   const { id, type, message, unsent = [], results, removedIds = [] } = fields(value, "The submission");
   check(typeof id === "string" && /^[\x21-\x7e]{1,300}$/.test(id), "The submission has an invalid ID");
   if (type === "respond") readResponses(value);

@@ -6,7 +6,7 @@ import { ACTION_NAMES, capitalize } from "@holdfast/protocol";
 import { assertGenerated } from "@holdfast/testkit";
 
 import { commandTable, type CommandEntry } from "./command-table.ts";
-import { changeOptions, confirmOption, type Command } from "./command.ts";
+import { mutationOptions, confirmOption, type Command } from "./command.ts";
 import { ExitCode } from "./exit-code.ts";
 import { findCommand, commandName } from "./find-command.ts";
 import { commandHelp } from "./help-text.ts";
@@ -74,7 +74,7 @@ test("the documentation lists every error code of the CLI", () => {
 /** Returns a command's arguments and options, without the options that the reference describes once for all commands. */
 function synopsis({ args, options }: Command): string[] {
   const hasFilters = Object.keys(filterOptions).every((name) => name in options);
-  const common = { ...changeOptions, ...confirmOption, ...(hasFilters ? filterOptions : {}) };
+  const common = { ...mutationOptions, ...confirmOption, ...(hasFilters ? filterOptions : {}) };
   return [
     ...args.map(({ name, many, optional }) => {
       const text = name.toUpperCase() + (many === true ? "…" : "");

@@ -93,7 +93,7 @@ export const connectionOptions = {
 } as const satisfies OptionSpecs;
 
 /** Options for commands that change something on a server. */
-export const changeOptions = {
+export const mutationOptions = {
   because: {
     type: "string",
     value: "TEXT",
@@ -103,7 +103,7 @@ export const changeOptions = {
   ...connectionOptions,
 } as const satisfies OptionSpecs;
 
-export type ConnectionValues = OptionValues<typeof connectionOptions>;
+export type ConnectionOptionValues = OptionValues<typeof connectionOptions>;
 
 /** The option for commands that ask for confirmation before an irreversible action. */
 export const confirmOption = {

@@ -8,8 +8,8 @@ import {
   HoldfastError,
   isErrorCode,
   describeError,
-  formatLine,
-  formatLines,
+  escapeLine,
+  escapeLines,
   withCauses,
   redactAddresses,
 } from "@holdfast/protocol";
@@ -69,9 +69,9 @@ export function errorReportLines(failure: ErrorReport, paint: Paint = noColor): 
   const lines = labeled(paint("red", "Error:"), message);
   for (const line of detailLines(details)) lines.push(`       ${line}`);
   if (hint !== undefined && hint !== "") lines.push(...labeled(paint("dim", "Hint: "), hint));
-  if (invocationId !== undefined) lines.push(`${paint("dim", "ID:   ")} ${formatLine(invocationId)}`);
+  if (invocationId !== undefined) lines.push(`${paint("dim", "ID:   ")} ${escapeLine(invocationId)}`);
   const place = docs === undefined ? "" : paint("dim", `  (${docs})`);
-  lines.push(`${paint("dim", "Code: ")} ${formatLine(error)}${place}`);
+  lines.push(`${paint("dim", "Code: ")} ${escapeLine(error)}${place}`);
   return lines;
 }
 
@@ -80,7 +80,7 @@ export function errorReportLines(failure: ErrorReport, paint: Paint = noColor): 
  * line.
  */
 function labeled(label: string, text: string): string[] {
-  return formatLines(text)
+  return escapeLines(text)
     .split("\n")
     .map((line, index) => (index === 0 ? `${label} ${line}` : `       ${line}`.trimEnd()));
 }
@@ -185,7 +185,7 @@ function detailLines(details: ErrorReport["details"]): string[] {
     [id, target, status].filter((part) => part !== undefined).join("  "),
   );
   const lines = [...(problems.length > 1 ? problems : []), ...candidates];
-  return lines.map((line) => formatLine(line));
+  return lines.map((line) => escapeLine(line));
 }
 
 function asList(value: unknown): ReadonlyArray<Readonly<Record<string, string | undefined>>> {

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { nodePackage } from "./init/install-tools.ts";
+import { nodePackage } from "./init/install-packages.ts";
 
 const LAUNCHER = fileURLToPath(new URL("../bin/holdfast.mjs", import.meta.url));
 const VERSIONS =

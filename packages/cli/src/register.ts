@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { isMainThread } from "node:worker_threads";
 
-import { isSupportedNode, NODE_VERSION_MIN } from "./init/install-tools.ts";
-import { registerProject } from "./loader/module-hooks.ts";
+import { isSupportedNode, NODE_VERSION_MIN } from "./init/install-packages.ts";
+import { registerModuleHooks } from "./loader/module-hooks.ts";
 
 // Threads inherit `--import`, and the loader's probe is a thread that must run without the hooks.
 if (isMainThread) await register();
@@ -20,5 +20,5 @@ async function register(): Promise<void> {
   }
   // There is no main file with `--eval` or `--test-isolation=none`.
   const [, main = ""] = process.argv;
-  await registerProject(existsSync(main) ? main : fileURLToPath(import.meta.url), () => {});
+  await registerModuleHooks(existsSync(main) ? main : fileURLToPath(import.meta.url), () => {});
 }

@@ -15,8 +15,8 @@ import { EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { openEntries } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import {
-  CLUSTERS,
-  progressDocuments,
+  KAFKA_CLUSTERS,
+  kafkaProgress,
   SUBSCRIPTIONS,
 } from "../../server/src/ingress/kafka/testing/stored-subscription.ts";
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
@@ -73,7 +73,7 @@ it("a rehearsal reports the systems that a start contacts, and neither contacts 
     await original.cli.text("schedules", "create", "daily", "mail/send", "--every", "1d");
     // The admin API would require a broker.
     await original.engine.propose({ kind: "keep-documents" }, [
-      CLUSTERS.change("main", {
+      KAFKA_CLUSTERS.change("main", {
         properties: { "bootstrap.servers": kafka.address, "group.id": "shop" },
         createdAt: 1,
       }),
@@ -85,7 +85,7 @@ it("a rehearsal reports the systems that a start contacts, and neither contacts 
         options: {},
         createdAt: 1,
       }),
-      progressDocuments("sub_1").positions.change(0, { topicId: "t", next: "17" }),
+      kafkaProgress("sub_1").positions.change(0, { topicId: "t", next: "17" }),
     ]);
     await original.cli.text("backup", directory.file("backup.tar"));
     await refused(11, "directory-locked", ...rehearsal({ data: original.data }));

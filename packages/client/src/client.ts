@@ -12,7 +12,7 @@ import {
   EVENT_OPTIONS,
   type EventList,
   type EventRef,
-  FLOW_OPTIONS,
+  FLOW_CONTROL_OPTIONS,
   type FlowControl,
   headersOption,
   idempotencyKeyOption,
@@ -23,7 +23,7 @@ import {
   type OutputOfRef,
   type PayloadOf,
   type PromiseNames,
-  type QueuedResponse,
+  type WebhookQueuedResponse,
   type QueueOptions,
   READ_STREAM_OPTIONS,
   type ReadStreamOptions,
@@ -122,7 +122,7 @@ const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
 };
 
 const CALL_OPTIONS: OptionNames<CallOptions> = {
-  ...FLOW_OPTIONS,
+  ...FLOW_CONTROL_OPTIONS,
   idempotencyKey: true,
   headers: true,
   signal: true,
@@ -193,7 +193,7 @@ export class Client {
     const { segments, input, options } = splitCallArgs<SendOptions>(handler, args);
     warnOfUnknownOptions(options, SEND_OPTIONS, "send");
     warnOfWorkflowReplace(handler, options);
-    const response = await this.#transport.json<SendResponse | QueuedResponse>(
+    const response = await this.#transport.json<SendResponse | WebhookQueuedResponse>(
       callPath("send", segments, options),
       {
         ...buildRequest(this.#transport, handler, input, options),
@@ -223,7 +223,7 @@ export class Client {
     key: string,
     flow: FlowControl & QueueOptions = {},
   ): WorkflowHandle<Ref> {
-    warnOfUnknownOptions(flow, FLOW_OPTIONS, "workflow");
+    warnOfUnknownOptions(flow, FLOW_CONTROL_OPTIONS, "workflow");
     warnOfWorkflowReplace(workflow, flow);
     return new WorkflowHandle(this.#transport, workflow, key, flow);
   }

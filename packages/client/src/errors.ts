@@ -95,7 +95,7 @@ export async function errorFromResponse(
   parse?: ValueFormat["parse"],
 ): Promise<HoldfastClientError> {
   const text = await response.text();
-  const problem = parseProblem(text, parse);
+  const problem = parseErrorBody(text, parse);
   const invocationId = response.headers.get(IngressHeader.invocationId) ?? undefined;
   if (problem === undefined) {
     return new HoldfastClientError(
@@ -133,7 +133,7 @@ export function retryAfterMs({ headers }: Response): number | undefined {
 const BODY_SHOWN_MAX = 200;
 
 /** Parses the error in a response body. Returns undefined if the response did not come from Holdfast. */
-export function parseProblem(
+export function parseErrorBody(
   text: string,
   parse: ValueFormat["parse"] = JSON.parse,
 ): ProblemJson | undefined {

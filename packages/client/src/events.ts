@@ -8,7 +8,7 @@ import {
   type EventToSend,
   requireEventListLength,
   throwEventListError,
-  validatePayload,
+  validateEventPayload,
 } from "@holdfast/protocol";
 
 import { scopedPath } from "./call-address.ts";
@@ -39,7 +39,7 @@ export async function emitEvents(transport: Transport, list: readonly EventToSen
 }
 
 async function encode({ values }: Transport, event: EventToSend): Promise<EncodedEvent> {
-  const validated = validatePayload(event);
+  const validated = validateEventPayload(event);
   return encodeEvent(
     { ...event, codec: event.codec ?? values },
     "then" in validated ? await validated : validated,

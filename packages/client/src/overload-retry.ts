@@ -1,7 +1,7 @@
 /** Retries requests that an overloaded ingress has rejected. Such a request has had no effect, so a retry is always safe. */
 import type { AbortSignalLike } from "@holdfast/protocol";
 
-import { parseProblem, retryAfterMs } from "./errors.ts";
+import { parseErrorBody, retryAfterMs } from "./errors.ts";
 
 const TOO_MANY_REQUESTS = 429;
 const RETRIES_DEFAULT = 2;
@@ -17,7 +17,7 @@ export async function retryOverloaded(
       response.status === TOO_MANY_REQUESTS && retry < retries ? retryAfterMs(response) : undefined;
     if (delayMs === undefined) return response;
     // A handler can fail with the same status and code.
-    const problem = parseProblem(await response.clone().text());
+    const problem = parseErrorBody(await response.clone().text());
     if (problem?.source !== "ingress" || problem.error !== "overloaded") return response;
     // Add jitter, so that callers that were rejected together do not return together.
     await sleep(delayMs * (1 + Math.random()), signal);

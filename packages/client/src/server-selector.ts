@@ -6,7 +6,7 @@ import { IngressHeader, explainTlsError } from "@holdfast/protocol";
 
 import { canProbeLiveness } from "#default-fetch";
 
-import { HoldfastClientError, parseProblem } from "./errors.ts";
+import { HoldfastClientError, parseErrorBody } from "./errors.ts";
 
 /** The interval between liveness probes while requests are waiting for a server, in milliseconds. */
 const PROBE_INTERVAL_MS = 5_000;
@@ -52,7 +52,7 @@ export class ServerSelector {
       if (others.length === 0 || !UNAVAILABLE.has(response.status)) return response;
       // The request may have taken effect, and its key no longer prevents another server from repeating the effect.
       if (response.headers.has(IngressHeader.final)) return response;
-      const problem = parseProblem(await response.clone().text());
+      const problem = parseErrorBody(await response.clone().text());
       // Do not fail over after a handler failure or a pause. A handler can fail with any status and error code, and a pause
       // applies to all servers.
       if (problem?.source === "invocation" || problem?.error === "paused") return response;

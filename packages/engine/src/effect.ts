@@ -70,7 +70,7 @@ export type StreamWrittenEffect = {
 };
 
 /** The messages for another partition that have a number below `tail` are durable. */
-export type SendMessagesEffect = {
+export type FlushOutboxEffect = {
   readonly kind: "send-messages";
   readonly to: number;
   readonly tail: number;
@@ -79,7 +79,7 @@ export type SendMessagesEffect = {
 };
 
 export type Effect =
-  | SendMessagesEffect
+  | FlushOutboxEffect
   | StartAttemptEffect
   | DeliverEffect
   | AckRunEffect
@@ -92,11 +92,11 @@ export type Effect =
 
 /** The result of applying a record. It is reported to the proposer once the record is durable. */
 export type ApplyOutcome =
-  | { readonly ok: true; readonly detail?: OutcomeDetail }
+  | { readonly ok: true; readonly detail?: ApplyOutcomeDetail }
   | { readonly ok: false; readonly code: string; readonly message: string };
 
 /** Details of an accepted record. */
-export type OutcomeDetail = {
+export type ApplyOutcomeDetail = {
   /** invoke, restart: the id of the invocation, which may have existed already. emit-event: the ID of the event. */
   readonly id?: string;
   readonly existed?: boolean;

@@ -2,9 +2,9 @@
  * The rows of events. A *topic* holds the retained events of one name, key and scope, and the invocations that are waiting
  * for the next one. Every event has a *position*, which orders all events of the partition.
  */
-import type { BatchRule } from "@holdfast/protocol";
+import type { EventBatchRule } from "@holdfast/protocol";
 
-import type { CancelClock, CancelKey, CancelEventOrigin } from "./cancel-key.ts";
+import type { CancelEventClock, CancelOnKey, CancelEventOrigin } from "./cancel-on-key.ts";
 import type { HandlerTarget } from "./rows.ts";
 
 /** Identifies a topic. `key` is "" if the event has none. */
@@ -18,9 +18,9 @@ export type NewEvent = TopicName & {
 };
 
 /** The sender of a call or an event. Until it receives a cancellation, successors with its key and scope inherit its cutoffs. */
-export type Predecessor = CancelKey & { readonly scope?: string; readonly hasReceivedCancel: boolean };
+export type SenderCancelInfo = CancelOnKey & { readonly scope?: string; readonly hasReceivedCancel: boolean };
 
-/** See `tables/cancel-lists.ts`. */
+/** See `tables/cancel-on-index.ts`. */
 export type CancelLinkRow = {
   previous: string;
   next: string;
@@ -102,10 +102,10 @@ export type EventWaiterRow = {
 export type SubscriberStart = {
   readonly id: string;
   readonly target: HandlerTarget;
-  readonly batch?: BatchRule;
-  readonly predecessor?: Predecessor;
+  readonly batch?: EventBatchRule;
+  readonly predecessor?: SenderCancelInfo;
   /** The clock of the sending handler's partition. */
-  readonly clock?: CancelClock;
+  readonly clock?: CancelEventClock;
 };
 
 /** An accepted event whose subscribers have not all been started. */
@@ -128,7 +128,7 @@ export type EventBatchRow = {
 };
 
 /** The counters of all events: one row. */
-export type EventLogRow = {
+export type EventCountersRow = {
   /** The position of the newest event. */
   position: number;
   /** The pending events have the sequence numbers head <= n < tail. */
@@ -145,7 +145,7 @@ export type EventLogRow = {
   /** The number of unfinished sweeps (see `lifecycle/cancel-on-event.ts`). Absent until an invocation has a cancel key. */
   cancelSweeps?: number;
   /** Absent until there are several partitions and a `cancelOn` event. */
-  cancelClock?: CancelClock;
+  cancelClock?: CancelEventClock;
   /** The partitions that have not been sent the current `cancelClock`. */
   clockUnsentTo?: readonly number[];
   /** Maintained by the coordinator. Absent if empty. */
@@ -155,14 +155,14 @@ export type EventLogRow = {
 type EventFields = { readonly event: Omit<NewEvent, "value">; readonly bytes: Uint8Array };
 
 /** Brings a handler's event to the coordinator, with the subscribers that the handler's partition has resolved. */
-export type EmitMessage = EventFields & {
+export type EmitEventMessage = EventFields & {
   readonly kind: "emit";
   readonly starts: readonly SubscriberStart[];
 };
 
 export type EventMessage =
-  | EmitMessage
+  | EmitEventMessage
   | (EventFields & { readonly kind: "event"; readonly position: number })
   | { readonly kind: "delete-events"; readonly events: readonly EventPointer[] }
-  | { readonly kind: "cancel-clock"; readonly clock: CancelClock }
+  | { readonly kind: "cancel-clock"; readonly clock: CancelEventClock }
   | { readonly kind: "event-pressure"; readonly isBusy: boolean };

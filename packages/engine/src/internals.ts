@@ -5,12 +5,12 @@ export {
   decodeDeployment,
   decodeInbox,
   decodeMeta,
-  decodeObject,
+  decodeObjectRow,
   decodeTimer,
   encodeDeployment,
   encodeInbox,
   encodeMeta,
-  encodeObject,
+  encodeObjectRow,
   encodeTimer,
 } from "./codec/row-codec.ts";
 export type { Invocation, JournalEntry, ObjectRow } from "./rows.ts";

@@ -6,14 +6,15 @@ import type {
   EndpointManifest,
   Failure,
   InvocationAction,
-  KnownOutcome,
+  ManualStepOutcome,
   Message,
   RestartChoices,
   Result,
 } from "@holdfast/protocol";
 
+import type { DeadlockCandidate } from "./deferred-task-rows.ts";
 import type { EventPointer, NewEvent, EventRecipient } from "./event-rows.ts";
-import type { ReceiveRecord, SetPlacementRecord } from "./partition-rows.ts";
+import type { ReceiveMessagesRecord, SetPlacementRecord } from "./partition-rows.ts";
 import type { CountRunningRecord } from "./permit-rows.ts";
 import type {
   CallExtras,
@@ -26,7 +27,6 @@ import type {
 } from "./rows.ts";
 import type { ScheduleChange, ScheduleTick } from "./schedule-rows.ts";
 import type { ApplySettings } from "./settings.ts";
-import type { NewWait } from "./task-rows.ts";
 
 /**
  * A session message as stored in a record. `message` caches the decoded `body`, and is set by the first code that decodes
@@ -134,7 +134,7 @@ export type ActionFieldTypes = {
   /** The completion id of one of the invocation's commands. */
   readonly completion: number;
   readonly result: Result;
-  readonly outcome: KnownOutcome;
+  readonly outcome: ManualStepOutcome;
 };
 
 type ActionLayout = {
@@ -242,7 +242,7 @@ export type RestartSliceRecord = {
   /** The invocations to restart. A callee precedes its caller. */
   readonly restarts: readonly PlannedRestart[];
   /** Absent from the first slice, which only creates the new invocation. */
-  readonly part?: RestartPart;
+  readonly part?: RestartJournalPart;
 };
 
 export type PlannedRestart = {
@@ -277,7 +277,7 @@ export type SlicedRestartPlan = {
 };
 
 /** Consecutive entries of a restart's initial journal. A part without entries means that all entries have been copied. */
-export type RestartPart = {
+export type RestartJournalPart = {
   /** The ID of the new invocation. */
   readonly id: string;
   /** The journal position of the first entry. */
@@ -320,10 +320,10 @@ export type RegisterDeploymentRecord = {
   /** Allow handlers to be removed and a service to change its kind. */
   readonly breaking: boolean;
   readonly dryRun: boolean;
-  readonly release?: ReleaseRequest;
+  readonly release?: ReleaseOptions;
 };
 /** The release options of a registration. Stored as one JSON object. */
-export type ReleaseRequest = {
+export type ReleaseOptions = {
   readonly label?: string;
   /** See `StoredRelease`. */
   readonly checksCalls?: true;
@@ -447,7 +447,7 @@ export type DeleteEventsRecord = {
 
 export type BreakDeadlockRecord = {
   readonly kind: "break-deadlock";
-  readonly wait: NewWait;
+  readonly wait: DeadlockCandidate;
   /** The invocation that follows the wait's target in the cycle. */
   readonly next: string;
   /** Absent for a cancelled call, which is released instead. */
@@ -455,7 +455,10 @@ export type BreakDeadlockRecord = {
 };
 
 /** Removes the markers of expired events in this partition, unless a later event has replaced them. */
-export type ForgetEventsRecord = { readonly kind: "forget-events"; readonly events: readonly EventPointer[] };
+export type DropExpiryMarkersRecord = {
+  readonly kind: "forget-events";
+  readonly events: readonly EventPointer[];
+};
 
 /** Starts one subscriber for a retained event. Unless `again` is set, the event must be known not to have reached it. */
 export type RedeliverEventRecord = {
@@ -501,7 +504,7 @@ type OtherRecord =
   | TrimStreamsRecord
   | ConfigurationRecord
   | PatchStateRecord
-  | ReceiveRecord
+  | ReceiveMessagesRecord
   | SetPlacementRecord
   | CountRunningRecord
   | MoveRecord
@@ -510,7 +513,7 @@ type OtherRecord =
   | RestartSliceRecord
   | EmitEventRecord
   | DeleteEventsRecord
-  | ForgetEventsRecord
+  | DropExpiryMarkersRecord
   | BreakDeadlockRecord
   | RedeliverEventRecord
   | StoreDocumentsRecord;

@@ -30,7 +30,7 @@ export type PartitionLayout = {
 /** A layout, and the number of one partition in it. */
 export type Placement = PartitionLayout & { readonly partition: number };
 
-export type PlacedCall = {
+export type RoutableCall = {
   readonly service: string;
   /** "" for plain services. */
   readonly key: string;
@@ -46,7 +46,7 @@ export function evenLayout(count: number, pinned: readonly string[] = []): Parti
  * Returns the text whose hash is the partition key of a call. Returns undefined if the call has no scope, pin, key or
  * idempotency key. Stored IDs depend on these rules.
  */
-export function callRoutingKey(layout: PartitionLayout | undefined, call: PlacedCall): string | undefined {
+export function callRoutingKey(layout: PartitionLayout | undefined, call: RoutableCall): string | undefined {
   const { service, key, scope, idempotencyKey } = call;
   if (scope !== undefined) return scope;
   if (layout?.pinned.includes(service) === true) return service;
@@ -67,7 +67,7 @@ export function partitionOfId(layout: PartitionLayout, id: string): number | und
 }
 
 /** Changes the slot of a partition key to the next one that belongs to this partition. */
-export function moveIntoPartition(placement: Placement, key: Uint8Array): Uint8Array {
+export function remapKeyToPartition(placement: Placement, key: Uint8Array): Uint8Array {
   let slot = keySlot(key);
   while (placement.slots[slot] !== placement.partition) slot = (slot + 1) % PARTITION_SLOTS;
   key[0] = slot >> 2;
@@ -80,7 +80,7 @@ export function toRoutedId(layout: PartitionLayout, id: string, routingKey: stri
   const raw = parseInvocationId(id);
   if (raw === undefined) return id;
   if (routingKey === undefined)
-    moveIntoPartition({ ...layout, partition: routeToPartition(layout, id) }, raw);
+    remapKeyToPartition({ ...layout, partition: routeToPartition(layout, id) }, raw);
   else raw.set(hashPartitionKey(routingKey));
   return formatInvocationId(raw);
 }
@@ -91,7 +91,7 @@ export function colocateId(layout: PartitionLayout | undefined, id: string, othe
   raw?.set(parseInvocationId(other)?.subarray(0, PARTITION_KEY_BYTES) ?? []);
   const partition = layout && partitionOfId(layout, other);
   // This changes the key only if the other ID is an exception.
-  if (raw && layout && partition !== undefined) moveIntoPartition({ ...layout, partition }, raw);
+  if (raw && layout && partition !== undefined) remapKeyToPartition({ ...layout, partition }, raw);
   return raw === undefined ? id : formatInvocationId(raw);
 }
 

@@ -1,13 +1,13 @@
 /** The messages between partitions, and the rows that make each of them take effect exactly once. */
 import type { CancelReason, Result } from "@holdfast/protocol";
 
+import type { Task } from "./deferred-task-rows.ts";
 import type { EventMessage } from "./event-rows.ts";
 import type { Placement } from "./partition-placement.ts";
 import type { PermitGrantMessage, PermitReportMessage } from "./permit-rows.ts";
 import type { RestartInheritance, InvocationExtras, InvocationSource, HandlerTarget } from "./rows.ts";
-import type { RunReport } from "./schedule-rows.ts";
-import type { StreamMessage } from "./sequence-rows.ts";
-import type { Task } from "./task-rows.ts";
+import type { ScheduleRunReport } from "./schedule-rows.ts";
+import type { RemoteStreamMessage } from "./stream-list-rows.ts";
 
 export type PlacementRow = {
   readonly placement: Placement;
@@ -84,12 +84,12 @@ export type RemoteStartMessage =
       readonly kind: "run-report";
       readonly schedule: string;
       readonly id: string;
-      readonly report: RunReport;
+      readonly report: ScheduleRunReport;
     }
   | { readonly kind: "stop-run"; readonly id: string; readonly how: "cancel" | "kill" };
 
 /** Attaches to an invocation, reads its output or reschedules it, depending on the kind of the requester. */
-export type LookupMessage = {
+export type RemoteLookupMessage = {
   readonly kind: "lookup";
   readonly requester: RemoteRequester;
   readonly id: string;
@@ -109,7 +109,7 @@ export type ReplyMessage = {
 };
 
 /** Runs a task whose subject belongs to the receiver: a result, a cancellation, a kill, or the removal of a waiter. */
-export type TaskMessage = {
+export type RemoteTaskMessage = {
   readonly kind: "task";
   readonly task: Task;
   readonly by?: string | undefined;
@@ -118,7 +118,7 @@ export type TaskMessage = {
 };
 
 /** See `lifecycle/deadlock-probe.ts`. */
-export type WaitProbeMessage = {
+export type DeadlockProbeMessage = {
   readonly kind: "wait-probe";
   readonly call: Omit<Task, "kind">;
   /** The invocations to visit, from last to first. */
@@ -147,15 +147,15 @@ export type ConfigureMessage = {
 /** The fields `bytes` and `result` are stored in binary form. All other fields are stored as JSON, under these names. */
 export type PartitionMessage =
   | EventMessage
-  | StreamMessage
+  | RemoteStreamMessage
   | InvokeMessage
   | RemoteStartMessage
-  | LookupMessage
+  | RemoteLookupMessage
   | ReplyMessage
   | PermitReportMessage
   | PermitGrantMessage
-  | TaskMessage
-  | WaitProbeMessage
+  | RemoteTaskMessage
+  | DeadlockProbeMessage
   | SignalMessage
   | ConfigureMessage;
 
@@ -168,7 +168,7 @@ export type ReceivedMessage = {
 };
 
 /** Applies messages from another partition, and removes the messages that it has acknowledged. */
-export type ReceiveRecord = {
+export type ReceiveMessagesRecord = {
   readonly kind: "receive";
   readonly from: number;
   /** The number of the first message. The others follow without a gap. */

@@ -3,7 +3,7 @@
 import type { ReleaseCause } from "@holdfast/protocol";
 
 /** Outcomes of invocations on one release. Cancelled and killed invocations are not counted. */
-export type OutcomeCounts = {
+export type ReleaseOutcomeCounts = {
   succeeded: number;
   /** Invocations that completed with a terminal error. */
   failed: number;
@@ -14,7 +14,7 @@ export type OutcomeCounts = {
   stalled: number;
 };
 
-export type HandlerOutcomes = OutcomeCounts & {
+export type HandlerOutcomeCounts = ReleaseOutcomeCounts & {
   readonly handler: string;
   /**
    * The number of invocations that reached their first wait. For long workflows, this is the only early sign that the
@@ -25,7 +25,7 @@ export type HandlerOutcomes = OutcomeCounts & {
    * A snapshot of the counts, updated at each of the first `RELEASE_SAMPLE_SUCCESSES` successes and then frozen. A later outage
    * does not change it.
    */
-  opening: OutcomeCounts;
+  opening: ReleaseOutcomeCounts;
   /** The number of invocations that have failed or stalled since the last success. */
   streak: number;
   /** The times at which the streak started and last grew. 0 before the first failure. */
@@ -50,7 +50,7 @@ export type StoredRelease = {
    * not counted.
    */
   readonly reconstructed?: true;
-  readonly handlers: HandlerOutcomes[];
+  readonly handlers: HandlerOutcomeCounts[];
 };
 
 /** Records that new calls were routed to release number `release`, starting at `at`. */

@@ -12,7 +12,7 @@ import type {
   HandlerFlags,
   HandlerOptions,
   InvocationStatus,
-  KnownOutcome,
+  ManualStepOutcome,
   Queueing,
   Rate,
   Result,
@@ -23,11 +23,11 @@ import type {
   HandlerManifest,
 } from "@holdfast/protocol";
 
-import type { BacklogPosition } from "./backlog-rows.ts";
-import type { CancelKey } from "./cancel-key.ts";
+import type { CancelOnKey } from "./cancel-on-key.ts";
+import type { BacklogPosition } from "./dispatch-backlog-rows.ts";
 import type { RestartInheritance, InheritedCall } from "./restart-inheritance.ts";
-import type { WrittenStream } from "./sequence-rows.ts";
 import type { RetentionName } from "./settings.ts";
+import type { WrittenStream } from "./stream-list-rows.ts";
 
 export type { RestartInheritance, InheritedCall };
 
@@ -61,7 +61,7 @@ export type JournalEntry = {
 };
 
 /** The cancellation of the caller cancels an `owned` call, but not a `cleanup` call. */
-export type CallMode = "owned" | "cleanup" | "cancelled";
+export type CallOwnership = "owned" | "cleanup" | "cancelled";
 
 /** The wait of a failed invocation for its callees. See `lifecycle/callee-wait.ts`. */
 export type CalleeWait = {
@@ -81,7 +81,7 @@ export type OpenOperation = {
   /** A `remote` operation is waiting for a reply from another partition. */
   readonly kind: "run" | "sleep" | "call" | "promise" | "attach" | "event" | "remote" | "end-calls";
   /** Absent for a call without a cancellation rule, and for other operations. */
-  readonly mode?: CallMode;
+  readonly mode?: CallOwnership;
   /** Name of the step or promise, id of the called or attached invocation, or key of the event's topic. */
   readonly detail: string;
   readonly since: number;
@@ -154,9 +154,9 @@ export type CallExtras = {
 };
 
 /** An operator's record of what a command really did. `value` is the step's result, in base64. */
-export type RecordedOutcome = {
+export type OperatorOutcome = {
   readonly command: number;
-  readonly outcome: KnownOutcome;
+  readonly outcome: ManualStepOutcome;
   readonly value?: string;
 };
 
@@ -200,7 +200,7 @@ export type InvocationExtras = CallExtras & {
   /** Set from a step that only has the name of an undo step, until the first real undo step. See `isNamedUndoStep`. */
   readonly hasOrdinaryUndoName?: true;
   /** At most one for each command. They are removed with the journal. */
-  readonly outcomes?: readonly RecordedOutcome[];
+  readonly outcomes?: readonly OperatorOutcome[];
   /** Increases with every change of `outcomes`. */
   readonly outcomesVersion?: number;
   /** Set on a failure with a key, if its row and journal outlive `keptUntil`. See `restarts/failure-retention.ts`. */
@@ -240,12 +240,12 @@ export type InvocationExtras = CallExtras & {
   /** With several partitions, the invocation also sees all events after this position. See `withEventsSeen`. */
   readonly eventsSeen?: number;
   /** Set if the handler had `cancelOn` when the invocation was accepted, and the invocation has a key. */
-  readonly cancelKey?: CancelKey;
+  readonly cancelKey?: CancelOnKey;
   /** Set if a newer call replaced this one on acceptance. It keeps its idempotency key, so a duplicate replaces nothing. */
   readonly isReplaced?: true;
   /** With several partitions, the ingress principal who started the chain of calls. */
   readonly principal?: string;
-  /** The other IDs under which remote callers can stop the invocation. See `addAlias`. */
+  /** The other IDs under which remote callers can stop the invocation. See `addInvocationAlias`. */
   readonly aliases?: readonly string[];
   /** Set while requests to other partitions lack a reply after completion. `first` is the lowest request number. */
   readonly unconfirmed?: { readonly count: number; readonly first: number };
@@ -504,7 +504,7 @@ export type DocumentRow = { text: string };
  * The timers that wait for a record with a budget left (see `core/work-budget.ts`). Positions in this list are stored, so only
  * append to it.
  */
-export const SLICE_KINDS = [
+export const SLICE_TIMER_KINDS = [
   "limits",
   "limit-sweep",
   "tasks",
@@ -522,7 +522,7 @@ export const SLICE_KINDS = [
   "ending",
   "event-cancels",
 ] as const;
-export type SliceKind = (typeof SLICE_KINDS)[number];
+export type SliceTimerKind = (typeof SLICE_TIMER_KINDS)[number];
 
 export type TimerRow = {
   /** A `promises` timer expires the promises of a workflow that has not started. */
@@ -535,7 +535,7 @@ export type TimerRow = {
     | "expiry"
     | "rate"
     | "deadline"
-    | SliceKind;
+    | SliceTimerKind;
   /**
    * The invocation id. For `promises`, the key of the workflow's row. For `schedule`, the schedule's name. For `rate`, the
    * bucket's key. For a slice, the subject of the operation.

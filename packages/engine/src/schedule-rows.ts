@@ -11,14 +11,14 @@ export type PlannedOccurrence = { readonly due: number; readonly at: number };
 export type ScheduleTiming = Pick<ScheduleSettings, "cron" | "every" | "zone" | "start" | "end" | "jitter">;
 
 /** A timing that applied from `after` (exclusive) to `until` (inclusive). */
-export type EarlierTiming = {
+export type PastScheduleTiming = {
   readonly timing: ScheduleTiming;
   readonly after: number;
   readonly until: number;
 };
 
 /** A period in which a schedule started runs, from `from` (inclusive) to `until` (exclusive). */
-export type CoveredPeriod = {
+export type ScheduleRunPeriod = {
   readonly from: number;
   readonly until: number;
   /** Identifies the calendar whose occurrences in this period all ran. Absent if it is unknown which occurrences ran. */
@@ -39,9 +39,9 @@ export type ScheduleProfile = {
   readonly argumentsHash: number;
   readonly createdAt: number;
   /** The periods in which the schedule was undeclared or deleted, oldest first. */
-  readonly absences: readonly CoveredPeriod[];
+  readonly absences: readonly ScheduleRunPeriod[];
   /** The periods of the occurrences that ran or are waiting. */
-  readonly runs: readonly CoveredPeriod[];
+  readonly runs: readonly ScheduleRunPeriod[];
 };
 
 export type ScheduleCounts = { ran: number; skipped: number; missed: number; lastMissedAt: number };
@@ -62,14 +62,14 @@ export type ScheduleRow = {
    * The replaced timings that may still have occurrences without an outcome, oldest first. As long as this list has entries,
    * the schedule's timer is due.
    */
-  earlier?: readonly EarlierTiming[];
+  earlier?: readonly PastScheduleTiming[];
   /**
    * The periods whose occurrences started runs, sorted by `from`. Absent until a run starts under the sixth edition or
    * later.
    */
-  covered?: readonly CoveredPeriod[];
+  covered?: readonly ScheduleRunPeriod[];
   /** The periods in which the code did not declare the schedule, oldest first. Recorded since the sixth edition. */
-  absences?: readonly CoveredPeriod[];
+  absences?: readonly ScheduleRunPeriod[];
   /**
    * The time zone that was set at run time before `every` replaced `cron`. It applies again if the schedule switches back to
    * `cron`.
@@ -115,14 +115,14 @@ export type ScheduleRun = DueOccurrence & {
 };
 
 /** What a run's partition reports to the schedule. The run gets another ID if its workflow has reserved one. */
-export type RunReport =
+export type ScheduleRunReport =
   | { readonly startedAs: string }
   | { readonly why: "exists" | "refused"; readonly detail: string }
-  | RunEnd;
+  | ScheduleRunEnd;
 
 /** `message` is the shortened message of the failure. */
-export type RunEnd = {
-  readonly result: NonNullable<ScheduleEntryRow["result"]>;
+export type ScheduleRunEnd = {
+  readonly result: NonNullable<ScheduleHistoryRow["result"]>;
   readonly message: string;
 };
 
@@ -138,7 +138,7 @@ export type NotRunReason =
   | "unreadable";
 
 /** A history entry: one occurrence, or several consecutive occurrences that did not run for the same reason. */
-export type ScheduleEntryRow = {
+export type ScheduleHistoryRow = {
   readonly due: number;
   at: number;
   outcome: "ran" | "waiting" | "skipped" | "missed";

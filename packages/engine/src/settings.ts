@@ -137,7 +137,7 @@ export const RELEASE_HANDLERS_MAX = 100;
 export const RELEASE_SAMPLE_SUCCESSES = 100;
 
 /** The number of entries in a schedule's history. The keys of their rows depend on this value. */
-export const SCHEDULE_ENTRIES_MAX = 100;
+export const SCHEDULE_HISTORY_MAX = 100;
 /** The maximum number of periods that a schedule stores to track which occurrences ran. */
 export const SCHEDULE_PERIODS_MAX = 100;
 /**
@@ -159,7 +159,7 @@ export const LIST_READ_ITEMS_MAX = 100_000;
 /** The number of events with unstarted subscribers at which new events are rejected. */
 export const PENDING_EVENTS_MAX = 10_000;
 /** A batch starts early instead of exceeding this size, in bytes. */
-export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
+export const EVENT_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The size at which the outbox for another partition stops accepting new work. */
 export const OUTBOX_MESSAGES_MAX = 100_000;

@@ -27,9 +27,9 @@ import { storeDocuments } from "./records/store-documents.ts";
 import { fireTimers } from "./records/timers-fired.ts";
 import { trimStreams } from "./records/trim-streams.ts";
 import type { ApplyContext, ApplyObserver } from "./rules/core/apply-context.ts";
-import { recordBudget } from "./rules/core/work-budget.ts";
+import { budgetPerRecord } from "./rules/core/work-budget.ts";
 import { serveBacklog } from "./rules/dispatch/backlog-drain.ts";
-import { countRunning, schedulePermitReports } from "./rules/dispatch/permit-reports.ts";
+import { recountPermitUse, schedulePermitReports } from "./rules/dispatch/permit-reports.ts";
 import { syncLostSubscriptions } from "./rules/events/lost-subscriptions.ts";
 import { syncDeclaredSchedules } from "./rules/schedules/declared-schedules.ts";
 import type { Tables } from "./tables/tables.ts";
@@ -62,7 +62,7 @@ export class StateMachine {
     context.at = Math.max(record.at, this.tables.meta.now);
     context.effects = [];
     context.backlogged = 0;
-    context.budget = recordBudget(this.tables.settings);
+    context.budget = budgetPerRecord(this.tables.settings);
     if (context.at > this.tables.meta.now) this.tables.editMeta().now = context.at;
     this.tables.begin();
     const { services, subscribers } = this.tables;
@@ -106,7 +106,7 @@ function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
       context.tables.partitions.setPlacement(body.placement);
       return OK;
     case "count-running":
-      countRunning(context, body);
+      recountPermitUse(context, body);
       return OK;
     case "patch-state":
       return patchState(context, body);

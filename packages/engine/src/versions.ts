@@ -104,10 +104,10 @@ const BEHAVIORS = {
   /** An invocation counts as unstarted until an attempt reaches a handler. */
   unreachedAttempts: 8,
 } as const;
-export type Behavior = keyof typeof BEHAVIORS;
+export type EditionBehavior = keyof typeof BEHAVIORS;
 
 /** Old records are applied by the rules of their edition, because later records in their log depend on the old result. */
-export function hasBehavior({ edition = 1 }: { readonly edition?: number }, name: Behavior): boolean {
+export function hasBehavior({ edition = 1 }: { readonly edition?: number }, name: EditionBehavior): boolean {
   // The first comparison keeps the lookup by name off the hot path.
   return edition === STATE_MACHINE_EDITION || edition >= BEHAVIORS[name];
 }

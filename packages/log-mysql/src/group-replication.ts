@@ -11,7 +11,7 @@ import type { ServerVariables } from "./replication.ts";
 import type { Query } from "./session.ts";
 
 /** Makes a new primary apply the commits of its predecessor before it runs a statement. MySQL 8.0 does not by default. */
-export const AWAIT_BACKLOG_SQL = "SET SESSION group_replication_consistency = 'BEFORE_ON_PRIMARY_FAILOVER'";
+export const AWAIT_CATCH_UP_SQL = "SET SESSION group_replication_consistency = 'BEFORE_ON_PRIMARY_FAILOVER'";
 
 const MEMBERS = "performance_schema.replication_group_members";
 

@@ -16,7 +16,7 @@ import {
   scanForGaps,
   type EntryRange,
   type EntryStore,
-  type InspectLogs,
+  type BeforeLogOpenHook,
   type PutOutcome,
   type SharedFiles,
   type StoredEntry,
@@ -26,11 +26,11 @@ import { parseAddress } from "./address.ts";
 import { Connection, LARGE_REQUEST_TIMEOUT_MS } from "./connection.ts";
 import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, errorNumber, SetupError, TABLE_FULL } from "./errors.ts";
 import { IS_WRITABLE_SQL, type PrimarySession, type SqlRow } from "./primary-session.ts";
-import { PROXY_HINT } from "./proxy-route.ts";
+import { PROXY_HINT } from "./proxy-detection.ts";
 import { REPLICATION_POLICIES } from "./replication.ts";
 import { loadDriver } from "./session.ts";
 import { createSharedFiles } from "./shared-files.ts";
-import { createTables, PART_BYTES, listLogSuffixes, tableNames, type TableNames } from "./tables.ts";
+import { createTables, BLOB_PART_BYTES, listLogSuffixes, tableNames, type TableNames } from "./tables.ts";
 import { tlsWarning } from "./tls-options.ts";
 
 const OPTIONS = ["prefix=NAME", ...REPLICATION_POLICIES.map((policy) => `replication=${policy}`)];
@@ -48,7 +48,7 @@ const [DELETED_ENTRIES_MAX, DELETED_PARTS_MAX] = [200, 2];
 export async function openMysqlEntries(
   address: string,
   suffix = "",
-  inspect?: InspectLogs,
+  inspect?: BeforeLogOpenHook,
 ): Promise<EntryStore> {
   const { servers, options } = parseAddress(address, OPTIONS);
   const prefix = (options.get("prefix") ?? "holdfast") + suffix;
@@ -107,7 +107,7 @@ class MysqlEntryStore implements EntryStore {
     return this.#writer.localAddress;
   }
 
-  open(prefix: string, isMainLog: boolean, inspect: InspectLogs | undefined): Promise<void> {
+  open(prefix: string, isMainLog: boolean, inspect: BeforeLogOpenHook | undefined): Promise<void> {
     return this.#writer.run(async (session) => {
       if (inspect !== undefined) inspect(await listLogSuffixes(session, prefix));
       const warning = await session.routeWarning();
@@ -150,7 +150,7 @@ class MysqlEntryStore implements EntryStore {
 
   async put(position: number, bytes: Uint8Array): Promise<PutOutcome> {
     const { entry, entry_part } = this.#tables;
-    const parts = bytes.length > PART_BYTES ? Math.ceil(bytes.length / PART_BYTES) : 0;
+    const parts = bytes.length > BLOB_PART_BYTES ? Math.ceil(bytes.length / BLOB_PART_BYTES) : 0;
     const content = parts === 0 ? bytes : hash("sha256", bytes, "buffer");
     // The lock keeps the previous entry from being trimmed, after which this position could be one that was trimmed too.
     const previous = `SELECT position FROM ${entry} WHERE position = CAST(? AS SIGNED) - 1 LIMIT 1 LOCK IN SHARE MODE`;
@@ -162,7 +162,7 @@ class MysqlEntryStore implements EntryStore {
       for (let part = 0; part < parts; part++)
         await this.#writer.write(
           `INSERT INTO ${entry_part} VALUES (?, ?, ?, ?) ON DUPLICATE KEY UPDATE part = part`,
-          [position, content, part, bytes.subarray(part * PART_BYTES, (part + 1) * PART_BYTES)],
+          [position, content, part, bytes.subarray(part * BLOB_PART_BYTES, (part + 1) * BLOB_PART_BYTES)],
         );
       // The database rejects a null position. `INSERT … SELECT` would copy the bytes to a temporary table.
       const insert = `INSERT INTO ${entry} VALUES (IF((${isNext}) AND ${IS_WRITABLE_SQL}, ?, NULL), ?, ?)`;
@@ -206,7 +206,7 @@ class MysqlEntryStore implements EntryStore {
     if (bytes.length === Number(length)) return { position, bytes };
     const select = `SELECT bytes FROM ${this.#tables.entry_part} WHERE position = CAST(? AS SIGNED) AND digest = ? AND part = ?`;
     const parts: Buffer[] = [];
-    while (parts.length * PART_BYTES < Number(length)) {
+    while (parts.length * BLOB_PART_BYTES < Number(length)) {
       const [row] = await session.select(select, [position, bytes, parts.length]);
       if (row === undefined) break;
       parts.push(row[0] as Buffer);

@@ -6,14 +6,14 @@ import type { ResultSetHeader } from "mysql2/promise";
 
 import type { MysqlServer } from "./address.ts";
 import { UnavailableError } from "./errors.ts";
-import { AWAIT_BACKLOG_SQL, countSecondaries, hasGroupReplication } from "./group-replication.ts";
-import { openRoute, type SessionRoute } from "./proxy-route.ts";
+import { AWAIT_CATCH_UP_SQL, countSecondaries, hasGroupReplication } from "./group-replication.ts";
+import { detectSessionRoute, type SessionRoute } from "./proxy-detection.ts";
 import {
   durabilityWarning,
-  selectConfirmation,
+  selectCommitConfirmation,
   hasWaitedForReplica,
   isReplicationStalled,
-  isStatusUnchanged,
+  isReplicationUnchanged,
   NoReplicaError,
   ReadOnlyError,
   requireWritable,
@@ -76,7 +76,7 @@ export class PrimarySession {
       connectTimeout: 0,
       flags: ["-FOUND_ROWS", "-LOCAL_FILES"],
     });
-    this.#route = openRoute(this.#query, server.database);
+    this.#route = detectSessionRoute(this.#query, server.database);
   }
 
   get localAddress(): string | undefined {
@@ -147,7 +147,7 @@ export class PrimarySession {
   async #isConfirmed(): Promise<boolean> {
     const status = await (await this.#route).readStatus();
     const [before, after] = [this.#status, await this.#withGroup(status)];
-    if (!isStatusUnchanged(before, after)) {
+    if (!isReplicationUnchanged(before, after)) {
       await this.#inspect(status);
       return this.#confirmation === "none";
     }
@@ -159,9 +159,9 @@ export class PrimarySession {
     const { policy, onCaution } = this.#options;
     const settings = (this.#settings = parseVariables(await this.#query(SHOW_SETTINGS)));
     requireWritable(settings);
-    if (settings.get("group_replication_consistency") === "EVENTUAL") await this.#query(AWAIT_BACKLOG_SQL);
+    if (settings.get("group_replication_consistency") === "EVENTUAL") await this.#query(AWAIT_CATCH_UP_SQL);
     const complete = await this.#withGroup(status);
-    this.#confirmation = selectConfirmation(complete, settings, policy);
+    this.#confirmation = selectCommitConfirmation(complete, settings, policy);
     this.#status = complete;
     onCaution(durabilityWarning(settings, policy, this.#confirmation));
   }

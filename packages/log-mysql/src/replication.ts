@@ -42,8 +42,8 @@ const KILLS = ["com_kill", "max_statement_time_exceeded"];
 const PACKET_MIN = 4 * 1024 * 1024;
 
 export const SHOW_SETTINGS: string = `SHOW VARIABLES WHERE ${variableFilter(SETTINGS)}`;
-export const STATUS_FILTER: string = variableFilter(KILLS);
-export const SHOW_STATUS: string = `SHOW GLOBAL STATUS WHERE ${STATUS_FILTER}`;
+export const SHOW_STATUS_FILTER: string = variableFilter(KILLS);
+export const SHOW_STATUS: string = `SHOW GLOBAL STATUS WHERE ${SHOW_STATUS_FILTER}`;
 
 function variableFilter(others: readonly string[]): string {
   return `Variable_name LIKE 'rpl_semi_sync%' OR Variable_name IN ('${others.join("', '")}')`;
@@ -59,7 +59,7 @@ export function parseVariables(rows: ReadonlyArray<readonly unknown[]>): ServerV
 }
 
 /** True if the replication state has not changed between two readings of the status. */
-export function isStatusUnchanged(before: ServerVariables, after: ServerVariables): boolean {
+export function isReplicationUnchanged(before: ServerVariables, after: ServerVariables): boolean {
   return ["status", "no_tx", "no_times", "clients", SECONDARY_COUNT_KEY, ...KILLS].every(
     (name) => before.get(name) === after.get(name),
   );
@@ -108,7 +108,7 @@ function hasBinaryLog(settings: ServerVariables): boolean {
  * Returns how commits are confirmed, or throws if the server's replication does not satisfy the policy. A server whose status
  * is OFF after a fallback can be usable, because only a further commit lets it notice that a replica has caught up.
  */
-export function selectConfirmation(
+export function selectCommitConfirmation(
   status: ServerVariables,
   settings: ServerVariables,
   policy: ReplicationPolicy,

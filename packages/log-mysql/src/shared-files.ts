@@ -9,7 +9,7 @@ import { randomBytes } from "node:crypto";
 import { FileIncompleteError, rechunk, type SharedFiles } from "@holdfast/storage/shared";
 
 import { LARGE_REQUEST_TIMEOUT_MS, type Connection } from "./connection.ts";
-import { PART_BYTES, type TableNames } from "./tables.ts";
+import { BLOB_PART_BYTES, type TableNames } from "./tables.ts";
 
 const DELETED_PARTS_MAX = 2;
 
@@ -37,7 +37,7 @@ export function createSharedFiles(connection: Connection, { file, file_part }: T
       const upload = randomBytes(16);
       await connection.write(`INSERT INTO ${file} VALUES (?, NULL, 0)`, [upload]);
       let parts = 0;
-      for await (const part of rechunk(contents, PART_BYTES))
+      for await (const part of rechunk(contents, BLOB_PART_BYTES))
         await connection.write(
           `INSERT INTO ${file_part} VALUES (?, ?, ?)`,
           [upload, parts++, part],

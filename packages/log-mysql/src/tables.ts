@@ -37,7 +37,7 @@ export type TableNames = Readonly<
 >;
 
 /** The maximum size of one value, in bytes. It is well below the smallest supported `max_allowed_packet`. */
-export const PART_BYTES: number = 2 * 1024 * 1024;
+export const BLOB_PART_BYTES: number = 2 * 1024 * 1024;
 
 /** The comment that identifies the log's tables. */
 const COMMENT = "Holdfast shared log";
@@ -63,7 +63,7 @@ export function tableDefinitions(tables: TableNames): ReadonlyMap<string, string
   );
 }
 
-/** Lists logs for `InspectLogs`. The result omits tables on which the user has no privilege. */
+/** Lists logs for `BeforeLogOpenHook`. The result omits tables on which the user has no privilege. */
 export async function listLogSuffixes(session: PrimarySession, prefix: string): Promise<readonly string[]> {
   const rows = await session.select(
     `SELECT table_name FROM information_schema.tables

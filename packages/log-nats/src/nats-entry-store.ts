@@ -10,7 +10,7 @@ import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
 import type {
   EntryRange,
   EntryStore,
-  InspectLogs,
+  BeforeLogOpenHook,
   PutOutcome,
   SharedFiles,
   StoredEntry,
@@ -53,7 +53,7 @@ const PIECES = "Holdfast-Pieces";
 export async function openNatsEntries(
   address: string,
   suffix = "",
-  inspect?: InspectLogs,
+  inspect?: BeforeLogOpenHook,
 ): Promise<EntryStore> {
   const parsed = parseAddress(address);
   const where = { ...parsed, name: parsed.name + suffix };

@@ -8,7 +8,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { InspectLogs } from "@holdfast/storage/shared";
+import type { BeforeLogOpenHook } from "@holdfast/storage/shared";
 import type { StreamConfig, StreamInfo } from "@nats-io/jetstream";
 
 import { natsErrorCode, type Connection, WRONG_SEQUENCE_CODES } from "./connection.ts";
@@ -57,7 +57,7 @@ export function streamNames(name: string): StreamNames {
 export async function openStreams(
   connection: Connection,
   address: ServerAddress,
-  inspect?: InspectLogs,
+  inspect?: BeforeLogOpenHook,
 ): Promise<{ readonly names: StreamNames; readonly bytesMax: number | undefined }> {
   const names = streamNames(address.name);
   const look = async () =>
@@ -82,7 +82,7 @@ export async function openStreams(
   return { names, bytesMax: bytesMax > 0 ? bytesMax : undefined };
 }
 
-/** Lists logs for `InspectLogs`. The result is empty if the user may not list streams, which a log does not require. */
+/** Lists logs for `BeforeLogOpenHook`. The result is empty if the user may not list streams, which a log does not require. */
 async function listLogSuffixes(connection: Connection, name: string): Promise<readonly string[]> {
   const { entries: ending, entrySubject } = streamNames("");
   try {

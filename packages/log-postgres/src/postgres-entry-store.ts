@@ -13,7 +13,7 @@ import {
   scanForGaps,
   type EntryRange,
   type EntryStore,
-  type InspectLogs,
+  type BeforeLogOpenHook,
   type PutOutcome,
   type SharedFiles,
   type StoredEntry,
@@ -55,7 +55,7 @@ const PUT_BYTES_PER_MS = 1_000;
 export async function openPostgresEntries(
   address: string,
   suffix = "",
-  inspect?: InspectLogs,
+  inspect?: BeforeLogOpenHook,
 ): Promise<EntryStore> {
   const where = parseAddress(address, suffix);
   const driver = await loadDriver();
@@ -104,7 +104,7 @@ async function durabilityWarning(connection: Connection): Promise<string | undef
   return `PostgreSQL is running with ${off.map(([name]) => `${String(name)} = off`).join(" and ")}, so it can lose committed writes`;
 }
 
-/** Lists logs for `InspectLogs`. It reads only `pg_class`, because some administrators revoke access to other catalogs. */
+/** Lists logs for `BeforeLogOpenHook`. It reads only `pg_class`, because some administrators revoke access to other catalogs. */
 async function listLogSuffixes(connection: Connection, name: string): Promise<readonly string[]> {
   const rows = await connection.query(
     `SELECT btrim(relnamespace::regnamespace::text, '"') FROM pg_class WHERE relname = 'entry'`,

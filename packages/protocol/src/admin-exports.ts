@@ -2,7 +2,7 @@
 export type {
   BulkProgress,
   BulkRequest,
-  InputChange,
+  RestartInputChange,
   InvocationActionResponse,
   RestartChoices,
   RestartPlan,
@@ -35,7 +35,7 @@ export type {
   FailureInfo,
   InvocationDetail,
   InvocationEvent,
-  InvocationReason,
+  WaitReasonInfo,
   InvocationSummary,
   InvokedBy,
   JournalEntryInfo,
@@ -53,14 +53,14 @@ export {
   type ResumeResponse,
 } from "./admin/limit-rules.ts";
 export {
-  SERIES_KINDS,
-  type HistoryFilter,
+  METRIC_SERIES_KINDS,
+  type MetricsFilter,
   type HistoryInfo,
-  type HistoryPoint,
-  type HistoryQuantiles,
-  type HistorySeries,
+  type MetricPoint,
+  type LatencyQuantiles,
+  type MetricSeries,
   type ReleaseMarker,
-  type SeriesKind,
+  type MetricSeriesKind,
 } from "./admin/metrics-history.ts";
 export type { CallTree, CallTreeNode, CallTreeOptions } from "./admin/call-tree.ts";
 export type {
@@ -99,12 +99,12 @@ export {
 } from "./admin/streams.ts";
 export {
   JOURNAL_EXPORT_END,
-  checkGroupName,
-  CheckReportBuilder,
+  findingGroupName,
+  VerdictAggregator,
   type CheckedInvocation,
-  type CheckGroup,
-  type CheckReport,
-  type CheckRequest,
+  type IncompatibleGroup,
+  type CompatibilityReport,
+  type CompatibilityRequest,
   isReplacedSchedule,
   type JournalExportLine,
   type JournalExportOptions,
@@ -112,9 +112,9 @@ export {
 } from "./admin/compatibility-check.ts";
 export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
 export {
-  formatCheckHeadline,
-  formatCheckCaveats,
-  formatCheckGroup,
+  compatibilityHeadline,
+  compatibilityCaveats,
+  formatFindingGroup,
   hasVerdicts,
   formatScheduleFinding,
   withoutOtherServices,
@@ -131,7 +131,7 @@ export {
 export {
   mayAffectInFlight,
   formatSinceUsage,
-  describeTakeover,
+  describeInFlightImpact,
   UNSERVED_CAUSES,
   unservedHeadline,
   type SinceName,
@@ -157,7 +157,7 @@ export {
 export {
   acknowledgementText,
   type AcknowledgeRequest,
-  type AffectedTag,
+  type IncidentTagValues,
   formatIncidentPeriod,
   formatIncidentTime,
   type Incident,
@@ -189,7 +189,7 @@ export type {
   DeletedSubscription,
   KafkaClusterInfo,
   KafkaProperties,
-  RecordFailure,
+  KafkaRecordFailure,
   SubscriptionDetail,
   SubscriptionInfo,
   SubscriptionRequest,
@@ -225,11 +225,11 @@ export {
   type WaitReason,
   defaultSortDirection,
 } from "./invocation-filter.ts";
-export { REASON_HEADER, REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
+export { AUDIT_REASON_HEADER, AUDIT_REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
 export { auditActionText } from "./audit-text.ts";
 export {
   describeRestartAnswer,
-  groupQuestions,
+  groupRestartQuestions,
   REREAD_STATE_HELP,
   readRestartQuestions,
   type RestartAnswer,

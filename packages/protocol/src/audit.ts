@@ -3,8 +3,8 @@
 import type { Role } from "./roles.ts";
 
 /** The header that carries the reason for an action, in UTF-8. It applies to every request that changes something. */
-export const REASON_HEADER = "x-holdfast-reason";
-export const REASON_LENGTH_MAX = 1_000;
+export const AUDIT_REASON_HEADER = "x-holdfast-reason";
+export const AUDIT_REASON_LENGTH_MAX = 1_000;
 
 export type AuditEntry = {
   readonly id: string;

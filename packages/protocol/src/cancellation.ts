@@ -57,7 +57,7 @@ type StoredFailure = WithMetadata & { readonly code: number; readonly message: s
  * Recognizes the engine's failures for a kill, and for a requested cancellation before the first attempt. Restate's protocol fixes
  * both as constants without metadata. An error that a Holdfast SDK handler throws always has metadata.
  */
-export function detectEngineStop({
+export function detectKillOrCancel({
   code,
   message,
   metadata = [],
@@ -67,7 +67,7 @@ export function detectEngineStop({
 }
 
 export function toStopDetails(failure: StoredFailure): StopDetails {
-  const cancelReason = detectEngineStop(failure) === "cancelled" ? "request" : readCancelReason(failure);
+  const cancelReason = detectKillOrCancel(failure) === "cancelled" ? "request" : readCancelReason(failure);
   const abandonedSteps = readAbandonedSteps(failure);
   return { ...(cancelReason && { cancelReason }), ...(abandonedSteps.length > 0 && { abandonedSteps }) };
 }

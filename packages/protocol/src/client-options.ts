@@ -7,7 +7,7 @@ import type { QueueOptions } from "./queue-options.ts";
 import type { CancelStreamOptions, ReadStreamOptions, StreamTokenOptions } from "./stream-api.ts";
 import { isAbsent, isFirstWarning, type OptionNames, warnOnConsole } from "./unknown-options.ts";
 
-export const FLOW_OPTIONS: OptionNames<FlowControl & QueueOptions> = {
+export const FLOW_CONTROL_OPTIONS: OptionNames<FlowControl & QueueOptions> = {
   scope: true,
   limitKey: true,
   priority: true,

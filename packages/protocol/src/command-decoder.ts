@@ -2,10 +2,10 @@
 
 import {
   DELAY_FIELD,
-  QUEUE_FIELD,
-  COMPLETION_FIELDS,
-  OUTPUT_FIELDS,
-  SIGNAL_FIELDS,
+  QUEUE_OPTIONS_FIELD,
+  PROMISE_PROTO_FIELDS,
+  OUTPUT_PROTO_FIELDS,
+  SIGNAL_PROTO_FIELDS,
 } from "./command-encoder.ts";
 import { readExtension } from "./extension-codec.ts";
 import {
@@ -42,11 +42,11 @@ import {
   EMPTY_BYTES,
   VOID_RESULT,
   readCommandMeta,
-  readPair,
+  readKeyValue,
   readResult,
   requireCompletionId,
   type Mutable,
-  type ResultFields,
+  type ResultFieldNumbers,
 } from "./result-codec.ts";
 
 /** Decodes a command of the given type. Returns undefined if the type is not a command. */
@@ -156,14 +156,14 @@ function readCall(reader: ProtobufReader): CallCommand {
     if (field === 1) command.service = reader.string();
     else if (field === 2) command.handler = reader.string();
     else if (field === 3) command.parameter = reader.bytes();
-    else if (field === 4) headers.push(readPair(reader));
+    else if (field === 4) headers.push(readKeyValue(reader));
     else if (field === 5) command.key = reader.string();
     else if (field === 6) command.idempotencyKey = reader.string();
     else if (field === 7) command.scope = reader.string();
     else if (field === 8) command.limitKey = reader.string();
     else if (field === 10) command.invocationIdCompletionId = reader.uint32();
     else if (field === 11) command.completionId = reader.uint32();
-    else if (field === QUEUE_FIELD) command.queueing = readQueueing(reader);
+    else if (field === QUEUE_OPTIONS_FIELD) command.queueing = readQueueing(reader);
     else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.invocationIdCompletionId, "Call (invocation id)");
@@ -188,14 +188,14 @@ function readOneWayCall(reader: ProtobufReader): OneWayCallCommand {
     else if (field === 2) command.handler = reader.string();
     else if (field === 3) command.parameter = reader.bytes();
     else if (field === 4) command.invokeAt = reader.uint64();
-    else if (field === 5) headers.push(readPair(reader));
+    else if (field === 5) headers.push(readKeyValue(reader));
     else if (field === 6) command.key = reader.string();
     else if (field === 7) command.idempotencyKey = reader.string();
     else if (field === 8) command.scope = reader.string();
     else if (field === 9) command.limitKey = reader.string();
     else if (field === 10) command.invocationIdCompletionId = reader.uint32();
     else if (field === DELAY_FIELD) command.afterMs = reader.uint64();
-    else if (field === QUEUE_FIELD) command.queueing = readQueueing(reader);
+    else if (field === QUEUE_OPTIONS_FIELD) command.queueing = readQueueing(reader);
     else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.invocationIdCompletionId, "OneWayCall");
@@ -227,7 +227,7 @@ function readInput(reader: ProtobufReader): InputCommand {
   const headers: Header[] = [];
   const command: Mutable<InputCommand> = { type: MessageType.Input, headers, value: EMPTY_BYTES };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) headers.push(readPair(reader));
+    if (field === 1) headers.push(readKeyValue(reader));
     else if (field === 14) command.value = reader.wrappedBytes();
     else readCommandMeta(reader, field, command);
   }
@@ -237,7 +237,7 @@ function readInput(reader: ProtobufReader): InputCommand {
 function readOutput(reader: ProtobufReader): OutputCommand {
   const command: Mutable<OutputCommand> = { type: MessageType.Output, result: VOID_RESULT };
   for (let field = reader.next(); field !== 0; field = reader.next())
-    readResultOrMeta(reader, OUTPUT_FIELDS, field, command);
+    readResultOrMeta(reader, OUTPUT_PROTO_FIELDS, field, command);
   return command;
 }
 
@@ -299,7 +299,7 @@ function readCompletePromise(reader: ProtobufReader): CompletePromiseCommand {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else if (field === 11) command.completionId = reader.uint32();
-    else readResultOrMeta(reader, COMPLETION_FIELDS, field, command);
+    else readResultOrMeta(reader, PROMISE_PROTO_FIELDS, field, command);
   }
   requireCompletionId(command.completionId, "CompletePromise");
   return command;
@@ -319,7 +319,7 @@ function readSendSignal(reader: ProtobufReader): SendSignalCommand {
     } else if (field === 3) {
       command.signalName = reader.string();
       delete command.index;
-    } else readResultOrMeta(reader, SIGNAL_FIELDS, field, command);
+    } else readResultOrMeta(reader, SIGNAL_PROTO_FIELDS, field, command);
   }
   if (command.index === undefined && command.signalName === undefined) {
     throw new ProtocolError("field-missing", "SendSignal does not specify a signal");
@@ -375,7 +375,7 @@ function readCompleteAwakeable(reader: ProtobufReader): CompleteAwakeableCommand
   };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.awakeableId = reader.string();
-    else readResultOrMeta(reader, COMPLETION_FIELDS, field, command);
+    else readResultOrMeta(reader, PROMISE_PROTO_FIELDS, field, command);
   }
   return command;
 }
@@ -400,7 +400,7 @@ function readReschedule(reader: ProtobufReader): RescheduleCommand {
 
 function readResultOrMeta(
   reader: ProtobufReader,
-  fields: ResultFields,
+  fields: ResultFieldNumbers,
   field: number,
   command: Mutable<OutputCommand | CompletePromiseCommand | SendSignalCommand | CompleteAwakeableCommand>,
 ): void {

@@ -14,7 +14,13 @@ import {
 } from "./message.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { formatQueueing } from "./queue-options.ts";
-import { EMPTY_BYTES, writeCommandMeta, writePairs, writeResult, type ResultFields } from "./result-codec.ts";
+import {
+  EMPTY_BYTES,
+  writeCommandMeta,
+  writeKeyValues,
+  writeResult,
+  type ResultFieldNumbers,
+} from "./result-codec.ts";
 
 /**
  * The number of the field that holds a command's time as a relative duration. It is the same in every command that specifies
@@ -22,11 +28,11 @@ import { EMPTY_BYTES, writeCommandMeta, writePairs, writeResult, type ResultFiel
  */
 export const DELAY_FIELD = 100;
 /** A Holdfast extension: the queueing options of a call, as a string. */
-export const QUEUE_FIELD = 130;
+export const QUEUE_OPTIONS_FIELD = 130;
 
-export const OUTPUT_FIELDS: ResultFields = { void: 0, value: 14, failure: 15 };
-export const COMPLETION_FIELDS: ResultFields = { void: 0, value: 2, failure: 3 };
-export const SIGNAL_FIELDS: ResultFields = { void: 4, value: 5, failure: 6 };
+export const OUTPUT_PROTO_FIELDS: ResultFieldNumbers = { void: 0, value: 14, failure: 15 };
+export const PROMISE_PROTO_FIELDS: ResultFieldNumbers = { void: 0, value: 2, failure: 3 };
+export const SIGNAL_PROTO_FIELDS: ResultFieldNumbers = { void: 4, value: 5, failure: 6 };
 
 export function writeCommand(writer: ProtobufWriter, command: Command): void {
   writeFields(writer, command);
@@ -47,10 +53,10 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       writeAfter(writer, command);
       return writer.uint32(11, command.completionId);
     case MessageType.Input:
-      writePairs(writer, 1, command.headers);
+      writeKeyValues(writer, 1, command.headers);
       return writer.wrappedBytes(14, command.value);
     case MessageType.Output:
-      return writeResult(writer, OUTPUT_FIELDS, command.result);
+      return writeResult(writer, OUTPUT_PROTO_FIELDS, command.result);
     case MessageType.GetLazyState:
     case MessageType.GetPromise:
     case MessageType.PeekPromise:
@@ -71,7 +77,7 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       return writeStateKeys(writer, 14, command.keys);
     case MessageType.CompletePromise:
       writer.string(1, command.key);
-      writeResult(writer, COMPLETION_FIELDS, command.result);
+      writeResult(writer, PROMISE_PROTO_FIELDS, command.result);
       return writer.uint32(11, command.completionId);
     case MessageType.SendSignal:
       return writeSendSignal(writer, command);
@@ -81,7 +87,7 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       return writer.uint32(11, command.completionId);
     case MessageType.CompleteAwakeable:
       writer.string(1, command.awakeableId);
-      return writeResult(writer, COMPLETION_FIELDS, command.result);
+      return writeResult(writer, PROMISE_PROTO_FIELDS, command.result);
     case MessageType.WriteStream:
     case MessageType.AppendList:
     case MessageType.ReadList:
@@ -114,14 +120,14 @@ function writeCall(writer: ProtobufWriter, command: CallCommand): void {
   writer.string(1, command.service);
   writer.string(2, command.handler);
   writer.bytes(3, command.parameter);
-  writePairs(writer, 4, command.headers);
+  writeKeyValues(writer, 4, command.headers);
   writer.string(5, command.key);
   if (command.idempotencyKey !== undefined) writer.presentString(6, command.idempotencyKey);
   if (command.scope !== undefined) writer.presentString(7, command.scope);
   if (command.limitKey !== undefined) writer.presentString(8, command.limitKey);
   writer.uint32(10, command.invocationIdCompletionId);
   writer.uint32(11, command.completionId);
-  if (command.queueing !== undefined) writer.string(QUEUE_FIELD, formatQueueing(command.queueing));
+  if (command.queueing !== undefined) writer.string(QUEUE_OPTIONS_FIELD, formatQueueing(command.queueing));
 }
 
 function writeOneWayCall(writer: ProtobufWriter, command: OneWayCallCommand): void {
@@ -130,20 +136,20 @@ function writeOneWayCall(writer: ProtobufWriter, command: OneWayCallCommand): vo
   writer.bytes(3, command.parameter);
   writer.uint64(4, command.invokeAt);
   writeAfter(writer, command);
-  writePairs(writer, 5, command.headers);
+  writeKeyValues(writer, 5, command.headers);
   writer.string(6, command.key);
   if (command.idempotencyKey !== undefined) writer.presentString(7, command.idempotencyKey);
   if (command.scope !== undefined) writer.presentString(8, command.scope);
   if (command.limitKey !== undefined) writer.presentString(9, command.limitKey);
   writer.uint32(10, command.invocationIdCompletionId);
-  if (command.queueing !== undefined) writer.string(QUEUE_FIELD, formatQueueing(command.queueing));
+  if (command.queueing !== undefined) writer.string(QUEUE_OPTIONS_FIELD, formatQueueing(command.queueing));
 }
 
 function writeSendSignal(writer: ProtobufWriter, command: SendSignalCommand): void {
   writer.string(1, command.target);
   if (command.index !== undefined) writer.presentUint32(2, command.index);
   if (command.signalName !== undefined) writer.presentString(3, command.signalName);
-  writeResult(writer, SIGNAL_FIELDS, command.result);
+  writeResult(writer, SIGNAL_PROTO_FIELDS, command.result);
 }
 
 function writeTarget(writer: ProtobufWriter, target: InvocationTarget): void {

@@ -1,12 +1,10 @@
 /** Encodes and decodes control messages, which start and end an attempt or report on its steps. */
 
-import { readAttemptTrace, writeAttemptTrace } from "./attempt-trace.ts";
 import { isSameBytes } from "./bytes.ts";
 import type { InvalidEvent } from "./events.ts";
 import { readExtension, writeExtension } from "./extension-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
-import { readInheritedCommands, readInheritedKeys, writeInheritedKeys } from "./inherited-keys-codec.ts";
-import { readLookAhead, writeLookAhead } from "./look-ahead-codec.ts";
+import { readInheritedCommands, readInheritedKeys, writeInheritedKeys } from "./inherited-step-keys-codec.ts";
 import {
   ErrorBehavior,
   MessageType,
@@ -22,23 +20,25 @@ import {
   type SuspendRequestMessage,
   type SuspensionMessage,
 } from "./message.ts";
-import { readNoteProposal, writeNoteProposal } from "./notification-codec.ts";
+import { readSchemaNoteProposal, writeSchemaNoteProposal } from "./notification-codec.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
+import { readReplayLookAhead, writeReplayLookAhead } from "./replay-look-ahead-codec.ts";
 import {
   EMPTY_BYTES,
   type Mutable,
   readFailure,
-  readPair,
+  readKeyValue,
   readTiming,
   requireCompletionId,
   VOID_RESULT,
   writeFailure,
-  writePairs,
+  writeKeyValues,
   writeTiming,
 } from "./result-codec.ts";
 import type { Tags } from "./tags.ts";
+import { readAttemptTrace, writeAttemptTrace } from "./trace-context-codec.ts";
 
 /**
  * The native protocol's Start message contains the Start fields of this Restate protocol version, in addition to its own
@@ -72,12 +72,12 @@ export function writeControlMessage(writer: ProtobufWriter, message: ControlMess
     case MessageType.ProposeRunCompletion:
       return writeProposal(writer, message);
     case MessageType.ProposeSchemaNote:
-      return writeNoteProposal(writer, message);
+      return writeSchemaNoteProposal(writer, message);
     case MessageType.StepOutput:
     case MessageType.StepStopped:
       return writeExtension(writer, message);
     case MessageType.SetTags:
-      return writePairs(writer, 1, Object.entries(message.tags));
+      return writeKeyValues(writer, 1, Object.entries(message.tags));
     case MessageType.RunAck:
       return writer.uint32(1, message.completionId);
     case MessageType.Start:
@@ -110,7 +110,7 @@ export function readControlMessage(reader: ProtobufReader, type: number): Contro
     case MessageType.ProposeRunCompletion:
       return readProposal(reader);
     case MessageType.ProposeSchemaNote:
-      return readNoteProposal(reader);
+      return readSchemaNoteProposal(reader);
     case MessageType.StepOutput:
     case MessageType.StepStopped:
       return readExtension(reader, type);
@@ -208,7 +208,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.bool(128, start.mayBeReplaced === true);
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
-    writePairs(writer, 1, Object.entries(start.tags));
+    writeKeyValues(writer, 1, Object.entries(start.tags));
     writer.end(mark);
   }
   if (start.awaitedBefore !== undefined) {
@@ -217,7 +217,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
     writer.end(mark);
   }
   if (start.trace !== undefined) writeAttemptTrace(writer, 150, start.trace);
-  if (start.lookAhead !== undefined) writeLookAhead(writer, 142, start.lookAhead);
+  if (start.lookAhead !== undefined) writeReplayLookAhead(writer, 142, start.lookAhead);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);
@@ -280,7 +280,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === REPLAY_CHECK_ENTRIES) checkEntries = reader.uint32();
     else if (field === STRICT_HANDLER) Object.assign(start, { isStrict: true, handler: reader.string() });
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
-    else if (field === 142) start.lookAhead = readLookAhead(reader);
+    else if (field === 142) start.lookAhead = readReplayLookAhead(reader);
     else if (field === 150) start.trace = readAttemptTrace(reader);
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }
@@ -529,7 +529,7 @@ function readRunAttemptFailed(reader: ProtobufReader): RunAttemptFailedMessage {
 function readTags(reader: ProtobufReader): Tags {
   const tags: Array<readonly [string, string]> = [];
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) tags.push(readPair(reader));
+    if (field === 1) tags.push(readKeyValue(reader));
     else reader.skip();
   }
   return Object.fromEntries(tags);

@@ -97,14 +97,14 @@ export interface Servable {
 }
 
 /** Reason for `SdkSessionPort.abort` when a handler made no progress and did not suspend in time. */
-export const ABORT_TIMEOUT = "abort timeout";
+export const ABORT_REASON_TIMEOUT = "abort timeout";
 /** Reason for `SdkSessionPort.abort` when the invocation was killed. Later steps do not wait for functions that are still running. */
-export const ABORT_KILLED = "killed";
+export const ABORT_REASON_KILLED = "killed";
 /** Reason for `SdkSessionPort.abort` during a graceful shutdown. Running functions continue, and the next attempt uses their results. */
-export const ABORT_HANDOVER = "the server stops, and the next one continues";
+export const ABORT_REASON_SHUTDOWN = "the server stops, and the next one continues";
 
 /**
- * Formats a log entry for a console. The result may contain caller input, so pass it through `formatLine` before writing it
+ * Formats a log entry for a console. The result may contain caller input, so pass it through `escapeLine` before writing it
  * to a terminal.
  */
 export function formatLogLine({ service, handler, key, invocationId, message }: LogEntry): string {

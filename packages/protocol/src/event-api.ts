@@ -1,11 +1,11 @@
 /** The API for sending events, which the HTTP client, the embedded engine and the test engine share. */
 import { HoldfastError } from "./errors.ts";
-import { eventProblem, type EventRef } from "./events.ts";
+import { eventValidationError, type EventRef } from "./events.ts";
 import { flowControlProblem } from "./flow-control.ts";
 import { encodeValue } from "./value-encoder.ts";
 
 /** The maximum number of events in one list. */
-export const EVENT_LIST_MAX = 100;
+export const EVENTS_PER_EMIT_MAX = 100;
 
 /** The part of a `ValueCodec` that a sender needs. */
 export interface EventCodec {
@@ -78,16 +78,16 @@ type Definition = EventRef & {
 export function requireValidEvent(event: EncodedEvent): EncodedEvent {
   const { scope } = event;
   const reason =
-    eventProblem(event, event.value.length) ??
+    eventValidationError(event, event.value.length) ??
     (scope === undefined ? undefined : flowControlProblem({ scope }));
   if (reason === undefined) return event;
   throw invalidEvent(reason);
 }
 
 export function requireEventListLength(length: number): void {
-  if (length > EVENT_LIST_MAX)
+  if (length > EVENTS_PER_EMIT_MAX)
     throw invalidEvent(
-      `the list has ${length} events, but the limit is ${EVENT_LIST_MAX}. Send several lists`,
+      `the list has ${length} events, but the limit is ${EVENTS_PER_EMIT_MAX}. Send several lists`,
     );
 }
 
@@ -102,7 +102,7 @@ export function throwEventListError(error: unknown, index: number): never {
  * Runs the event's schema, if it has one. Pass the result to `encodeEvent`. Await it only if it is a promise, because the
  * sender may modify the payload as soon as `emit` returns.
  */
-export function validatePayload({ event, payload }: EventToSend): ReturnType<Validate> {
+export function validateEventPayload({ event, payload }: EventToSend): ReturnType<Validate> {
   return (event as Definition | undefined)?.schema?.["~standard"].validate(payload) ?? {};
 }
 

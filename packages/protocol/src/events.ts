@@ -7,7 +7,7 @@ export const EVENT_NAME_RULE =
 /** The maximum length of an event's key and of its ID, in characters. */
 export const EVENT_KEY_LENGTH_MAX = 1_024;
 export const EVENT_BYTES_MAX = 1024 * 1024;
-export const BATCH_SIZE_MAX = 1_000;
+export const EVENT_BATCH_SIZE_MAX = 1_000;
 
 /**
  * The header of an invocation that events started. Its value is a JSON array with one `EventHeader` for each event. The
@@ -15,14 +15,14 @@ export const BATCH_SIZE_MAX = 1_000;
  */
 export const EVENTS_HEADER = "x-holdfast-events";
 
-/** `bytes` is present in a batch, and is the length of the event's value in the input. See `joinBatch`. */
+/** `bytes` is present in a batch, and is the length of the event's value in the input. See `joinEventBatch`. */
 export type EventHeader = readonly [name: string, key: string, id: string, bytes?: number];
 
 /** `index` is the event's position in its batch. */
 export type InvalidEvent = { readonly index: number; readonly message: string };
 
 /** A handler's `batch` option, as it appears in the manifest. */
-export type BatchRule = { readonly size: number; readonly withinMs: number };
+export type EventBatchRule = { readonly size: number; readonly withinMs: number };
 
 /** An event definition, as the SDK's `event` creates it. A program in another repository can write one by hand. */
 export interface EventRef<Input = unknown, Value = Input> {
@@ -37,7 +37,7 @@ export interface EventRef<Input = unknown, Value = Input> {
 export type EventAddress = { readonly name: string; readonly key: string; readonly id?: string | undefined };
 
 /** Returns the reason why an event cannot be sent, or undefined if it can. */
-export function eventProblem({ name, key, id }: EventAddress, bytes = 0): string | undefined {
+export function eventValidationError({ name, key, id }: EventAddress, bytes = 0): string | undefined {
   if (!EVENT_NAME_PATTERN.test(name))
     return `${JSON.stringify(name.slice(0, 200))} is not valid: ${EVENT_NAME_RULE}`;
   if (id === "") return "The event ID is empty. Omit it, or pass a string that identifies the event";
@@ -53,7 +53,7 @@ const NULL = Uint8Array.of(0x6e, 0x75, 0x6c, 0x6c);
 const [OPEN, COMMA, CLOSE] = [0x5b, 0x2c, 0x5d];
 
 /** Builds the input of a batch. If the values are JSON, the result is a JSON array. */
-export function joinBatch(values: readonly Uint8Array[]): Uint8Array {
+export function joinEventBatch(values: readonly Uint8Array[]): Uint8Array {
   const parts = values.map((value) => (value.length === 0 ? NULL : value));
   const input = new Uint8Array(parts.reduce((sum, part) => sum + part.length + 1, 1));
   let at = 0;
@@ -66,8 +66,8 @@ export function joinBatch(values: readonly Uint8Array[]): Uint8Array {
   return input;
 }
 
-/** Reverses `joinBatch`. Returns undefined if the lengths do not describe the input, because an operator has edited it. */
-export function splitBatch(input: Uint8Array, lengths: readonly number[]): Uint8Array[] | undefined {
+/** Reverses `joinEventBatch`. Returns undefined if the lengths do not describe the input, because an operator has edited it. */
+export function splitEventBatch(input: Uint8Array, lengths: readonly number[]): Uint8Array[] | undefined {
   const values: Uint8Array[] = [];
   let at = 0;
   for (const length of lengths) {

@@ -4,7 +4,7 @@
  * 1.0, becomes a `JSON.rawJSON` object, which `JSON.stringify` writes as its source text.
  */
 
-import { findRoundedInteger } from "./rounded-integer.ts";
+import { findLossyInteger } from "./json-precision-loss.ts";
 import { ValueDecodeError } from "./value-error.ts";
 import { BUFFER_MARKER } from "./value-type-markers.ts";
 
@@ -80,7 +80,7 @@ export function oversizedNumbers(text: string): string[] {
   for (const source of scanNumbers(text)) {
     // Conversion is slow, so skip the numbers that have a short integer part and no positive exponent.
     if (!/^-?\d{16}|e\+?\d/i.test(source)) continue;
-    if (!Number.isFinite(Number(source)) || findRoundedInteger(encoder.encode(source)) !== undefined)
+    if (!Number.isFinite(Number(source)) || findLossyInteger(encoder.encode(source)) !== undefined)
       oversized.add(source);
   }
   return [...oversized];

@@ -17,7 +17,7 @@ export type FailureHeader = {
 };
 
 /** Returns the reason why `target` cannot receive the failures of a handler of this kind, or undefined if it can. */
-export function failureTargetProblem(
+export function failureHandlerProblem(
   kind: HandlerKind,
   target: Pick<HandlerManifest, "kind" | "isRaw" | "verifies" | "batch">,
 ): string | undefined {

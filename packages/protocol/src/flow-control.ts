@@ -3,7 +3,7 @@ import type { FlowControl } from "./message.ts";
 import { HANDLER_NAME_PATTERN, SERVICE_NAME_PATTERN } from "./name-patterns.ts";
 
 /** The maximum length of a scope and of each part of a limit key, in characters. */
-export const FLOW_PART_CHARACTERS_MAX = 36;
+export const LIMIT_KEY_PART_LENGTH_MAX = 36;
 const PART = /^[a-zA-Z0-9_.-]{1,36}$/;
 const LIMIT_KEY_PARTS_MAX = 2;
 const PATTERN_PARTS_MAX = 1 + LIMIT_KEY_PARTS_MAX;
@@ -17,7 +17,7 @@ const ANY_PART = "*";
 export const HANDLER_RULE_PREFIX = "handler:";
 const RULE_KEY_CHARACTERS_MAX = 1_024;
 
-const ALLOWED = `must have 1 to ${FLOW_PART_CHARACTERS_MAX} characters from a-z, A-Z, 0-9, "_", "." and "-"`;
+const ALLOWED = `must have 1 to ${LIMIT_KEY_PART_LENGTH_MAX} characters from a-z, A-Z, 0-9, "_", "." and "-"`;
 
 type MaybeFlow = { readonly [Name in keyof FlowControl]: FlowControl[Name] | undefined };
 
@@ -27,14 +27,14 @@ export function pickFlowControl({ scope, limitKey }: MaybeFlow): FlowControl {
 }
 
 /** Returns true if the string is a valid scope or a valid part of a limit key. */
-export function isFlowPart(text: string): boolean {
+export function isLimitKeyPart(text: string): boolean {
   return PART.test(text);
 }
 
-export type FlowViolation = "scope" | "no-scope" | "too-many-parts" | "part";
+export type LimitKeyViolation = "scope" | "no-scope" | "too-many-parts" | "part";
 
 /** The message for each fault. The messages do not include the invalid values. */
-export const FLOW_VIOLATION_MESSAGES: Readonly<Record<FlowViolation, string>> = {
+export const LIMIT_KEY_ERROR_TEXTS: Readonly<Record<LimitKeyViolation, string>> = {
   scope: `A scope ${ALLOWED}`,
   "no-scope": "A limit key requires a scope",
   "too-many-parts": 'A limit key must have one or two parts, such as "a/b"',
@@ -42,19 +42,19 @@ export const FLOW_VIOLATION_MESSAGES: Readonly<Record<FlowViolation, string>> = 
 };
 
 /** Returns the rule that a scope and limit key violate, or `undefined` if they are valid. */
-export function findFlowViolation({ scope, limitKey }: FlowControl): FlowViolation | undefined {
-  if (scope !== undefined && !isFlowPart(scope)) return "scope";
+export function findLimitKeyViolation({ scope, limitKey }: FlowControl): LimitKeyViolation | undefined {
+  if (scope !== undefined && !isLimitKeyPart(scope)) return "scope";
   if (limitKey === undefined) return undefined;
   if (scope === undefined) return "no-scope";
   const parts = limitKey.split("/");
   if (parts.length > LIMIT_KEY_PARTS_MAX) return "too-many-parts";
-  return parts.every(isFlowPart) ? undefined : "part";
+  return parts.every(isLimitKeyPart) ? undefined : "part";
 }
 
 /** Returns the reason why a scope and limit key are invalid, or `undefined` if they are valid. */
 export function flowControlProblem(flow: FlowControl): string | undefined {
-  const fault = findFlowViolation(flow);
-  return fault && FLOW_VIOLATION_MESSAGES[fault];
+  const fault = findLimitKeyViolation(flow);
+  return fault && LIMIT_KEY_ERROR_TEXTS[fault];
 }
 
 /**
@@ -78,8 +78,8 @@ export function limitPatternProblem(pattern: string): string | undefined {
   const parts = pattern.split("/");
   if (parts.length > PATTERN_PARTS_MAX)
     return `A pattern must consist of a scope and at most ${LIMIT_KEY_PARTS_MAX} limit key parts`;
-  if (parts.every((part) => part === ANY_PART || isFlowPart(part))) return undefined;
-  return `Each part of a pattern must be "*" or 1 to ${FLOW_PART_CHARACTERS_MAX} characters from a-z, A-Z, 0-9, "_", "." and "-"`;
+  if (parts.every((part) => part === ANY_PART || isLimitKeyPart(part))) return undefined;
+  return `Each part of a pattern must be "*" or 1 to ${LIMIT_KEY_PART_LENGTH_MAX} characters from a-z, A-Z, 0-9, "_", "." and "-"`;
 }
 
 function handlerPatternProblem(pattern: string): string | undefined {

@@ -21,17 +21,17 @@ export function capitalize(text: string): string {
 }
 
 /** Escapes every control character, including line breaks. */
-export function formatLine(text: string): string {
+export function escapeLine(text: string): string {
   return text.replace(UNSAFE, escapeCharacter);
 }
 
 /** Collapses a multi-line message into one escaped line. */
 export function toSingleLine(text: string): string {
-  return formatLine(text.trim().replaceAll(/\s+/g, " "));
+  return escapeLine(text.trim().replaceAll(/\s+/g, " "));
 }
 
 /** Escapes every control character except line breaks. */
-export function formatLines(text: string): string {
+export function escapeLines(text: string): string {
   return text.replace(UNSAFE_BUT_NEWLINE, escapeCharacter);
 }
 

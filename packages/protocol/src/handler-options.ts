@@ -120,7 +120,9 @@ export function mapFlagOptions<Value>(valueOf: (name: FlagName) => Value): Recor
 type FormattedDuration = Pick<DurationOption, "label"> & { readonly text: string };
 
 /** Formats the durations that apply to a handler for display, keyed by column. */
-export function formatDurations(handler: Partial<HandlerDurations>): ReadonlyMap<string, FormattedDuration> {
+export function formatHandlerDurations(
+  handler: Partial<HandlerDurations>,
+): ReadonlyMap<string, FormattedDuration> {
   const formatted = new Map<string, FormattedDuration>();
   for (const { field, column, label } of HANDLER_DURATIONS) {
     const ms = handler[field];

@@ -6,22 +6,22 @@ export { formatExecutionCount, invocationStatusNote } from "./invocation-text.ts
 export { commandIdentity, isInheritedEffect, payloadIdentity, commandPayload } from "./command-identity.ts";
 export { hash32 } from "./hash32.ts";
 export type { InheritedCommand } from "./inherited-commands.ts";
-export { ALL_STEPS, stepKey, StepKeys, type InheritedStepKeys } from "./step-keys.ts";
+export { ALL_STEPS, stepKey, StepKeys, type InheritedStepKeys } from "./step-idempotency-keys.ts";
 export {
-  ABORTED_KEY,
+  STEP_ABORTED_KEY,
   hasRecordedOutcome,
-  isTicketUsed,
-  OUTCOME_KEY,
+  isTransactionTicketUsed,
+  STEP_OUTCOME_KEY,
   outcomeOfFailure,
   formatStepOutcome,
   SKIPPED_UNDO_KEY,
   readSkippedUndos,
   TICKET_USED,
   TICKET_USED_CODE,
-  wasAborted,
-  KNOWN_OUTCOMES,
+  wasStepAborted,
+  MANUAL_STEP_OUTCOMES,
   type FailedStepOutcome,
-  type KnownOutcome,
+  type ManualStepOutcome,
   type StepOutcome,
 } from "./step-outcome.ts";
 export {
@@ -39,7 +39,7 @@ export {
   attemptError,
   type AwaitingMessage,
   type AwaitingSet,
-  awakeableSchemaSubject,
+  awakeableNoteKey,
   type CallCommand,
   CANCEL_SIGNAL,
   type ClearStateCommand,
@@ -68,7 +68,7 @@ export {
   isCommandType,
   isNotificationType,
   type JournalMessage,
-  type LookAhead,
+  type ReplayLookAhead,
   mayHaveCodeChanged,
   type Message,
   MessageType,
@@ -95,7 +95,7 @@ export {
   sinceSubject,
   type SleepCommand,
   type StartMessage,
-  stepStartSubject,
+  stepStartNoteKey,
   type SuspensionFlags,
   type SuspensionMessage,
 } from "./message.ts";
@@ -111,9 +111,9 @@ export type {
   WorkflowRef,
 } from "./handler-ref.ts";
 export {
-  ABORT_HANDOVER,
-  ABORT_KILLED,
-  ABORT_TIMEOUT,
+  ABORT_REASON_SHUTDOWN,
+  ABORT_REASON_KILLED,
+  ABORT_REASON_TIMEOUT,
   DEV_MODE_OPTION,
   ENDPOINT_FACTORY,
   type EndpointClock,
@@ -126,11 +126,11 @@ export {
   type SdkSessionPort,
   type Servable,
 } from "./endpoint.ts";
-export type { AttemptTrace } from "./attempt-trace.ts";
+export type { AttemptTraceContext } from "./trace-context-codec.ts";
 export type { AttemptInfo, AttemptOutcome, Interceptor, StepInfo } from "./interceptor.ts";
 export {
   type EndpointManifest,
-  type FailureTarget,
+  type OnFailureTarget,
   FRAMES_MEDIA_TYPE,
   type HandlerKind,
   type HandlerManifest,
@@ -143,8 +143,8 @@ export {
   NATIVE_UPGRADE_TOKEN,
   type OutputRule,
   type RestateEndpoint,
-  type ServerSchema,
-  type ServerSchemas,
+  type ServerSideSchema,
+  type ServerSideSchemas,
   type ServiceKind,
   type ServiceManifest,
 } from "./manifest.ts";
@@ -153,7 +153,7 @@ export {
   mapDurationOptions,
   mapFlagOptions,
   FLAG_OPTIONS,
-  formatDurations,
+  formatHandlerDurations,
   type HandlerDurations,
   type HandlerFlags,
   type HandlerOptions,
@@ -192,10 +192,10 @@ export {
 } from "./message-codec.ts";
 export { commandDifference, type CommandDifference } from "./command-comparison.ts";
 export {
-  findFlowViolation,
-  FLOW_VIOLATION_MESSAGES,
+  findLimitKeyViolation,
+  LIMIT_KEY_ERROR_TEXTS,
   flowControlProblem,
-  type FlowViolation,
+  type LimitKeyViolation,
   formatPattern,
   HANDLER_RULE_PREFIX,
   limitPatternProblem,
@@ -220,20 +220,20 @@ export {
 } from "./frame.ts";
 
 export {
-  CHANNEL_HEADER,
-  channelKeyInfo,
+  KEY_EXCHANGE_HEADER,
+  channelHkdfInfo,
   CLOCK_SKEW_MS_MAX,
   EMPTY_BODY_HASH,
   formatPublicKey,
   formatSignature,
   parsePublicKey,
   parseSignature,
-  RECORD_HEADER_BYTES,
-  RECORD_PAYLOAD_BYTES_MAX,
-  RECORD_TAG_BYTES,
+  CHANNEL_HEADER_BYTES,
+  CHANNEL_PAYLOAD_BYTES_MAX,
+  AUTH_TAG_BYTES,
   SIGNATURE_HEADER,
   SIGNATURE_LIFETIME_MS,
-  signedText,
+  stringToSign,
   type SignatureClaims,
   type SignedRequest,
 } from "./request-signature.ts";
@@ -256,20 +256,20 @@ export {
 export { MarkedError, brandErrorClasses } from "./branded-error.ts";
 export { isStoredBytes, toRawBytes, requireRawBytes } from "./raw-input.ts";
 export {
-  isDeliveryId,
+  isWebhookDeliveryId,
   isSafeContentType,
   isVerificationResponse,
   RECEIVED_AT_HEADER,
-  URL_HEADER,
-  parseVerification,
-  verificationMessage,
-  toVerification,
-  VERIFIED_HEADER,
-  VERIFY_SUFFIX,
+  WEBHOOK_URL_HEADER,
+  parseWebhookVerdict,
+  encodeWebhookVerdict,
+  toWebhookVerdict,
+  WEBHOOK_VERIFIED_HEADER,
+  WEBHOOK_VERIFY_SUFFIX,
   type Verification,
 } from "./webhook-verification.ts";
 export { toLegacyEncoding } from "./value-type-markers.ts";
-export { VALUE_TAGS } from "./value-tags.ts";
+export { VALUE_TYPE_TAGS } from "./value-type-tags.ts";
 export { QUERY_EXAMPLES } from "./query-examples.ts";
 export { toCsv, formatQueryValue, rowsAsObjects } from "./query-result-format.ts";
 export { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "./change-feed.ts";
@@ -277,15 +277,15 @@ export { errorCauses, errorMessage, describeError, withCauses } from "./error-ca
 export { bareFailureMessage, stripStepPrefix, maskMessageValues } from "./failure-text.ts";
 export {
   attemptPeriods,
-  TIME_KIND_LABELS,
-  TIMED_ENTRIES_MAX,
-  type TimeKind,
+  TIME_SPENT_LABELS,
+  BREAKDOWN_ENTRIES_MAX,
+  type TimeSpentKind,
   timeSpent,
 } from "./time-breakdown.ts";
 export { explainTlsError } from "./tls-errors.ts";
 export { formatBytes } from "./format-bytes.ts";
 export { formatSetting } from "./format-setting.ts";
-export { capitalize, toSingleLine, truncateText, formatLine, formatLines } from "./format-text.ts";
+export { capitalize, toSingleLine, truncateText, escapeLine, escapeLines } from "./format-text.ts";
 export {
   DAY,
   HOUR,
@@ -317,7 +317,7 @@ export {
   type IngressHealth,
   type LookupResponse,
   type PromiseState,
-  type QueuedResponse,
+  type WebhookQueuedResponse,
   type SendResponse,
   type SettlePromiseResponse,
 } from "./ingress.ts";
@@ -327,8 +327,8 @@ export {
   type ActionFieldKinds,
   actionFields,
   actionInfo,
-  type ActionOffer,
-  type ActionValues,
+  type ActionButtonSpec,
+  type ActionValueTypes,
   type InvocationAction,
   type InvocationActionRequest,
 } from "./admin/invocation-actions.ts";
@@ -343,8 +343,13 @@ export {
   parseExactJson,
   stringifyExactJson,
 } from "./exact-json.ts";
-export { findRoundedInteger, roundedIntegerMessage } from "./rounded-integer.ts";
-export { type ComparedSide, type ComparedStep, compareRuns, differenceText } from "./run-comparison.ts";
+export { findLossyInteger, precisionLossMessage } from "./json-precision-loss.ts";
+export {
+  type ComparedStepOutcome,
+  type ComparedStep,
+  compareRuns,
+  stepDifferenceText,
+} from "./run-comparison.ts";
 export { HighChurnMap } from "./high-churn-map.ts";
 export { redactAddress, redactAddresses } from "./redact-address.ts";
 export {
@@ -374,31 +379,31 @@ export {
   finalVerdict,
   GUARD_ERROR_HINT,
   MISSING_EVENTS_FINDING,
-  needsBaseline,
+  needsReplayBaseline,
   SCHEMA_FIX_HINT,
   removedWaitFinding,
   type ReplayBaseline,
-  toBaseline,
+  toReplayBaseline,
 } from "./replay-check-baseline.ts";
-export type { LookAheadFailure, LookAheadResult } from "./look-ahead-result.ts";
+export type { LookAheadFailure, LookAheadResult } from "./replay-look-ahead-result.ts";
 export {
   EVENT_LOOKUP_ROUNDS_MAX,
   type EventLookup,
-  type EventQuery,
+  type EventWaitQuery,
   eventQueryKey,
   isEventQuery,
   type ListTail,
   toEventQuery,
-} from "./look-ahead-data.ts";
+} from "./replay-look-ahead-data.ts";
 export {
   COMPATIBLE,
   missingHandlerFinding,
   isUncheckable,
   runReplayCheck,
   noResponseFinding,
-  VERDICT_CODE,
-  parseVerdict,
-  verdictMessage,
+  REPLAY_VERDICT_CODE,
+  parseReplayVerdict,
+  encodeReplayVerdict,
   verdictOfManifest,
   type ReplayFinding,
   type ReplayCheckSubject,
@@ -428,7 +433,7 @@ export {
   isUnlimited,
   formatRate,
   readRuleLimits,
-  normalizeRule,
+  normalizeLimitRule,
   toRuleOptions,
   formatLimitRule,
   type LimitRuleOptions,
@@ -446,20 +451,20 @@ export {
 } from "./queue-options.ts";
 export { shellQuote } from "./shell-quote.ts";
 export {
-  BATCH_SIZE_MAX,
-  type BatchRule,
+  EVENT_BATCH_SIZE_MAX,
+  type EventBatchRule,
   EVENT_BYTES_MAX,
   EVENT_NAME_PATTERN,
   EVENT_NAME_RULE,
   type EventHeader,
-  eventProblem,
+  eventValidationError,
   type EventRef,
   EVENTS_HEADER,
   expiredEventFailure,
   expiredEventPosition,
   type InvalidEvent,
-  joinBatch,
-  splitBatch,
+  joinEventBatch,
+  splitEventBatch,
 } from "./events.ts";
 export {
   decodeListRange,
@@ -506,12 +511,12 @@ export {
 } from "./stream-api.ts";
 export {
   encodeEvent,
-  EVENT_LIST_MAX,
+  EVENTS_PER_EMIT_MAX,
   requireEventListLength,
   invalidEvent,
   requireValidEvent,
   throwEventListError,
-  validatePayload,
+  validateEventPayload,
   type EmitResponse,
   type EmitResult,
   type EncodedEvent,
@@ -526,7 +531,7 @@ export {
   CANCEL_STREAM_OPTIONS,
   durationOption,
   EVENT_OPTIONS,
-  FLOW_OPTIONS,
+  FLOW_CONTROL_OPTIONS,
   headersOption,
   idempotencyKeyOption,
   READ_STREAM_OPTIONS,
@@ -536,7 +541,7 @@ export {
 } from "./client-options.ts";
 export {
   describeNumberRule,
-  formatInvalid,
+  formatInvalidValue,
   isUnlimitedTime,
   limitOption,
   readNumber,
@@ -552,14 +557,14 @@ export {
   readAbandonedSteps,
   CANCEL_REASON_KEY,
   readCancelReason,
-  detectEngineStop,
+  detectKillOrCancel,
   toStopDetails,
   type StopDetails,
   type CancellationRule,
   type CancelReason,
 } from "./cancellation.ts";
-export { FAILURE_HEADER, failureTargetProblem, type FailureHeader } from "./failure-handler.ts";
+export { FAILURE_HEADER, failureHandlerProblem, type FailureHeader } from "./failure-handler.ts";
 export { ACCEPTS_OPTIONS_HEADER, NEGOTIATED_OPTIONS } from "./negotiated-options.ts";
-export { activeSchedules, FORMER_NAMES_MAX, hasRenamedSubscriber, withoutSuperseded } from "./renames.ts";
+export { activeSchedules, FORMER_NAMES_MAX, hasRenamedSubscriber, dedupeRenamed } from "./renames.ts";
 
 export { concatBytes, isSameBytes, toHex } from "./bytes.ts";

@@ -57,4 +57,4 @@ export type SettlePromiseResponse = PromiseState & {
 export type IngressHealth = { readonly services: readonly string[] };
 
 /** The response to a webhook delivery that waits in the queue for verification. It has no invocation yet. */
-export type QueuedResponse = { readonly status: "Queued"; readonly deliveryId: string };
+export type WebhookQueuedResponse = { readonly status: "Queued"; readonly deliveryId: string };

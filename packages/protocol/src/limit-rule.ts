@@ -52,7 +52,7 @@ const BURST_MS = 100;
 type RawRule = { readonly [Name in keyof LimitRuleOptions]?: unknown };
 
 /** Converts a program's rule to the form that JSON can carry: `null` is absent, and an infinite concurrency is no limit. */
-export function normalizeRule<Rule extends LimitRuleOptions>(rule: Rule): Rule {
+export function normalizeLimitRule<Rule extends LimitRuleOptions>(rule: Rule): Rule {
   const entries = Object.entries<unknown>(rule).filter(
     ([name, value]) => value !== null && !(value === Infinity && name === "concurrency"),
   );

@@ -1,6 +1,6 @@
 /** The manifest of an endpoint, which lists its services and supported protocols. Served as JSON at GET {base}/discover. */
 
-import type { BatchRule } from "./events.ts";
+import type { EventBatchRule } from "./events.ts";
 import type { HandlerOptions } from "./handler-options.ts";
 import type { SchemaFingerprints } from "./message.ts";
 import type { DeclaredSchedule } from "./schedules.ts";
@@ -61,7 +61,7 @@ export type OutputRule = {
  * A conservative approximation of a handler's schema. Any value that the approximation rejects is certain to be rejected by
  * the handler too. The engine rejects such values before starting an invocation. The handler may still reject other values.
  */
-export type ServerSchema = {
+export type ServerSideSchema = {
   /** JSON Schema, 2020-12. */
   readonly schema: unknown;
   /** True if a missing value is also rejected. */
@@ -69,10 +69,10 @@ export type ServerSchema = {
 };
 
 /** The conservative schemas of a handler's input and promises. If a schema is absent, the engine accepts any value. */
-export type ServerSchemas = {
-  readonly input?: ServerSchema;
+export type ServerSideSchemas = {
+  readonly input?: ServerSideSchema;
   /** Keyed by promise name. */
-  readonly promises?: Readonly<Record<string, ServerSchema>>;
+  readonly promises?: Readonly<Record<string, ServerSideSchema>>;
   /**
    * Present if the handler has a schema for its input or for promises. The engine stores the fingerprints with each call
    * that it accepts.
@@ -81,7 +81,7 @@ export type ServerSchemas = {
 };
 
 /** The value of `onFailure` in a manifest. */
-export type FailureTarget = {
+export type OnFailureTarget = {
   readonly service: string;
   readonly handler: string;
   readonly kind: HandlerKind;
@@ -98,7 +98,7 @@ export type HandlerManifest = HandlerOptions & {
    */
   readonly inputSchema?: unknown;
   readonly outputSchema?: unknown;
-  readonly certain?: ServerSchemas;
+  readonly certain?: ServerSideSchemas;
   /** The `ctx.since` names that an older SDK found in the handler's source text. */
   readonly since?: readonly string[];
   /**
@@ -123,11 +123,11 @@ export type HandlerManifest = HandlerOptions & {
   readonly idempotencyHeader?: string;
   /** The names of the events that start the handler. */
   readonly on?: readonly string[];
-  readonly batch?: BatchRule;
+  readonly batch?: EventBatchRule;
   /** The time from the first attempt until the invocation is cancelled. The SDK copies a service's value to its handlers. */
   readonly timeoutMs?: number;
   /** The handler that the engine starts when an invocation fails. It is copied like `timeoutMs`. */
-  readonly onFailure?: FailureTarget;
+  readonly onFailure?: OnFailureTarget;
   /** The names of the events that cancel the handler's invocations with the same key. */
   readonly cancelOn?: readonly string[];
   readonly inputRule?: InputRule;

@@ -8,7 +8,6 @@
  * A command or notification is stored in the journal as its type code and its encoded body, byte for byte as it arrived.
  */
 
-import type { AttemptTrace } from "./attempt-trace.ts";
 import type { CancelReason } from "./cancellation.ts";
 import type { CommandMeta, Header } from "./command-meta.ts";
 import type { InvalidEvent } from "./events.ts";
@@ -20,10 +19,11 @@ import {
 } from "./extension-messages.ts";
 import type { Failure } from "./failure.ts";
 import type { InheritedCommand } from "./inherited-commands.ts";
-import type { LookAheadData } from "./look-ahead-data.ts";
 import type { Queueing } from "./queue-options.ts";
-import type { InheritedStepKeys } from "./step-keys.ts";
+import type { ReplayLookAheadData } from "./replay-look-ahead-data.ts";
+import type { InheritedStepKeys } from "./step-idempotency-keys.ts";
 import type { Tags } from "./tags.ts";
+import type { AttemptTraceContext } from "./trace-context-codec.ts";
 
 /** Numeric type code of every message. Commands are 0x0400-0x7fff, notifications 0x8000-0xfbff, the rest is control. */
 export const MessageType = {
@@ -187,18 +187,18 @@ export type StartMessage = FlowControl & {
   /** Set if a rate limit applies. When a step retry is due, the SDK then ends the attempt instead of retrying within it. */
   isMetered?: true;
   /** Present if the manifest has `needsTrace`. */
-  trace?: AttemptTrace;
+  trace?: AttemptTraceContext;
   /** The tags that the engine currently has. Present if the handler has tags. */
   tags?: Tags;
   /** Set for a replay check, in which the SDK only returns a verdict (`replay-check-verdict.ts`). Requires `judges` in the manifest. */
   isTrial?: true;
   /** In a replay check of a suspended invocation, what the invocation is waiting for. */
   awaitedBefore?: AwaitingSet;
-  lookAhead?: LookAhead;
+  lookAhead?: ReplayLookAhead;
 };
 
 /** Asks a replay check to simulate waking the invocation, and to run the handler up to its next step. */
-export type LookAhead = LookAheadData & {
+export type ReplayLookAhead = ReplayLookAheadData & {
   /** Start of the simulated clock, in milliseconds since the Unix epoch. */
   readonly now: number;
   /** The settled promises of the workflow. Absent if they are unknown. */
@@ -239,12 +239,12 @@ export type ProposeSchemaNoteMessage = {
 };
 
 /** Returns the subject of the note that records the start of an `atMostOnce` step. */
-export function stepStartSubject(completionId: number): string {
+export function stepStartNoteKey(completionId: number): string {
   return `start of step ${completionId}`;
 }
 
-/** Returns the subject of the note for an awakeable's schema. Its result is a `ServerSchema` as JSON, or void if none. */
-export function awakeableSchemaSubject(signalIndex: number): string {
+/** Returns the subject of the note for an awakeable's schema. Its result is a `ServerSideSchema` as JSON, or void if none. */
+export function awakeableNoteKey(signalIndex: number): string {
   return `schema of awakeable ${signalIndex}`;
 }
 

@@ -5,7 +5,7 @@
 
 import { parseCancelReason, type CancelReason } from "./cancellation.ts";
 import { readStateKeys } from "./command-decoder.ts";
-import { SIGNAL_FIELDS, writeStateKeys } from "./command-encoder.ts";
+import { SIGNAL_PROTO_FIELDS, writeStateKeys } from "./command-encoder.ts";
 import {
   MessageType,
   type CompletionNotification,
@@ -37,7 +37,7 @@ export function writeNotification(writer: ProtobufWriter, notification: Notifica
   const { result } = notification;
   if (result.kind === "invocation-id") writer.presentString(16, result.id);
   else if (result.kind === "state-keys") writeStateKeys(writer, 17, result.keys);
-  else writeResult(writer, SIGNAL_FIELDS, result);
+  else writeResult(writer, SIGNAL_PROTO_FIELDS, result);
 }
 
 export function isCompletionType(type: number): type is CompletionType {
@@ -77,7 +77,7 @@ function readCompletion(reader: ProtobufReader, type: CompletionType): Completio
     else if (field === 16) result = { kind: "invocation-id", id: reader.string() };
     else if (field === 17) result = { kind: "state-keys", keys: readStateKeys(reader) };
     else {
-      const read = readResult(reader, SIGNAL_FIELDS, field);
+      const read = readResult(reader, SIGNAL_PROTO_FIELDS, field);
       if (read === undefined) reader.skip();
       else result = read;
     }
@@ -108,7 +108,7 @@ function readSignal(reader: ProtobufReader): SignalNotification {
     } else if (field === NOTE_FIELD) {
       note = readNote(reader);
     } else {
-      const read = readResult(reader, SIGNAL_FIELDS, field);
+      const read = readResult(reader, SIGNAL_PROTO_FIELDS, field);
       if (read === undefined) reader.skip();
       else result = read;
     }
@@ -122,16 +122,19 @@ function readSignal(reader: ProtobufReader): SignalNotification {
 }
 
 /** Encodes a note proposal. It uses the same fields as the signal that will store the note. */
-export function writeNoteProposal(writer: ProtobufWriter, { note, result }: ProposeSchemaNoteMessage): void {
+export function writeSchemaNoteProposal(
+  writer: ProtobufWriter,
+  { note, result }: ProposeSchemaNoteMessage,
+): void {
   writeNote(writer, note);
-  writeResult(writer, SIGNAL_FIELDS, result);
+  writeResult(writer, SIGNAL_PROTO_FIELDS, result);
 }
 
-export function readNoteProposal(reader: ProtobufReader): ProposeSchemaNoteMessage {
+export function readSchemaNoteProposal(reader: ProtobufReader): ProposeSchemaNoteMessage {
   let note: SchemaNote | undefined;
   let result: SignalNotification["result"] | undefined;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    const read = readResult(reader, SIGNAL_FIELDS, field);
+    const read = readResult(reader, SIGNAL_PROTO_FIELDS, field);
     if (read !== undefined) result = read;
     else if (field === NOTE_FIELD) note = readNote(reader);
     else reader.skip();

@@ -51,7 +51,7 @@ export function describeNumberRule({ unit, min, max }: NumberRule, raw: unknown)
 }
 
 /** Formats an invalid value. `JSON.stringify` alone would show NaN as null, and throw for a bigint. */
-export function formatInvalid(raw: unknown): string {
+export function formatInvalidValue(raw: unknown): string {
   if (typeof raw === "bigint") return `${raw}n`;
   return typeof raw === "number" ? String(raw) : (JSON.stringify(raw) ?? typeof raw);
 }
@@ -67,5 +67,5 @@ export function limitOption(
   const rule = { unit, min, unlimited: UNLIMITED };
   const value = readNumber(rule, raw);
   if (value !== undefined) return value;
-  throw new TypeError(`${name} must be ${describeNumberRule(rule, raw)}, but is ${formatInvalid(raw)}.`);
+  throw new TypeError(`${name} must be ${describeNumberRule(rule, raw)}, but is ${formatInvalidValue(raw)}.`);
 }

@@ -1,7 +1,7 @@
 /** Formats query results for display and export. */
 
 import type { QueryResponse, QueryValue } from "./admin/query.ts";
-import { formatLine } from "./format-text.ts";
+import { escapeLine } from "./format-text.ts";
 
 export function formatQueryValue(value: QueryValue): string {
   if (value === null) return "";
@@ -27,7 +27,7 @@ function csvField(value: QueryValue): string {
   if (typeof value === "number" || NUMBER.test(text)) return text;
   const visible = text.replaceAll(
     /(\r\n|[\t\n])|[^\t\n\r]+|\r/g,
-    (part, kept?: string) => kept ?? formatLine(part),
+    (part, kept?: string) => kept ?? escapeLine(part),
   );
   // Prefix formulas with an apostrophe, which makes spreadsheets treat the cell as text. Also prefix a leading tab or line
   // break, because some spreadsheets skip those characters.

@@ -2,13 +2,14 @@
  * Compares the look-ahead of new code with a baseline, which is the same replay check on the invocation's current code. An
  * error that the current code also throws is not caused by the change.
  */
-import type { ErrorPathStep, LookAheadResult, LookAheadFailure } from "./look-ahead-result.ts";
+
 import {
   olderSdkFinding,
   type ReplayFinding,
   type ReplayCheckSubject,
   type Verdict,
 } from "./replay-check-verdict.ts";
+import type { SuspiciousNextStep, LookAheadResult, LookAheadFailure } from "./replay-look-ahead-result.ts";
 
 /**
  * The result of the replay check on the current code: an `LookAheadResult`, or one of these values.
@@ -35,13 +36,13 @@ export const MISSING_EVENTS_FINDING: ReplayFinding = {
 };
 
 /** Converts a verdict on the current code to a baseline. Returns undefined if the verdict is not usable. */
-export function toBaseline(verdict: Verdict): ReplayBaseline | undefined {
+export function toReplayBaseline(verdict: Verdict): ReplayBaseline | undefined {
   if (verdict.outlook !== undefined || verdict.kind === "goes-on") return verdict.outlook;
   if (verdict.kind === "stops") return "incompatible";
   return verdict.cause === "unreachable" ? "unreachable" : undefined;
 }
 
-export function needsBaseline({ outlook }: Verdict): boolean {
+export function needsReplayBaseline({ outlook }: Verdict): boolean {
   return outlook?.needsBaseline === true || outlook?.detour !== undefined;
 }
 
@@ -75,7 +76,7 @@ export function finalVerdict(
  * `before` is undefined if the current code is not available.
  */
 function errorPathFinding(
-  { kind, at }: ErrorPathStep,
+  { kind, at }: SuspiciousNextStep,
   before: LookAheadResult | undefined,
 ): ReplayFinding | undefined {
   if (kind === "repeat" || before?.nextWork?.includes(at) === true) return undefined;

@@ -4,7 +4,6 @@
  */
 
 import type { HandlerEndpoint } from "./endpoint.ts";
-import { isLookAheadResult, type LookAheadResult } from "./look-ahead-result.ts";
 import type { EndpointManifest, HandlerKind } from "./manifest.ts";
 import {
   attemptError,
@@ -14,6 +13,7 @@ import {
   type SdkMessage,
   type StartMessage,
 } from "./message.ts";
+import { isLookAheadResult, type LookAheadResult } from "./replay-look-ahead-result.ts";
 
 export type Verdict = (ReplayFinding | { readonly kind: "goes-on" }) & {
   /** The results of `ctx.since` during the replay, by name. */
@@ -90,17 +90,17 @@ export type ReplayFindingCause =
 export const COMPATIBLE: Verdict = { kind: "goes-on" };
 
 /** The code of the Error message that ends a replay check. Its `message` is the verdict as JSON. */
-export const VERDICT_CODE = 572;
+export const REPLAY_VERDICT_CODE = 572;
 /** The maximum length of each string in a verdict, in characters. */
 const TEXT_MAX = 1_000;
 
-export function verdictMessage(verdict: Verdict): ErrorMessage {
-  return attemptError(VERDICT_CODE, JSON.stringify(verdict));
+export function encodeReplayVerdict(verdict: Verdict): ErrorMessage {
+  return attemptError(REPLAY_VERDICT_CODE, JSON.stringify(verdict));
 }
 
 /** Extracts and validates the verdict from the response to a replay check, which comes from another program. */
-export function parseVerdict(message: SdkMessage): Verdict {
-  const isVerdict = message.type === MessageType.Error && message.code === VERDICT_CODE;
+export function parseReplayVerdict(message: SdkMessage): Verdict {
+  const isVerdict = message.type === MessageType.Error && message.code === REPLAY_VERDICT_CODE;
   const fields = isVerdict ? parseFields(message.message) : {};
   const { kind, cause, reason, since, outlook } = fields;
   const answers = {
@@ -242,7 +242,7 @@ export function runReplayCheck(
     const sdk = endpoint.open(
       { ...start, isTrial: true },
       {
-        receive: (message) => resolve(parseVerdict(message)),
+        receive: (message) => resolve(parseReplayVerdict(message)),
         closed: (reason) => resolve(noResponseFinding(reason)),
       },
     );

@@ -17,7 +17,7 @@ export const SIGNATURE_HEADER = "holdfast-signature";
  * The upgrade response header that carries the endpoint's X25519 key share. If it is missing, the endpoint does not expect
  * authentication tags.
  */
-export const CHANNEL_HEADER = "holdfast-channel";
+export const KEY_EXCHANGE_HEADER = "holdfast-channel";
 /** Time for which a signature is valid. */
 export const SIGNATURE_LIFETIME_MS = 60_000;
 /** The maximum tolerated difference between the engine's clock and the endpoint's clock. */
@@ -73,7 +73,7 @@ export function parsePublicKey(text: string): Uint8Array | undefined {
 }
 
 /** Returns the string that is signed. No field can contain a line break, so different requests produce different strings. */
-export function signedText(request: SignedRequest, claims: SignatureClaims): string {
+export function stringToSign(request: SignedRequest, claims: SignatureClaims): string {
   return [
     "holdfast signed request",
     VERSION,
@@ -141,12 +141,12 @@ function decodeBytes(text: string, length: number): Uint8Array | undefined {
  * and the payload. The tag is the first 16 bytes of HMAC-SHA256 over the record's sequence number on this connection (8
  * bytes), the length and the payload.
  */
-export const RECORD_TAG_BYTES = 16;
-export const RECORD_HEADER_BYTES: number = 4 + RECORD_TAG_BYTES;
+export const AUTH_TAG_BYTES = 16;
+export const CHANNEL_HEADER_BYTES: number = 4 + AUTH_TAG_BYTES;
 /** Larger writes are split, so that a receiver never buffers more than this before it has checked the tag. */
-export const RECORD_PAYLOAD_BYTES_MAX: number = 256 * 1024;
+export const CHANNEL_PAYLOAD_BYTES_MAX: number = 256 * 1024;
 
 /** Returns the HKDF `info` string for deriving the channel key. The salt is the SHA-256 of the signed text. */
-export function channelKeyInfo(endpointShare: string): string {
+export function channelHkdfInfo(endpointShare: string): string {
   return `holdfast channel v1 engine to endpoint ${endpointShare}`;
 }

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { HoldfastError } from "./errors.ts";
-import { describeRestartAnswer, groupQuestions, readRestartQuestions } from "./restart-questions.ts";
+import { describeRestartAnswer, groupRestartQuestions, readRestartQuestions } from "./restart-questions.ts";
 
 const notify = { invocationId: "inv_1", commandIndex: 2, name: "notify", kind: "after-failure" };
 
 test("questions are grouped by name and kind, and the first one is the example", () => {
   const later = { ...notify, invocationId: "inv_2", count: 4 };
   const other = { ...notify, kind: "old-value" };
-  assert.deepEqual(groupQuestions([notify, other, later]), [
+  assert.deepEqual(groupRestartQuestions([notify, other, later]), [
     { ...notify, count: 5 },
     { ...other, count: 1 },
   ]);
@@ -17,7 +17,7 @@ test("questions are grouped by name and kind, and the first one is the example",
 
 test("the number of groups is limited, and the existing groups still count", () => {
   const many = Array.from({ length: 150 }, (_, index) => ({ ...notify, name: `pay ${index}` }));
-  const groups = groupQuestions([...many, ...many]);
+  const groups = groupRestartQuestions([...many, ...many]);
   assert.deepEqual([groups.length, groups[99].count], [100, 2]);
 });
 

@@ -43,7 +43,7 @@ export function readRestartQuestions(error: unknown): readonly RestartQuestion[]
 }
 
 /** Merges questions of the same name and kind, and keeps the first 100 groups. A question without a count counts as one. */
-export function groupQuestions(
+export function groupRestartQuestions(
   questions: ReadonlyArray<RestartQuestion & { readonly count?: number }>,
 ): RestartQuestionCount[] {
   const groups = new Map<string, RestartQuestionCount>();

@@ -28,13 +28,13 @@ const ROLE_FIELD = 112;
 const KEPT_FIELD = 113;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
-export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
+export type ResultFieldNumbers = { readonly void: number; readonly value: number; readonly failure: number };
 
 /**
  * Writes a result. If the message has no field for void, a void result is encoded by writing no field. This is unambiguous,
  * because Restate's SDKs always send a value or a failure in such messages.
  */
-export function writeResult(writer: ProtobufWriter, fields: ResultFields, result: Result): void {
+export function writeResult(writer: ProtobufWriter, fields: ResultFieldNumbers, result: Result): void {
   switch (result.kind) {
     case "value":
       return writer.wrappedBytes(fields.value, result.value);
@@ -46,7 +46,11 @@ export function writeResult(writer: ProtobufWriter, fields: ResultFields, result
 }
 
 /** Reads the result from the field that `reader.next()` returned. Returns undefined if that field is not part of the result. */
-export function readResult(reader: ProtobufReader, fields: ResultFields, field: number): Result | undefined {
+export function readResult(
+  reader: ProtobufReader,
+  fields: ResultFieldNumbers,
+  field: number,
+): Result | undefined {
   if (field === fields.value) return { kind: "value", value: reader.wrappedBytes() };
   if (field === fields.failure) return { kind: "failure", failure: readFailure(reader) };
   if (field !== fields.void) return undefined;
@@ -58,7 +62,7 @@ export function writeFailure(writer: ProtobufWriter, field: number, failure: Fai
   const mark = writer.begin(field);
   writer.uint32(1, failure.code);
   writer.string(2, failure.message);
-  if (failure.metadata !== undefined) writePairs(writer, 3, failure.metadata);
+  if (failure.metadata !== undefined) writeKeyValues(writer, 3, failure.metadata);
   writer.end(mark);
 }
 
@@ -69,7 +73,7 @@ export function readFailure(reader: ProtobufReader): Failure {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) failure.code = reader.uint32();
     else if (field === 2) failure.message = reader.string();
-    else if (field === 3) (metadata ??= []).push(readPair(reader));
+    else if (field === 3) (metadata ??= []).push(readKeyValue(reader));
     else reader.skip();
   }
   reader.leave(outer);
@@ -77,7 +81,7 @@ export function readFailure(reader: ProtobufReader): Failure {
   return failure;
 }
 
-export function writePairs(writer: ProtobufWriter, field: number, pairs: readonly Header[]): void {
+export function writeKeyValues(writer: ProtobufWriter, field: number, pairs: readonly Header[]): void {
   for (const [key, value] of pairs) {
     const mark = writer.begin(field);
     writer.string(1, key);
@@ -86,7 +90,7 @@ export function writePairs(writer: ProtobufWriter, field: number, pairs: readonl
   }
 }
 
-export function readPair(reader: ProtobufReader): Header {
+export function readKeyValue(reader: ProtobufReader): Header {
   let key = "";
   let value = "";
   const outer = reader.enter();
@@ -109,7 +113,7 @@ export function writeCommandMeta(writer: ProtobufWriter, meta: CommandMeta): voi
   if (meta.hasNoUndo === true) writer.bool(NO_UNDO_FIELD, true);
   if (meta.cancelsBefore !== undefined) writer.presentUint32(CANCELS_BEFORE_FIELD, meta.cancelsBefore);
   if (meta.waitsBeforeCancel !== undefined) writer.uint32(WAITS_BEFORE_CANCEL_FIELD, meta.waitsBeforeCancel);
-  if (meta.positions !== undefined) writePairs(writer, POSITIONS_FIELD, meta.positions);
+  if (meta.positions !== undefined) writeKeyValues(writer, POSITIONS_FIELD, meta.positions);
   if (meta.undoes !== undefined) writer.uint32(UNDOES_FIELD, meta.undoes);
   if (meta.cancellation !== undefined)
     writer.uint32(CANCELLATION_FIELD, meta.cancellation === "once" ? 1 : 2);
@@ -165,7 +169,7 @@ export function readCommandMeta(reader: ProtobufReader, field: number, meta: Mut
       meta.waitsBeforeCancel = reader.uint32();
       return;
     case POSITIONS_FIELD:
-      ((meta.positions ??= []) as Header[]).push(readPair(reader));
+      ((meta.positions ??= []) as Header[]).push(readKeyValue(reader));
       return;
     default:
       reader.skip();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { JournalEntryInfo } from "./admin/invocations.ts";
-import { compareRuns, differenceText } from "./run-comparison.ts";
+import { compareRuns, stepDifferenceText } from "./run-comparison.ts";
 
 type Step = {
   readonly name: string;
@@ -28,7 +28,7 @@ function runOf(...steps: readonly Step[]): { readonly journal: readonly JournalE
 }
 
 function differences(one: ReturnType<typeof runOf>, other: ReturnType<typeof runOf>): string[] {
-  return compareRuns(one, other).map((step) => `${step.name}: ${differenceText(step)}`);
+  return compareRuns(one, other).map((step) => `${step.name}: ${stepDifferenceText(step)}`);
 }
 
 test("steps are aligned by name and order, and their differences are reported", () => {

@@ -5,7 +5,7 @@ import type { FailureInfo, InvocationDetail, JournalEntryInfo, ValuePreview } fr
 export type StepDifference = "missing" | "input" | "failure" | "result" | "duration";
 
 /** The outcome of a step in one of the runs. */
-export type ComparedSide = {
+export type ComparedStepOutcome = {
   readonly entry: JournalEntryInfo;
   /** Absent if the step has no result yet, and for commands that never have one. */
   readonly tookMs?: number;
@@ -18,7 +18,7 @@ export type ComparedStep = {
   readonly type: string;
   readonly name: string;
   /** The step in each run, or undefined for a run that does not have it. */
-  readonly sides: readonly [ComparedSide | undefined, ComparedSide | undefined];
+  readonly sides: readonly [ComparedStepOutcome | undefined, ComparedStepOutcome | undefined];
   readonly differences: readonly StepDifference[];
 };
 
@@ -41,7 +41,7 @@ export function compareRuns(one: Run, other: Run): readonly ComparedStep[] {
 }
 
 /** Describes a step's differences, such as "different result". */
-export function differenceText({ sides: [one, other], differences }: ComparedStep): string {
+export function stepDifferenceText({ sides: [one, other], differences }: ComparedStep): string {
   const words = differences.map((difference) => {
     switch (difference) {
       case "missing":
@@ -61,7 +61,7 @@ export function differenceText({ sides: [one, other], differences }: ComparedSte
   return words.join(", ");
 }
 
-function comparedSides({ journal, createdAt = "" }: Run): readonly ComparedSide[] {
+function comparedSides({ journal, createdAt = "" }: Run): readonly ComparedStepOutcome[] {
   const byIndex = new Map(journal.map((entry) => [entry.index, entry]));
   return journal
     .filter(({ kind }) => kind === "command")
@@ -87,11 +87,14 @@ function isOutput({ type }: JournalEntryInfo): boolean {
   return type === "Output";
 }
 
-function alignmentKey({ entry: { type, name = "" } }: ComparedSide): string {
+function alignmentKey({ entry: { type, name = "" } }: ComparedStepOutcome): string {
   return `${type} ${name}`;
 }
 
-function compareStep(one: ComparedSide | undefined, other: ComparedSide | undefined): ComparedStep {
+function compareStep(
+  one: ComparedStepOutcome | undefined,
+  other: ComparedStepOutcome | undefined,
+): ComparedStep {
   const { type = "", name = "" } = (one ?? other)?.entry ?? {};
   const differences: StepDifference[] = [];
   if (one === undefined || other === undefined) differences.push("missing");

@@ -1,10 +1,10 @@
-import { formatLine } from "./format-text.ts";
+import { escapeLine } from "./format-text.ts";
 
 /**
  * Quotes a string as one shell argument. Invisible and bidirectional control characters become escapes that bash and zsh
  * understand.
  */
 export function shellQuote(word: string): string {
-  if (formatLine(word) !== word) return `$'${formatLine(word.replace(/[\\']/g, String.raw`\$&`))}'`;
+  if (escapeLine(word) !== word) return `$'${escapeLine(word.replace(/[\\']/g, String.raw`\$&`))}'`;
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -3,17 +3,17 @@ import type { Failure } from "./message.ts";
 
 export type StepOutcome = "no-effect" | "unknown" | "done" | "undone";
 /** The outcomes that an operator can record. The position of an outcome is its stored code, so only append to this list. */
-export const KNOWN_OUTCOMES = ["no-effect", "done", "undone"] as const;
-export type KnownOutcome = (typeof KNOWN_OUTCOMES)[number];
+export const MANUAL_STEP_OUTCOMES = ["no-effect", "done", "undone"] as const;
+export type ManualStepOutcome = (typeof MANUAL_STEP_OUTCOMES)[number];
 export type FailedStepOutcome = Extract<StepOutcome, "no-effect" | "unknown">;
 
 /** The key of a failed step's metadata that contains its `FailedStepOutcome`. */
-export const OUTCOME_KEY = "holdfast.outcome";
+export const STEP_OUTCOME_KEY = "holdfast.outcome";
 /**
  * The key of a failed step's metadata that is present if the step must be undone: it may have timed out, it lost a race, or its
  * outcome is unknown and it has `undoIfUnknown`. Older SDKs read the same key, so they replay the same undo steps.
  */
-export const ABORTED_KEY = "holdfast.may-have-happened";
+export const STEP_ABORTED_KEY = "holdfast.may-have-happened";
 /** The key of a failed invocation's metadata that names a step whose outcome is unknown, and whose undo did not run. */
 export const SKIPPED_UNDO_KEY = "holdfast.skipped-undo";
 /** The error code after which a transaction takes a new ticket. */
@@ -27,24 +27,24 @@ function metadataValue({ metadata }: Failure, key: string): string | undefined {
 
 /** Returns false for older SDKs and Restate's SDKs. Their failures do not show whether an earlier execution was interrupted. */
 export function hasRecordedOutcome(failure: Failure): boolean {
-  return metadataValue(failure, OUTCOME_KEY) !== undefined;
+  return metadataValue(failure, STEP_OUTCOME_KEY) !== undefined;
 }
 
 export function outcomeOfFailure(failure: Failure): FailedStepOutcome {
-  const recorded = metadataValue(failure, OUTCOME_KEY);
+  const recorded = metadataValue(failure, STEP_OUTCOME_KEY);
   if (recorded !== undefined) return recorded === "no-effect" ? recorded : "unknown";
   // Only Holdfast's SDKs record the name of the error.
   const name = metadataValue(failure, "holdfast.name");
   const isRetried = name === "StepExhausted" || metadataValue(failure, "holdfast.retried") !== undefined;
-  return name === undefined || isRetried || wasAborted(failure) ? "unknown" : "no-effect";
+  return name === undefined || isRetried || wasStepAborted(failure) ? "unknown" : "no-effect";
 }
 
-export function wasAborted(failure: Failure): boolean {
-  return metadataValue(failure, ABORTED_KEY) !== undefined;
+export function wasStepAborted(failure: Failure): boolean {
+  return metadataValue(failure, STEP_ABORTED_KEY) !== undefined;
 }
 
 /** Returns true if a transaction failed only because it needs a new ticket. Older SDKs recorded no error code. */
-export function isTicketUsed(failure: Failure): boolean {
+export function isTransactionTicketUsed(failure: Failure): boolean {
   return hasRecordedOutcome(failure)
     ? metadataValue(failure, "holdfast.code") === TICKET_USED_CODE
     : failure.message === TICKET_USED;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
-import { attemptPeriods, timeSpent, type TimeKind } from "./time-breakdown.ts";
+import { attemptPeriods, timeSpent, type TimeSpentKind } from "./time-breakdown.ts";
 
 type Detail = Parameters<typeof timeSpent>[0];
 type Break = NonNullable<InvocationDetail["breaks"]>[number];
@@ -25,7 +25,7 @@ function pause(why: Break["why"], from: number, to?: number): Break {
 function parts(
   detail: Partial<Detail>,
   entries: readonly JournalEntryInfo[] = [],
-): Partial<Record<TimeKind, number>> {
+): Partial<Record<TimeSpentKind, number>> {
   const whole = { createdAt: at(0), journalEntries: entries.length, ...detail };
   const { totalMs, parts: found } = timeSpent(whole, entries, NOW);
   assert.equal(

@@ -2,7 +2,7 @@
 
 import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
 
-export const TIME_KIND_LABELS = {
+export const TIME_SPENT_LABELS = {
   /** Executing steps. For a step with its own `retry`, this includes the delays between executions. */
   steps: "steps",
   /** Waiting for the next attempt to become due. */
@@ -19,15 +19,15 @@ export const TIME_KIND_LABELS = {
   /** The time after the last entry that was read. */
   unread: "not analyzed",
 } as const;
-export type TimeKind = keyof typeof TIME_KIND_LABELS;
+export type TimeSpentKind = keyof typeof TIME_SPENT_LABELS;
 
 /** The maximum number of journal entries to read. The time after them is reported as "not analyzed". */
-export const TIMED_ENTRIES_MAX = 20_000;
+export const BREAKDOWN_ENTRIES_MAX = 20_000;
 
 export type TimeSpent = {
   readonly totalMs: number;
   /** The non-empty parts, longest first. Overlapping times count once, so the parts add up to the total. */
-  readonly parts: ReadonlyArray<{ readonly kind: TimeKind; readonly ms: number }>;
+  readonly parts: ReadonlyArray<{ readonly kind: TimeSpentKind; readonly ms: number }>;
 };
 
 type Timed = Pick<
@@ -81,7 +81,7 @@ const TENTHS_BELOW = 10 * SECOND;
 export function timeSpent(detail: Timed, entries: readonly JournalEntryInfo[], now: number): TimeSpent {
   const from = Date.parse(detail.createdAt);
   const to = Math.max(from, detail.completedAt === undefined ? now : Date.parse(detail.completedAt));
-  const spent = new Map<TimeKind, number>();
+  const spent = new Map<TimeSpentKind, number>();
   for (const { kind, ms } of slices(collectSpans(detail, entries, to), from, to))
     spent.set(kind, (spent.get(kind) ?? 0) + ms);
   return roundParts(spent, to - from);
@@ -113,7 +113,7 @@ function* slices(
   spans: readonly Span[],
   from: number,
   to: number,
-): Generator<{ readonly kind: TimeKind; readonly ms: number }> {
+): Generator<{ readonly kind: TimeSpentKind; readonly ms: number }> {
   const marks = spans
     .filter((span) => span.to > span.from)
     .flatMap((span) => [
@@ -131,7 +131,7 @@ function* slices(
   }
 }
 
-function classifyTime(open: ReadonlyMap<SpanKind, number>): TimeKind {
+function classifyTime(open: ReadonlyMap<SpanKind, number>): TimeSpentKind {
   const covers = SPAN_KINDS.filter((cover) => (open.get(cover) ?? 0) > 0);
   const [first, ...others] = covers;
   if (first === undefined) return "other";
@@ -145,7 +145,7 @@ function classifyTime(open: ReadonlyMap<SpanKind, number>): TimeKind {
 }
 
 /** Rounds the parts to readable units with the largest remainder method, so that the displayed numbers add up. */
-function roundParts(spent: ReadonlyMap<TimeKind, number>, total: number): TimeSpent {
+function roundParts(spent: ReadonlyMap<TimeSpentKind, number>, total: number): TimeSpent {
   const unit = total >= TENTHS_BELOW ? SECOND : total >= SECOND ? TENTH : 1;
   const totalMs = Math.floor(total / unit) * unit;
   const parts = [...spent].map(([kind, ms]) => ({ kind, ms: Math.floor(ms / unit) * unit, lost: ms % unit }));

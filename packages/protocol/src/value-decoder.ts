@@ -4,8 +4,8 @@ import { decodeBase64 } from "./base64url.ts";
 import { registeredErrorClass } from "./error-class-registry.ts";
 import { VALUE_DEPTH_MAX } from "./value-encoder.ts";
 import { ValueDecodeError } from "./value-error.ts";
-import { isValueTag, type ValueTag } from "./value-tags.ts";
 import { BUFFER_MARKER, BYTES_PREFIX } from "./value-type-markers.ts";
+import { isValueTypeTag, type ValueTypeTag } from "./value-type-tags.ts";
 
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 /** Up to this length, a loop is faster than a call to `TextDecoder`. */
@@ -52,7 +52,7 @@ function revive(value: unknown, depth: number): unknown {
   if (Array.isArray(value)) return reviveList(value, depth);
   const keys = Object.keys(value);
   const [key] = keys;
-  if (keys.length === 1 && isValueTag(key)) {
+  if (keys.length === 1 && isValueTypeTag(key)) {
     try {
       return revivers[key](Reflect.get(value, key), depth + 1);
     } catch (error) {
@@ -75,7 +75,7 @@ function reviveList(list: unknown[], depth: number): unknown[] {
  */
 type Reviver = (content: unknown, depth: number) => unknown;
 
-const revivers: Readonly<Record<ValueTag, Reviver>> = {
+const revivers: Readonly<Record<ValueTypeTag, Reviver>> = {
   $undefined: (content) => (content === true ? undefined : malformed("$undefined")),
   $number: reviveNumber,
   $bigint: reviveBigint,
@@ -214,7 +214,7 @@ function reviveEscaped(content: unknown, depth: number): object {
   return object;
 }
 
-function reviveEntries(content: unknown, tag: ValueTag, depth: number): Array<[unknown, unknown]> {
+function reviveEntries(content: unknown, tag: ValueTypeTag, depth: number): Array<[unknown, unknown]> {
   const entries = requireArray(content, tag).map((entry) => requirePair(entry, tag));
   return entries.map(([key, value]) => [revive(key, depth + 1), revive(value, depth + 1)]);
 }
@@ -223,26 +223,26 @@ function define(target: object, key: string, value: unknown, enumerable: boolean
   Object.defineProperty(target, key, { value, enumerable, writable: true, configurable: true });
 }
 
-function requireBytes(content: unknown, tag: ValueTag): Uint8Array<ArrayBuffer> {
+function requireBytes(content: unknown, tag: ValueTypeTag): Uint8Array<ArrayBuffer> {
   return decodeBase64(requireString(content, tag)) ?? malformed(tag);
 }
 
-function requireString(content: unknown, tag: ValueTag): string {
+function requireString(content: unknown, tag: ValueTypeTag): string {
   return typeof content === "string" ? content : malformed(tag);
 }
 
-function requirePair(content: unknown, tag: ValueTag): readonly [unknown, unknown] {
+function requirePair(content: unknown, tag: ValueTypeTag): readonly [unknown, unknown] {
   const list = requireArray(content, tag);
   return list.length === 2 ? [list[0], list[1]] : malformed(tag);
 }
 
-function requireArray(content: unknown, tag: ValueTag): unknown[] {
+function requireArray(content: unknown, tag: ValueTypeTag): unknown[] {
   return Array.isArray(content) ? content : malformed(tag);
 }
 
 /** The content of a tag is not in the form that the encoder writes. */
 class MalformedTag extends Error {}
 
-function malformed(tag: ValueTag): never {
+function malformed(tag: ValueTypeTag): never {
   throw new MalformedTag(tag);
 }

@@ -4,8 +4,8 @@ import { encodeBase64 } from "./base64url.ts";
 import { nearestErrorClass, storedErrorName } from "./error-class-registry.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
 import { UnstorableValueError } from "./value-error.ts";
-import { isValueTag } from "./value-tags.ts";
 import { BUFFER_MARKER, BYTES_PREFIX, errorClassMarker } from "./value-type-markers.ts";
+import { isValueTypeTag } from "./value-type-tags.ts";
 
 /** Deeper nesting is rejected. It is most likely a mistake, and could overflow a reader's stack. */
 export const VALUE_DEPTH_MAX = 500;
@@ -77,7 +77,7 @@ function isPlainObject(value: object, depth: number): boolean {
   if (prototype !== Object.prototype && prototype !== null) return false;
   // `for…in` allocates no key list. An inherited key can at most select the slower encoder, which ignores such keys.
   for (const key in value) {
-    if (key[0] === "$" && isValueTag(key)) return false;
+    if (key[0] === "$" && isValueTypeTag(key)) return false;
     const item = (value as Record<string, unknown>)[key];
     if (item !== undefined && !isPlain(item, depth + 1)) return false;
   }
@@ -194,7 +194,7 @@ class ValueWriter {
 
   #writeRecord(value: object): string {
     const keys = Object.keys(value).filter((key) => Reflect.get(value, key) !== undefined);
-    return keys.length === 1 && isValueTag(keys[0])
+    return keys.length === 1 && isValueTypeTag(keys[0])
       ? this.#writeEscaped(value, keys)
       : `{${this.#writeProperties(value, keys)}}`;
   }

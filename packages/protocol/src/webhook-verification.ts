@@ -10,13 +10,13 @@ import { attemptError, type ErrorMessage, MessageType, type SdkMessage } from ".
  * Appended to the handler's name in Start. No handler can have the resulting name, so an SDK without support for verifiers
  * reports a missing handler instead of replaying the handler with an unverified input.
  */
-export const VERIFY_SUFFIX = ".verify";
+export const WEBHOOK_VERIFY_SUFFIX = ".verify";
 /** In the Input of a verification: the server's time when it received the request, in epoch milliseconds. */
 export const RECEIVED_AT_HEADER = "x-holdfast-received-at";
 /** In the Input of a verification: the path and query of the request. Older servers omit it. */
-export const URL_HEADER = "x-holdfast-url";
+export const WEBHOOK_URL_HEADER = "x-holdfast-url";
 /** In the Input of an invocation: the request passed verification. The ingress strips this header from requests. */
-export const VERIFIED_HEADER = "x-holdfast-verified";
+export const WEBHOOK_VERIFIED_HEADER = "x-holdfast-verified";
 
 /** The result of a verifier. */
 export type Verification =
@@ -35,7 +35,7 @@ const VERIFICATION_CODE = 573;
 const REASON_LENGTH_MAX = 200;
 
 /** The ID becomes part of a key, so it must not contain the separators of table keys. */
-export function isDeliveryId(id: unknown): id is string {
+export function isWebhookDeliveryId(id: unknown): id is string {
   return typeof id === "string" && id !== "" && !/[\p{Cc}\p{Cs}\uffff]/u.test(id);
 }
 
@@ -45,15 +45,15 @@ export function isSafeContentType(type: unknown): type is string {
 }
 
 /** Returns only the known fields of a verifier's result, or undefined if the result is malformed. */
-export function toVerification(result: unknown): Verification | undefined {
+export function toWebhookVerdict(result: unknown): Verification | undefined {
   const { ok, id, reason } = (result ?? {}) as Readonly<Record<string, unknown>>;
-  if (ok === true && (id === undefined || isDeliveryId(id))) return { ok, id };
+  if (ok === true && (id === undefined || isWebhookDeliveryId(id))) return { ok, id };
   if (ok === false && typeof reason === "string") return { ok, reason: reason.slice(0, REASON_LENGTH_MAX) };
   return undefined;
 }
 
 /** `verification` is undefined if the verifier failed. */
-export function verificationMessage(verification: Verification | undefined): ErrorMessage {
+export function encodeWebhookVerdict(verification: Verification | undefined): ErrorMessage {
   return attemptError(VERIFICATION_CODE, JSON.stringify(verification ?? {}));
 }
 
@@ -63,10 +63,10 @@ export function isVerificationResponse(message: SdkMessage): message is ErrorMes
 }
 
 /** Reads the response to a verification, which comes from another program. Returns undefined if it contains no result. */
-export function parseVerification(message: SdkMessage): Verification | undefined {
+export function parseWebhookVerdict(message: SdkMessage): Verification | undefined {
   if (!isVerificationResponse(message)) return undefined;
   try {
-    return toVerification(JSON.parse(message.message));
+    return toWebhookVerdict(JSON.parse(message.message));
   } catch {
     return undefined; // The message is not JSON.
   }

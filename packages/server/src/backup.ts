@@ -11,12 +11,12 @@ export {
   DirectoryNotEmptyError,
   packBackup,
   type PackedBackup,
-  readManifest,
+  readBackupManifest,
   restoreBackup,
   unpackBackup,
 } from "@holdfast/storage/backup";
 export { growPartitionCount, GrowthError } from "@holdfast/storage/growth";
-export { isSystemEntry } from "@holdfast/storage/internals";
+export { isOsCreatedFile } from "@holdfast/storage/internals";
 export {
   openBackupBucket,
   BackupDirectory,

@@ -2,7 +2,7 @@
  * Exports server internals for programs that need individual components, for example to run the server with a simulated
  * clock, disk and network, or to test a single decoder. This is not a public API and may change at any time.
  */
-export { LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
+export { MemoryLogData, MemoryLog, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
 export type { AdminSettings } from "./admin/routes/admin-settings.ts";
 export { createAdmin } from "./admin/admin.ts";
@@ -25,10 +25,10 @@ export {
 export { Engine } from "./runtime/engine/engine.ts";
 export { eventRecord } from "./runtime/engine/send-events.ts";
 export { StreamFeed } from "./runtime/engine/stream-feed.ts";
-export type { HttpHandler } from "./base/http/exchange.ts";
+export type { HttpHandler } from "./base/http/http-messages.ts";
 export { ReceiveBudget } from "./base/http/receive-budget.ts";
-export { PlainConnection } from "./base/http/plain-connection.ts";
-export { PlainRequestReader } from "./base/http/plain-request.ts";
+export { FastPathConnection } from "./base/http/fast-path-connection.ts";
+export { FastPathParser } from "./base/http/fast-path-request.ts";
 export { readPath } from "./base/http/request-path.ts";
 export { headerFilter } from "./base/http/stored-headers.ts";
 export { decodeUtf8, exceededJsonLimit, findUnsafeKey } from "./base/strict-json.ts";

@@ -6,8 +6,8 @@ export {
   BackupVersionError,
   packBackup,
   type PackedBackup,
-  partitionFileName,
-  readManifest,
+  backupEntryName,
+  readBackupManifest,
   unpackBackup,
 } from "./backup/archive.ts";
 export { directoryOwner } from "./backup/directory-owner.ts";

@@ -6,9 +6,9 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { validateDataPaths } from "./data-path-check.ts";
 import { lockDirectory, type DirectoryLock } from "./directory-lock.ts";
 import { errorMessage } from "./error-message.ts";
-import { requireFileTypes } from "./file-type-check.ts";
 import { LogPositionWriter, readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { EmbeddedLog } from "./log/embedded-log.ts";
 import { NodeDisk } from "./log/node-disk.ts";
@@ -17,7 +17,7 @@ import { requireOnePartition } from "./partition-layout.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
 
 export { DirectoryLockedError } from "./directory-lock.ts";
-export { DirectoryObstructedError, requireFileTypes } from "./file-type-check.ts";
+export { DirectoryObstructedError, validateDataPaths } from "./data-path-check.ts";
 export {
   createLayout,
   partitionDirectories,
@@ -59,7 +59,7 @@ export async function openDataDirectory(
   dir: string,
   options: DataDirectoryOptions = {},
 ): Promise<DataDirectory> {
-  requireFileTypes(dir);
+  validateDataPaths(dir);
   // The directory's own entry must be durable before anything in it is acknowledged. Otherwise a power cut could remove the
   // whole directory.
   new NodeDisk().makeDirectory(dir);

@@ -15,7 +15,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
-import { DirectoryObstructedError } from "./file-type-check.ts";
+import { DirectoryObstructedError } from "./data-path-check.ts";
 
 const LOCK_FILE = "lock.db";
 const OWNER_FILE = "lock.json";

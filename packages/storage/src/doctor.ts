@@ -22,22 +22,22 @@ import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
 
 import {
-  checkLinks,
+  checkPartitionLinks,
   checkTables,
-  readLinkEnds,
-  type LinkEnds,
+  readPartitionLinks,
+  type PartitionLinkEnds,
   decodeRecords,
   RecordVersionError,
   StateMachine,
   Tables,
   type RowSource,
-  type TableReport,
+  type TableCheckReport,
 } from "@holdfast/engine";
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
+import { validateDataPaths } from "./data-path-check.ts";
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
 import { errorMessage } from "./error-message.ts";
-import { requireFileTypes } from "./file-type-check.ts";
 import { readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { inspectLog, type LogInspection } from "./log/inspect.ts";
 import { readBatches } from "./log/log-reader.ts";
@@ -51,7 +51,7 @@ import {
   type StoredLayout,
 } from "./partition-layout.ts";
 import { StoreFormatError } from "./store/checkpoint-store.ts";
-import { requireFormat } from "./store/store-connection.ts";
+import { requireStoreFormat } from "./store/store-connection.ts";
 import { StoreRows } from "./store/store-rows.ts";
 import { findDamage, type FoundDamage } from "./store/store-verification.ts";
 
@@ -77,7 +77,7 @@ export type DataDirectoryReport = {
   readonly store: StoreInspection;
   readonly log: LogInspection | undefined;
   /** Undefined if the tables could not be built because of damage. */
-  readonly tables: TableReport | undefined;
+  readonly tables: TableCheckReport | undefined;
   /** All problems, worst first. If empty, nothing that was acknowledged is lost. */
   readonly problems: readonly string[];
   /** Set if the data has several partitions. `tables` and `problems` then cover all of them, and `store` and `log` describe the first. */
@@ -113,7 +113,7 @@ export async function inspectTables(
   directory: string,
   onTables?: (tables: Tables) => void,
 ): Promise<DataDirectoryReport> {
-  requireFileTypes(directory);
+  validateDataPaths(directory);
   requireLayoutFile(directory);
   const layout = readLayout(directory);
   return layout === undefined
@@ -130,14 +130,14 @@ async function inspectPartitions(
   const lock = isWritable(directory) ? await tryLock(directory) : NO_LOCK;
   try {
     const partitions: DataDirectoryReport[] = [];
-    const ends = new Map<number, LinkEnds>();
+    const ends = new Map<number, PartitionLinkEnds>();
     for (const [partition, path] of partitionDirectories(directory, stored).entries()) {
       const problems: string[] = [];
       attempt(problems, "The directory cannot be read", () => requirePartitionData(path));
       partitions.push(
         problems.length === 0
           ? await inspectPartition(path, (tables) => {
-              ends.set(partition, readLinkEnds(tables));
+              ends.set(partition, readPartitionLinks(tables));
               onTables?.(tables);
             })
           : {
@@ -156,7 +156,7 @@ async function inspectPartitions(
       ...partitions.flatMap((each, partition) =>
         each.problems.map((text) => `Partition ${partition}: ${text}`),
       ),
-      ...checkLinks(layout, ends),
+      ...checkPartitionLinks(layout, ends),
     ];
     return { directory, inUseBy, store, log, tables: sumTableReports(partitions), problems, partitions };
   } finally {
@@ -164,10 +164,10 @@ async function inspectPartitions(
   }
 }
 
-function sumTableReports(partitions: readonly DataDirectoryReport[]): TableReport | undefined {
+function sumTableReports(partitions: readonly DataDirectoryReport[]): TableCheckReport | undefined {
   const reports = partitions.flatMap(({ tables }) => tables ?? []);
   if (reports.length < partitions.length) return undefined;
-  const sum = (field: Exclude<keyof TableReport, "byStatus" | "problems">): number =>
+  const sum = (field: Exclude<keyof TableCheckReport, "byStatus" | "problems">): number =>
     reports.reduce((total, each) => total + each[field], 0);
   const byStatus: Record<string, number> = {};
   for (const [status, count] of reports.flatMap((each) => Object.entries(each.byStatus)))
@@ -292,7 +292,7 @@ function openStore(path: string, canWrite: boolean): OpenedStore {
   };
   try {
     database.exec("BEGIN");
-    const format = requireFormat(database, path);
+    const format = requireStoreFormat(database, path);
     for (const found of findDamage(database, format)) {
       damage.push(formatDamage(found));
       if (damage.length === DAMAGE_SHOWN) break;
@@ -353,7 +353,7 @@ function rebuildTables(
   log: LogInspection,
   logDirectory: string,
   onTables: ((tables: Tables) => void) | undefined,
-): TableReport {
+): TableCheckReport {
   const tables = new Tables(store.rows);
   const partition = new StateMachine(tables);
   const from = store.appliedPosition + 1;

@@ -7,16 +7,16 @@ import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 import { decodeRecords, evenLayout, type LogRecord } from "@holdfast/engine";
-import { GrowthError, validateGrowth } from "@holdfast/engine/growth";
+import { GrowthError, validateRepartition } from "@holdfast/engine/growth";
 
-import { createEmptyLog, requireDiskSpace, syncPartition } from "./backup/restore.ts";
+import { createEmptyLog, requireDiskSpace, fsyncPartitionDirectory } from "./backup/restore.ts";
 import { openDataDirectory, type DataDirectory } from "./data-directory.ts";
 import { chownToDirectoryOwner, lockDirectory } from "./directory-lock.ts";
 import { LOG_POSITION_FILE } from "./log-position.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { isDirectoryMoved } from "./moved-directory.ts";
 import {
-  generationName,
+  generationDirName,
   listGenerations,
   partitionDirectories,
   partitionDirectory,
@@ -38,7 +38,7 @@ export { GrowthError };
 /** The rate at which one core copies and verifies a store of small rows. */
 const BYTES_PER_SECOND = 2 * 1024 * 1024;
 
-export type GrowthOptions = {
+export type RepartitionOptions = {
   /** Called before any partition is created. */
   readonly onEstimate?: (estimate: { readonly bytes: number; readonly ms: number }) => void;
   readonly onNotice?: (message: string) => void;
@@ -50,7 +50,7 @@ export type GrowthOptions = {
 export async function growPartitionCount(
   directory: string,
   count: number,
-  options: GrowthOptions = {},
+  options: RepartitionOptions = {},
 ): Promise<number> {
   requireLayoutFile(directory);
   const old = readLayout(directory);
@@ -65,7 +65,7 @@ export async function growPartitionCount(
       `There is no Holdfast data in ${directory}`,
       "Specify the server's data directory with --data.",
     );
-  if (old?.count !== count) validateGrowth(old?.count ?? 1, count);
+  if (old?.count !== count) validateRepartition(old?.count ?? 1, count);
   for (const path of paths) requirePartitionData(path);
   await using locked = new AsyncDisposableStack();
   if (old !== undefined) locked.adopt(await lockDirectory(directory), (lock) => lock.release());
@@ -116,7 +116,7 @@ async function bytesToCopy(paths: readonly string[], sources: readonly DataDirec
 async function openOld(
   path: string,
   opened: AsyncDisposableStack,
-  { onNotice }: GrowthOptions,
+  { onNotice }: RepartitionOptions,
 ): Promise<DataDirectory> {
   const data = await openDataDirectory(path, onNotice === undefined ? {} : { onWarning: onNotice });
   opened.defer(() => data.close());
@@ -126,7 +126,7 @@ async function openOld(
 
 function removeGenerations(directory: string, kept: number): void {
   for (const name of listGenerations(directory))
-    if (name !== generationName(kept)) rmSync(join(directory, name), { recursive: true });
+    if (name !== generationDirName(kept)) rmSync(join(directory, name), { recursive: true });
 }
 
 type Growth = {
@@ -138,7 +138,7 @@ type Growth = {
 async function build(
   directory: string,
   { old, sources, count }: Growth,
-  { onStep }: GrowthOptions,
+  { onStep }: RepartitionOptions,
 ): Promise<StoredLayout> {
   const generation = (old?.generation ?? 0) + 1;
   // Fencing tokens are derived from log positions, so every new log starts above all old ones.
@@ -161,10 +161,10 @@ async function build(
   onStep?.("created");
   const layout = await growPartitions(old ?? evenLayout(1), sources.map(oldPartition), targets);
   await stores.disposeAsync();
-  const root = join(directory, generationName(generation));
+  const root = join(directory, generationDirName(generation));
   for (const name of ["", ...readdirSync(root, { recursive: true, encoding: "utf8" })])
     chownToDirectoryOwner(join(root, name), directory);
-  for (const path of paths) syncPartition(path);
+  for (const path of paths) fsyncPartitionDirectory(path);
   return { ...layout, generation };
 }
 

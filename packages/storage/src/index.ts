@@ -10,22 +10,22 @@ export {
   type PartitionLog,
   SHARED_LOG,
 } from "./log/log.ts";
-export { LogMemory, MemoryLog } from "./log/memory-log.ts";
+export { MemoryLogData, MemoryLog } from "./log/memory-log.ts";
 export { COPY_SLICE_BYTES, copyInSlices } from "./sliced-copy.ts";
 export { startWorker } from "./start-worker.ts";
 export {
   type CheckpointStore,
-  type CountedConditions,
+  type IndexedConditions,
   type FailureGroup,
   type FailureQuery,
   type FoundFailures,
-  type FoundLabels,
+  type TagAndKeyMatches,
   type InvocationConditions,
   type InvocationCount,
   type InvocationCursor,
   type InvocationHit,
   type InvocationOrder,
-  type KeyQuery,
+  type KeyPrefixQuery,
   rowSource,
   type RowWrite,
   type SearchQuery,
@@ -37,13 +37,13 @@ export {
 export { failingSince } from "./store/failure-groups.ts";
 export {
   compareInvocations,
-  comparePositions,
+  compareSortCursors,
   meetsConditions,
   sortPosition,
-  withCurrentReason,
-} from "./store/invocation-order.ts";
-export { LabelMatches } from "./store/label-matches.ts";
-export { MemoryStore, StoreMemory } from "./store/memory-store.ts";
-export { mergeFailures, mergeTagCounts } from "./store/merge-counts.ts";
+  withCurrentWaitReason,
+} from "./store/invocation-filter-sort.ts";
+export { TagAndKeyMatcher } from "./store/tag-and-key-matcher.ts";
+export { MemoryStore, MemoryStoreData } from "./store/memory-store.ts";
+export { mergeFailureGroups, mergeTagCounts } from "./store/merge-counts.ts";
 export { storeCorruptError } from "./store/store-damage.ts";
 export { tagSearchStrings, TagValueCounter } from "./store/tag-counts.ts";

@@ -2,10 +2,10 @@
 export type { Disk, DiskFile } from "./log/disk.ts";
 export { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 export { EmbeddedLog } from "./log/embedded-log.ts";
-export { decodeFrame, decodeHeader, encodeFrame, frameBytes, type FrameHeader } from "./log/frame.ts";
+export { decodeFrame, decodeFrameHeader, encodeFrame, frameBytes, type FrameHeader } from "./log/frame.ts";
 export { readBatches } from "./log/log-reader.ts";
 export { NodeDisk } from "./log/node-disk.ts";
-export { probeDisk } from "./log/disk-probe.ts";
+export { measureSyncLatency } from "./log/sync-latency-probe.ts";
 export { recoverLog, type LogRecovery, scanLog } from "./log/recover.ts";
 export {
   decodeSegmentHeader,
@@ -20,4 +20,4 @@ export { readBlob } from "./store/invocation-rows.ts";
 export { SqliteStore } from "./store/sqlite-store.ts";
 export { StoreRows } from "./store/store-rows.ts";
 export { startWorker } from "./start-worker.ts";
-export { isSystemEntry } from "./system-files.ts";
+export { isOsCreatedFile } from "./system-files.ts";

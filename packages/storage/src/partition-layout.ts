@@ -9,10 +9,10 @@ import { DatabaseSync } from "node:sqlite";
 
 import type { PartitionLayout } from "@holdfast/engine";
 
+import { DirectoryObstructedError } from "./data-path-check.ts";
 import { chownToDirectoryOwner } from "./directory-lock.ts";
-import { DirectoryObstructedError } from "./file-type-check.ts";
 import { NodeDisk } from "./log/node-disk.ts";
-import { APPLICATION_ID } from "./store/store-tables.ts";
+import { SQLITE_APPLICATION_ID } from "./store/store-schema.ts";
 
 export const LAYOUT_FILE = "partitions.json";
 const STORE_FILE = "checkpoint.db";
@@ -23,7 +23,7 @@ const FILE_MODE = 0o600;
 
 export type StoredLayout = PartitionLayout & { readonly generation: number };
 
-export function generationName(generation: number): string {
+export function generationDirName(generation: number): string {
   return `partitions-${generation}`;
 }
 
@@ -33,7 +33,7 @@ export function listGenerations(directory: string): string[] {
 }
 
 export function partitionDirectory(directory: string, generation: number, partition: number): string {
-  return join(directory, generationName(generation), String(partition));
+  return join(directory, generationDirName(generation), String(partition));
 }
 
 export function partitionDirectories(directory: string, { generation, count }: StoredLayout): string[] {
@@ -93,7 +93,9 @@ export function writePlaceholderStore(directory: string): void {
   const path = join(directory, STORE_FILE);
   writeFileSync(`${path}.new`, "", { mode: FILE_MODE });
   const database = new DatabaseSync(`${path}.new`);
-  database.exec(`PRAGMA application_id = ${APPLICATION_ID}; PRAGMA user_version = ${PLACEHOLDER_FORMAT}`);
+  database.exec(
+    `PRAGMA application_id = ${SQLITE_APPLICATION_ID}; PRAGMA user_version = ${PLACEHOLDER_FORMAT}`,
+  );
   database.close();
   for (const ending of ["-wal", "-shm"]) rmSync(path + ending, { force: true });
   moveIntoPlace(directory, path);

@@ -12,6 +12,6 @@ const SYSTEM_ENTRIES = new Set([
   "desktop.ini",
 ]);
 
-export function isSystemEntry(name: string): boolean {
+export function isOsCreatedFile(name: string): boolean {
   return SYSTEM_ENTRIES.has(name);
 }

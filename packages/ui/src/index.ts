@@ -22,12 +22,12 @@ export {
   ZoomBar,
   type TimeRange,
 } from "./charts/time-range.tsx";
-export { CommandLine } from "./components/command-line.tsx";
+export { CopyableCommand } from "./components/command-line.tsx";
 export { CopyButton } from "./components/copy-button.tsx";
 export { Dialog, DismissButton } from "./components/dialog.tsx";
 export { EmptyState } from "./components/empty-state.tsx";
 export { DetailList, type DetailRow } from "./components/detail-list.tsx";
-export { fieldValue, Form, TextInput, VERBATIM_TEXT } from "./components/form.tsx";
+export { fieldValue, Form, TextInput, VERBATIM_TEXT_PROPS } from "./components/form.tsx";
 export { Icon } from "./components/icon.tsx";
 export { isComposing } from "./components/input-events.ts";
 export { MessageText, TextLink, UserText } from "./components/user-text.tsx";
@@ -52,7 +52,7 @@ export {
 } from "./layout/navigation.tsx";
 export { goTo, linkTo, parseRoute, toQueryString, useRoute, type Route } from "./browser/route.ts";
 export { BASE_URL, defineSession } from "./browser/session.ts";
-export { PageLayout, type PageCommand, type PageLayoutProps } from "./layout/page-layout.tsx";
+export { PageLayout, type EquivalentCommand, type PageLayoutProps } from "./layout/page-layout.tsx";
 export { AppShell } from "./layout/app-shell.tsx";
 export { SignIn } from "./layout/sign-in.tsx";
 export { applyTheme } from "./browser/theme.tsx";

@@ -9,7 +9,7 @@ import { planBuild } from "../builders/build-plan.ts";
 import { IgnoreRules } from "../builders/ignore-rules.ts";
 import { findSource } from "../builders/source.ts";
 import { readProcfile } from "./procfile.ts";
-import { recodeForTools } from "./text-files.ts";
+import { convertFilesToUtf8 } from "./text-files.ts";
 
 function folder(t: TestContext, files: Readonly<Record<string, string | Buffer>>): string {
   const root = temporaryDirectory(t);
@@ -58,7 +58,7 @@ describe("the text files of an application", () => {
     const source = findSource(root, "/data");
     assert.equal(source.leaveOut("a.log", false), true);
     assert.match(source.notices.join(), /^\.gitignore: line 1 .*are ignored/);
-    assert.deepEqual(recodeForTools(root), []);
+    assert.deepEqual(convertFilesToUtf8(root), []);
   });
 
   it("include the example environment file, unless .slipwayignore lists it", (t) => {
@@ -102,7 +102,7 @@ describe("the text files of an application", () => {
       "notes.txt": wide("mine"),
     });
     mkdirSync(join(root, ".env"));
-    const recoded = recodeForTools(root).map((name) => [name, readFileSync(join(root, name), "utf8")]);
+    const recoded = convertFilesToUtf8(root).map((name) => [name, readFileSync(join(root, name), "utf8")]);
     assert.deepEqual(Object.fromEntries(recoded), {
       "package.json": "{}",
       "requirements.txt": "# für\nflask",

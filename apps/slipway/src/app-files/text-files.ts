@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { decodeText, normalizeNewlines, zeroBytesError } from "../model/text-decoding.ts";
+import { decodeText, normalizeNewlines, nulBytesError } from "../model/text-decoding.ts";
 
 /** Files that package managers, compilers and Node read directly. Most of these tools support only plain UTF-8. */
 const READ_BY_TOOLS = [
@@ -26,7 +26,7 @@ const LOCK_FILE = /(^|[/\\])(package-lock\.json|pnpm-lock\.yaml|yarn\.lock)$/;
  */
 export function readText(path: string): string | undefined {
   const text = decodeFile(path);
-  const fault = zeroBytesError(text ?? "");
+  const fault = nulBytesError(text ?? "");
   if (fault === undefined) return text;
   throw new TerminalError(`${basename(path)}: line ${fault}`, { code: "build_detect_failed", status: 422 });
 }
@@ -37,7 +37,7 @@ export function readText(path: string): string | undefined {
  */
 export function readLines(path: string, onPassedOver: (warning: string) => void): readonly string[] {
   const text = decodeFile(path);
-  const fault = zeroBytesError(text ?? "");
+  const fault = nulBytesError(text ?? "");
   if (fault !== undefined) onPassedOver(`${basename(path)}: line ${fault} The affected lines are ignored.`);
   return text?.split("\n").map((line) => (line.includes("\0") ? "" : line)) ?? [];
 }
@@ -46,7 +46,7 @@ export function readLines(path: string, onPassedOver: (warning: string) => void)
  * Reads a file for an ASCII keyword search, so decoding problems are ignored. Returns "" if the file is missing or too
  * large.
  */
-export function skimText(path: string): string {
+export function readTextLossy(path: string): string {
   return isTooLarge(path) ? "" : (decodeFile(path)?.replaceAll("\0", "") ?? "");
 }
 
@@ -71,7 +71,7 @@ function maxMegabytes(path: string): number {
  * Converts to plain UTF-8 the files that build tools would otherwise misread. `directory` is the build's own copy of the
  * source. Returns the names of the converted files.
  */
-export function recodeForTools(directory: string): readonly string[] {
+export function convertFilesToUtf8(directory: string): readonly string[] {
   const recoded: string[] = [];
   for (const name of globSync(READ_BY_TOOLS, { cwd: directory })) {
     const path = join(directory, name);

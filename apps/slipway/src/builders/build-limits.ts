@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { listPids, processGroup, readProcFile } from "../processes/process-table.ts";
-import { memoryWithPs } from "../processes/process-tools.ts";
+import { memoryWithPs } from "../processes/ps-and-lsof.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 
 const MB = 1024 * 1024;
@@ -54,7 +54,7 @@ export const BUILD_LIMITS: BuildLimits = {
 };
 
 /** Aborts `signal` with an error when a build exceeds a limit. Dispose of it when the build finishes. */
-export class LimitMonitor implements Disposable {
+export class BuildLimitMonitor implements Disposable {
   /** The build's process groups. */
   readonly groups = new Set<number>();
   readonly #directory: string;

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { BuildLog, LineSplitter, renderLine } from "./build-log.ts";
+import { BuildLog, LineSplitter, renderTerminalLine } from "./build-log.ts";
 
 describe("lines of a build's output", () => {
   const linesOf = (...chunks: readonly string[]): readonly string[] => {
@@ -13,12 +13,17 @@ describe("lines of a build's output", () => {
   };
 
   it("are assembled from chunks, with any line ending", () => {
-    assert.deepEqual(linesOf("on", "e\r\ntwo\n\nth", "ree").map(renderLine), ["one", "two", "", "three"]);
+    assert.deepEqual(linesOf("on", "e\r\ntwo\n\nth", "ree").map(renderTerminalLine), [
+      "one",
+      "two",
+      "",
+      "three",
+    ]);
   });
 
   it("appear as in a terminal, without control sequences", () => {
-    assert.deepEqual(linesOf("10 %\r50 %\r100 %\r\n").map(renderLine), ["100 %"]);
-    assert.equal(renderLine("\u001B[31mred\u001B[0m\u0007\tend"), "red\tend");
+    assert.deepEqual(linesOf("10 %\r50 %\r100 %\r\n").map(renderTerminalLine), ["100 %"]);
+    assert.equal(renderTerminalLine("\u001B[31mred\u001B[0m\u0007\tend"), "red\tend");
   });
 
   it("are truncated when too long, without buffering the rest", () => {

@@ -55,7 +55,7 @@ function truncateLine(line: string, length: number): string {
 }
 
 /** Returns a line as a terminal would show it, without text overwritten by a progress bar and without control sequences. */
-export function renderLine(line: string): string {
+export function renderTerminalLine(line: string): string {
   const written = line.replace(/\r+$/, "");
   return stripVTControlCharacters(written.slice(written.lastIndexOf("\r") + 1)).replaceAll(
     /[^\P{Cc}\t]/gu,
@@ -97,7 +97,7 @@ export class BuildLog {
     let bytes = 0;
     // Measure the lines before sanitizing them, which can only shorten them.
     const fitting = lines.findIndex((line) => (bytes += Buffer.byteLength(line) + 1) > room);
-    const written = (fitting === -1 ? lines : lines.slice(0, fitting)).map(renderLine);
+    const written = (fitting === -1 ? lines : lines.slice(0, fitting)).map(renderTerminalLine);
     this.#remember(written);
     this.#append(written, Date.now());
     if (fitting === -1) return;
@@ -112,7 +112,7 @@ export class BuildLog {
    */
   #discard(lines: readonly string[]): void {
     this.#leftOut += lines.length;
-    this.#remember(lines.slice(-LAST_LINES).map(renderLine));
+    this.#remember(lines.slice(-LAST_LINES).map(renderTerminalLine));
   }
 
   /** Appends the final lines to a truncated log. They were printed earlier, so they get no time. */

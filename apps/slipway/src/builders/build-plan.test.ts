@@ -7,8 +7,8 @@ import { temporaryDirectory } from "@holdfast/testkit";
 
 import { parseSettings } from "../model/app-settings.ts";
 import { planBuild } from "./build-plan.ts";
-import { isWindowsShell } from "./host-shell.ts";
-import { explainMissingFiles } from "./missing-files.ts";
+import { explainMissingFiles } from "./missing-start-files.ts";
+import { isWindowsShell } from "./shell-quoting.ts";
 
 type Files = Readonly<Record<string, string | object>>;
 

@@ -3,16 +3,16 @@ import { join } from "node:path";
 
 import type { TerminalError } from "@holdfast/sdk";
 
+import { findWorkers, rejectWorkersOnly } from "../app-files/find-workers.ts";
 import { detectionError } from "../app-files/package-json.ts";
 import { type Procfile, readProcfile } from "../app-files/procfile.ts";
-import { findWorkers, rejectWorkersOnly } from "../app-files/workers.ts";
 import type { Worker } from "../model/workers.ts";
 import { planGo } from "./go-plan.ts";
 import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
-import { callsUnusedStart, planNode } from "./node-plan.ts";
+import { callsIgnoredScript, planNode } from "./node-plan.ts";
 import { planPython } from "./python-plan.ts";
 import { findStaticSite, staticSiteStart } from "./static-site.ts";
-import { localPackages } from "./workspace.ts";
+import { workspacePackages } from "./workspace.ts";
 
 export interface BuildPlan extends Required<
   Omit<LanguagePlan, "setup" | "install" | "build" | "isServer" | "findStart">
@@ -111,7 +111,7 @@ function configuredStart({ settings, root, folder }: AppLocation, procfile: Proc
     );
   }
   const web = procfile.get("web");
-  return web === undefined || callsUnusedStart(directory, web) ? undefined : { command: web };
+  return web === undefined || callsIgnoredScript(directory, web) ? undefined : { command: web };
 }
 
 function guessStart(
@@ -146,7 +146,7 @@ function detectLanguages(location: AppLocation): readonly LanguagePlan[] {
 
 function noStartError({ root, folder }: AppLocation): TerminalError {
   const directory = join(root, folder);
-  const applications = localPackages(directory)
+  const applications = workspacePackages(directory)
     .filter(
       ({ manifest }) => manifest.scripts["start"] !== undefined || manifest.scripts["build"] !== undefined,
     )

@@ -2,9 +2,9 @@ import { existsSync, readdirSync } from "node:fs";
 import { join, posix, sep } from "node:path";
 
 import { detectionError } from "../app-files/package-json.ts";
-import { readText, skimText } from "../app-files/text-files.ts";
-import { isWindowsShell, quoteArgument } from "./host-shell.ts";
+import { readText, readTextLossy } from "../app-files/text-files.ts";
 import type { LanguagePlan, AppLocation } from "./language-plan.ts";
+import { isWindowsShell, quoteArgument } from "./shell-quoting.ts";
 import { SLIPWAY_FOLDER } from "./static-site.ts";
 
 const PROGRAM = isWindowsShell ? `${SLIPWAY_FOLDER}\\program.exe` : `${SLIPWAY_FOLDER}/program`;
@@ -49,6 +49,6 @@ function isMain(folder: string): boolean {
       entry.isFile() &&
       entry.name.endsWith(".go") &&
       !entry.name.endsWith("_test.go") &&
-      /^package main\b/m.test(skimText(join(folder, entry.name))),
+      /^package main\b/m.test(readTextLossy(join(folder, entry.name))),
   );
 }

@@ -4,22 +4,22 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { readText, recodeForTools } from "../app-files/text-files.ts";
-import type { LocalImages } from "../images/local-images.ts";
+import { readText, convertFilesToUtf8 } from "../app-files/text-files.ts";
+import type { ImageService } from "../images/image-service.ts";
 import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../model/app-settings.ts";
 import type { Builder, BuildRequest, BuildResult, QueuePosition } from "../model/interfaces/builder.ts";
 import type { TreeStore } from "../model/interfaces/tree-store.ts";
 import { diskFullError, isDiskFull, requireFreeSpace } from "../storage/free-space.ts";
 import { BuildCache, type CachedBuild } from "./build-cache.ts";
 import { buildEnvironment, cacheScope } from "./build-environment.ts";
-import { BUILD_LIMITS, type BuildLimits, LimitMonitor, sizeOnDisk } from "./build-limits.ts";
+import { BUILD_LIMITS, type BuildLimits, BuildLimitMonitor, sizeOnDisk } from "./build-limits.ts";
 import { BuildLog } from "./build-log.ts";
 import { type BuildPlan, planBuild } from "./build-plan.ts";
 import { BuildQueue } from "./build-queue.ts";
 import type { ImageBuilder } from "./dockerfile/image-build.ts";
 import type { FolderCaches } from "./folder-caches.ts";
 import type { BuildStep } from "./language-plan.ts";
-import { explainMissingFiles } from "./missing-files.ts";
+import { explainMissingFiles } from "./missing-start-files.ts";
 import { type BuildState, runBuildStep } from "./run-step.ts";
 import { findDockerfile } from "./source.ts";
 import { addStartFiles } from "./start-environment.ts";
@@ -46,7 +46,7 @@ export interface LocalBuilderOptions {
   /** The command line that runs npm. */
   readonly npm: string;
   /** The image storage. If undefined, images cannot run and Dockerfiles are ignored. */
-  readonly images?: LocalImages | undefined;
+  readonly images?: ImageService | undefined;
   readonly limits?: Partial<BuildLimits>;
 }
 
@@ -60,7 +60,7 @@ export class LocalBuilder implements Builder {
   readonly #queue: BuildQueue;
   readonly #cache: BuildCache;
   /** The resource limit monitors of the running builds. */
-  readonly #watches = new Set<LimitMonitor>();
+  readonly #watches = new Set<BuildLimitMonitor>();
   #imageBuilds: ImageBuilder | undefined = undefined;
   #builds = 0;
 
@@ -113,7 +113,7 @@ export class LocalBuilder implements Builder {
     this.#builds += 1;
     const root = join(workDirectory, `${request.deployment}.${this.#builds}`);
     const log = this.#openLog(request.deployment);
-    using watch = new LimitMonitor(root, this.#limits);
+    using watch = new BuildLimitMonitor(root, this.#limits);
     this.#watches.add(watch);
     try {
       await requireFreeSpace(workDirectory, 0);
@@ -152,7 +152,7 @@ export class LocalBuilder implements Builder {
       ...(unset === undefined ? [] : [unset]),
     ];
     warn(log, warnings);
-    const recoded = [root, directory].flatMap(recodeForTools);
+    const recoded = [root, directory].flatMap(convertFilesToUtf8);
     if (recoded.length > 0) log.write([`Converted to plain UTF-8 for this build: ${recoded.join(", ")}`]);
     await this.#runSteps(build, plan);
 
@@ -182,7 +182,7 @@ export class LocalBuilder implements Builder {
     };
   }
 
-  async #buildImage(build: BuildState, dockerfile: string, images: LocalImages): Promise<BuildResult> {
+  async #buildImage(build: BuildState, dockerfile: string, images: ImageService): Promise<BuildResult> {
     const loaded = await import("./dockerfile/image-build.ts");
     this.#imageBuilds ??= new loaded.ImageBuilder({
       ...this.#options,

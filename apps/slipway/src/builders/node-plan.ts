@@ -2,12 +2,12 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { type PackageJson, readPackageJson } from "../app-files/package-json.ts";
-import { readText, skimText } from "../app-files/text-files.ts";
-import { chainCommands, isWindowsShell, quoteArgument } from "./host-shell.ts";
+import { readText, readTextLossy } from "../app-files/text-files.ts";
 import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
 import { nodeVersionWarnings } from "./node-version.ts";
+import { chainCommands, isWindowsShell, quoteArgument } from "./shell-quoting.ts";
 import { findStaticSite } from "./static-site.ts";
-import { neededPackages } from "./workspace.ts";
+import { workspaceDependencies } from "./workspace.ts";
 
 /** Entry points to try, in order, if there is no start script. */
 const ENTRIES = ["server.js", "server.mjs", "server.ts", "index.js", "index.mjs", "index.ts"];
@@ -47,7 +47,7 @@ export function planNode(location: AppLocation): LanguagePlan | undefined {
   }
   const rootManifest = folder === "" ? manifest : readPackageJson(root);
   const installer = detectInstaller(root, rootManifest);
-  const needed = folder === "" ? [] : neededPackages(root, folder);
+  const needed = folder === "" ? [] : workspaceDependencies(root, folder);
   const hasDependencies =
     manifest.dependencies.length > 0 ||
     (rootManifest?.dependencies.length ?? 0) > 0 ||
@@ -76,7 +76,7 @@ function startScript({ scripts, dependencies }: PackageJson): string | undefined
 }
 
 /** Returns whether `line` only calls a start script that Slipway ignores in favor of the build output. */
-export function callsUnusedStart(directory: string, line: string): boolean {
+export function callsIgnoredScript(directory: string, line: string): boolean {
   const manifest = /^(npm|pnpm|yarn)( run)? start$/.test(line) ? readPackageJson(directory) : undefined;
   if (manifest?.scripts["start"] === undefined || manifest.scripts[BUILD] === undefined) return false;
   return startScript(manifest) === undefined;
@@ -137,7 +137,7 @@ function findEntryPoint(directory: string, manifest: PackageJson | undefined): s
   return names.find((name) => {
     const path = join(directory, name);
     if (!/\.[cm]?[jt]s$/.test(name) || !existsSync(path)) return false;
-    return !hasPages || /\blisten\s*\(|\bcreateServer\s*\(/.test(skimText(path));
+    return !hasPages || /\blisten\s*\(|\bcreateServer\s*\(/.test(readTextLossy(path));
   });
 }
 

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 
-import { skimText } from "../app-files/text-files.ts";
+import { readTextLossy } from "../app-files/text-files.ts";
 
 const VERSION_FILES = [".nvmrc", ".node-version"];
 const COMPARISON = /(<=?|>=?)?\s*v?(\d+)((?:\.[\dx*]+)*)\S*/gi;
@@ -18,7 +18,7 @@ export function nodeVersionWarnings(
 ): readonly string[] {
   const inFiles = directories.flatMap((directory) =>
     VERSION_FILES.map(
-      (name) => [name, skimText(join(directory, name)).replaceAll(/#.*/g, "").trim()] as const,
+      (name) => [name, readTextLossy(join(directory, name)).replaceAll(/#.*/g, "").trim()] as const,
     ),
   );
   const major = Number.parseInt(own, 10);

@@ -2,11 +2,11 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
 import { detectionError } from "../app-files/package-json.ts";
-import { readText, skimText } from "../app-files/text-files.ts";
+import { readText, readTextLossy } from "../app-files/text-files.ts";
 import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
 
 /** The tool that installs Python packages. It also downloads Python if the machine has no compatible version. */
-export const UV = "uv";
+export const UV_INSTALLER = "uv";
 const ENVIRONMENT = ".venv";
 /** Creates a relocatable environment, so that its programs run wherever the artifact is unpacked. */
 const CREATE = `uv venv --quiet --allow-existing --relocatable`;
@@ -51,7 +51,7 @@ export function planPython({ root, folder, settings }: AppLocation): LanguagePla
     ? [{ command: "python manage.py collectstatic --noinput", folder }]
     : [];
   return {
-    tools: [UV],
+    tools: [UV_INSTALLER],
     setup: steps(setup),
     install: steps(install),
     build,
@@ -74,7 +74,7 @@ function detectServer(directory: string): Server | undefined {
     };
   }
   for (const path of modules(directory)) {
-    const text = skimText(join(directory, path));
+    const text = readTextLossy(join(directory, path));
     const module = path.replace(/(\/__init__)?\.py$/, "").replaceAll("/", ".");
     const [, fast] = /^(\w+)\s*(?::[^=\n]+)?=\s*(?:fastapi\.)?FastAPI\(/m.exec(text) ?? [];
     if (fast !== undefined) {
@@ -92,7 +92,7 @@ function detectServer(directory: string): Server | undefined {
 
 /** Returns the package that contains a Django application's settings, such as "shop" for "shop.settings". */
 function djangoModule(directory: string): string | undefined {
-  const manage = skimText(join(directory, "manage.py"));
+  const manage = readTextLossy(join(directory, "manage.py"));
   return /DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+?)\.settings/.exec(manage)?.[1];
 }
 

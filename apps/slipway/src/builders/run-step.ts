@@ -5,9 +5,9 @@ import { TerminalError } from "@holdfast/sdk";
 
 import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { GuardedProcess } from "../processes/guarded-process.ts";
-import { killByVariable } from "../processes/orphans.ts";
+import { killByEnvVar } from "../processes/orphans.ts";
 import { BUILD_DIR_VARIABLE } from "./build-environment.ts";
-import type { LimitMonitor } from "./build-limits.ts";
+import type { BuildLimitMonitor } from "./build-limits.ts";
 import { type BuildLog, LineSplitter } from "./build-log.ts";
 
 /** How long to wait for remaining output after a command exits. */
@@ -52,7 +52,7 @@ export async function runBuildStep(options: BuildStepOptions): Promise<void> {
   const stop = (): void => void child.stop(); // `exited` is awaited below.
   signal.addEventListener("abort", stop, { once: true });
   const exitCode = await child.exited;
-  killByVariable(`${BUILD_DIR_VARIABLE}=${environment[BUILD_DIR_VARIABLE]}`);
+  killByEnvVar(`${BUILD_DIR_VARIABLE}=${environment[BUILD_DIR_VARIABLE]}`);
   // On systems other than Linux, leftover processes may keep the command's output streams open forever.
   const outputTimer = setTimeout(() => {
     for (const output of child.outputs) output.destroy();
@@ -97,6 +97,6 @@ export interface BuildState {
   readonly request: BuildRequest;
   readonly root: string;
   readonly log: BuildLog;
-  readonly watch: LimitMonitor;
+  readonly watch: BuildLimitMonitor;
   readonly signal: AbortSignal;
 }

@@ -13,7 +13,7 @@ import {
 } from "../model/app-settings.ts";
 import type { ExcludeFilter } from "../model/interfaces/tree-store.ts";
 import { planBuild } from "./build-plan.ts";
-import { DockerfileUpload } from "./dockerfile/dockerfile-upload.ts";
+import { DockerUploadFilter } from "./dockerfile/include-ignored-files.ts";
 import { IgnoreRules, SLIPWAY_IGNORE_FILE } from "./ignore-rules.ts";
 import { ENV_EXAMPLE_FILES } from "./unset-variables.ts";
 import { workspaceRoot } from "./workspace.ts";
@@ -60,7 +60,7 @@ export function findSource(directory: string, ownData: string, options: SourceOp
 
   const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
   const dockerfile = findDockerfile(directory, build);
-  if (dockerfile === undefined) requirePlan(directory);
+  if (dockerfile === undefined) requireBuildPlan(directory);
   const name = build.name ?? readPackageJson(directory)?.name ?? basename(resolve(directory));
   const { root, folder } = isCommit ? { root: directory, folder: undefined } : locateApp(directory);
   const ownRules = new IgnoreRules(root, [], [SLIPWAY_IGNORE_FILE]);
@@ -72,7 +72,7 @@ export function findSource(directory: string, ownData: string, options: SourceOp
   const upload =
     dockerfile === undefined || !buildsImages
       ? undefined
-      : new DockerfileUpload(root, posix.join(folder ?? "", dockerfile));
+      : new DockerUploadFilter(root, posix.join(folder ?? "", dockerfile));
   // Traverse a generated directory if the Dockerfile may need a file in it. The directory's other contents are still
   // omitted.
   const generated = new Set<string>();
@@ -103,7 +103,7 @@ export function findSource(directory: string, ownData: string, options: SourceOp
 }
 
 /** @throws TerminalError unless the application can be built without a Dockerfile. */
-export function requirePlan(directory: string): void {
+export function requireBuildPlan(directory: string): void {
   const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
   planBuild({ root: directory, folder: "", settings: build });
 }

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 
 import type { BuildPlan } from "./build-plan.ts";
-import { quotePosix } from "./host-shell.ts";
+import { quotePosix } from "./shell-quoting.ts";
 import { SLIPWAY_FOLDER } from "./static-site.ts";
 
 const FILE = `${SLIPWAY_FOLDER}/environment.sh`;

@@ -3,8 +3,8 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { quoteArgument } from "./host-shell.ts";
 import type { StartPlan } from "./language-plan.ts";
+import { quoteArgument } from "./shell-quoting.ts";
 
 /** The directory in an artifact for files that Slipway adds. */
 export const SLIPWAY_FOLDER = ".slipway";

@@ -4,8 +4,8 @@ import { mkdir, rm } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 
 import { detectionError } from "../app-files/package-json.ts";
-import { quoteArgument } from "./host-shell.ts";
-import { UV } from "./python-plan.ts";
+import { UV_INSTALLER } from "./python-plan.ts";
+import { quoteArgument } from "./shell-quoting.ts";
 
 /** Runs a command line in a directory. Rejects if the command fails. */
 export type RunCommand = (command: string, directory: string) => Promise<void>;
@@ -28,11 +28,11 @@ export class ToolInstaller {
   async prepare(tools: readonly string[], path: string, run: RunCommand): Promise<readonly string[]> {
     const folders: string[] = [];
     for (const tool of tools) {
-      if (tool === UV && process.platform === "win32")
+      if (tool === UV_INSTALLER && process.platform === "win32")
         throw detectionError(
           "Slipway cannot build Python applications on Windows. Run Slipway in WSL instead.",
         );
-      if (tool === UV && isOnPath(UV, path)) continue;
+      if (tool === UV_INSTALLER && isOnPath(UV_INSTALLER, path)) continue;
       folders.push(await this.#install(tool, run));
     }
     return folders;
@@ -40,7 +40,7 @@ export class ToolInstaller {
 
   async #install(tool: string, run: RunCommand): Promise<string> {
     const home = join(this.#directory, tool.replaceAll("/", "+"));
-    const programs = tool === UV ? join(home, "bin") : join(home, "node_modules", ".bin");
+    const programs = tool === UV_INSTALLER ? join(home, "bin") : join(home, "node_modules", ".bin");
     if (existsSync(home)) return programs;
     // Install into a temporary directory and then rename it, so that a directory with the final name is always complete.
     const aside = join(this.#workDirectory, `tool.${randomBytes(4).toString("hex")}`);
@@ -48,8 +48,8 @@ export class ToolInstaller {
     await mkdir(this.#directory, { recursive: true });
     try {
       const command =
-        tool === UV
-          ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV}`
+        tool === UV_INSTALLER
+          ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV_INSTALLER}`
           : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quoteArgument(tool)}`;
       await run(command, aside);
       // Another build might have installed the tool in the meantime. Builds install tools independently, so that one hung

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { skimText } from "../app-files/text-files.ts";
+import { readTextLossy } from "../app-files/text-files.ts";
 import { RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
 
 /** The files in which an application lists the variables it needs. The first one that exists is used. */
@@ -9,7 +9,7 @@ const GIVEN_BY_SLIPWAY = [...RESERVED_VARIABLES, "NODE_ENV", "DATA_DIR"];
 
 /** Returns a warning about variables in the example file that are set neither by Slipway nor by the application's own `.env`. */
 export function unsetVariablesWarning(directory: string, set: readonly string[]): string | undefined {
-  const example = ENV_EXAMPLE_FILES.find((name) => skimText(join(directory, name)) !== "");
+  const example = ENV_EXAMPLE_FILES.find((name) => readTextLossy(join(directory, name)) !== "");
   if (example === undefined) return undefined;
   const provided = new Set([...GIVEN_BY_SLIPWAY, ...set, ...variableNames(join(directory, ".env"))]);
   const unset = [...new Set(variableNames(join(directory, example)))].filter((name) => !provided.has(name));
@@ -22,7 +22,7 @@ export function unsetVariablesWarning(directory: string, set: readonly string[])
  * that case, falls back to the lines that look like variables.
  */
 function variableNames(path: string): readonly string[] {
-  const text = skimText(path);
+  const text = readTextLossy(path);
   try {
     return [...parseEnvFile(text).keys()];
   } catch {

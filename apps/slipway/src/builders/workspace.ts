@@ -49,7 +49,7 @@ function isMember(path: string, patterns: readonly string[]): boolean {
 }
 
 /** A package of the workspace. */
-export interface LocalPackage {
+export interface WorkspacePackage {
   /** The package's directory, relative to the workspace root. */
   readonly folder: string;
   readonly manifest: PackageJson;
@@ -59,12 +59,12 @@ export interface LocalPackage {
  * Returns the workspace packages that the package in `folder` depends on, directly or transitively. The result is in build
  * order (dependencies first) and excludes the package itself.
  */
-export function neededPackages(root: string, folder: string): readonly LocalPackage[] {
-  const byName = new Map<string, LocalPackage>();
-  for (const local of localPackages(root)) {
+export function workspaceDependencies(root: string, folder: string): readonly WorkspacePackage[] {
+  const byName = new Map<string, WorkspacePackage>();
+  for (const local of workspacePackages(root)) {
     if (local.manifest.name !== undefined) byName.set(local.manifest.name, local);
   }
-  const needed = new Set<LocalPackage>();
+  const needed = new Set<WorkspacePackage>();
   const seen = new Set<string>();
   const visit = (manifest: PackageJson | undefined): void => {
     for (const name of manifest?.dependencies ?? []) {
@@ -80,7 +80,7 @@ export function neededPackages(root: string, folder: string): readonly LocalPack
 }
 
 /** Returns all packages of the workspace at `root`. */
-export function localPackages(root: string): readonly LocalPackage[] {
+export function workspacePackages(root: string): readonly WorkspacePackage[] {
   const patterns = workspaceGlobs(root);
   const manifests = patterns
     .filter((pattern) => !pattern.startsWith("!"))

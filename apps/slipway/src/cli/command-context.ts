@@ -10,7 +10,7 @@ import {
 } from "./connection.ts";
 
 /** Options that every command takes. */
-export interface SharedOptions extends ConnectionOptions {
+export interface GlobalCliOptions extends ConnectionOptions {
   readonly config?: string;
   readonly json?: boolean;
 }
@@ -18,12 +18,12 @@ export interface SharedOptions extends ConnectionOptions {
 /** Gives a command access to its caller, its options and the Slipway server. */
 export class CommandContext {
   readonly caller: CliProcess;
-  readonly options: SharedOptions;
+  readonly options: GlobalCliOptions;
   /** The command-line arguments, as given. */
   readonly line: readonly string[];
   #found: ServerConnection | undefined = undefined;
 
-  constructor(caller: CliProcess, options: SharedOptions, line: readonly string[] = []) {
+  constructor(caller: CliProcess, options: GlobalCliOptions, line: readonly string[] = []) {
     this.line = line;
     this.caller = caller;
     this.options = options;

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { DatabaseError } from "../database/database-error.ts";
 import {
-  commandFlags,
+  dataDirFlags,
   resolveDataDir,
   readSetting,
   SERVER_SETTINGS,
@@ -60,7 +60,7 @@ export function findSlipway(
 ): ServerConnection {
   const token = options.token ?? environment["SLIPWAY_TOKEN"] ?? "";
   const common = { readTimeoutMs: READ_TIMEOUT_MS, ...(token !== "" && { token }) };
-  const named = explicitAddress(options, environment);
+  const named = explicitServerUrl(options, environment);
   const dataDirectory = resolveDataDir(options, environment, folder);
   const { control, pid, token: own, waitsFor } = readServerInfo(dataDirectory) ?? {};
   const atPort = portAddress(options);
@@ -92,12 +92,12 @@ export function findSlipway(
  */
 export function connectionFlags(options: ConnectionOptions, folder: string): string {
   if (options.url !== undefined) return ` --url ${toAddress(options.url)}`;
-  if (options.data !== undefined) return commandFlags({ dataDirectory: resolveDataDir(options, {}, folder) });
+  if (options.data !== undefined) return dataDirFlags({ dataDirectory: resolveDataDir(options, {}, folder) });
   return portAddress(options) === undefined ? "" : ` --control-port ${options.controlPort}`;
 }
 
 /** Returns the address that the user specified, or undefined if the data directory determines it. */
-export function explicitAddress(options: ConnectionOptions, environment: EnvVars): string | undefined {
+export function explicitServerUrl(options: ConnectionOptions, environment: EnvVars): string | undefined {
   const usual = options.data === undefined ? environment["SLIPWAY_URL"] : undefined;
   const url = options.url ?? portAddress(options) ?? usual ?? "";
   return url === "" ? undefined : toAddress(url);
@@ -143,7 +143,7 @@ export async function retryBehindProxy<Result>(
           `The proxy in front of Slipway returned ${error.status}. Waiting up to ${timeoutMs / 60_000} minutes for Slipway to restart.`,
         );
       }
-      if (deadline === undefined || Date.now() >= deadline || !isNotRunning(error)) throw error;
+      if (deadline === undefined || Date.now() >= deadline || !isServerDownError(error)) throw error;
     }
   }
 }
@@ -159,7 +159,7 @@ export function isConnectionLost(error: unknown): boolean {
  * Returns whether a request failed because no Slipway server responded. The request had no effect, unless `isConnectionLost`
  * is also true for the error.
  */
-export function isNotRunning(error: unknown): boolean {
+export function isServerDownError(error: unknown): boolean {
   if (error instanceof NotRunningError || isGatewayError(error)) return true;
   if (error instanceof SlipwayError) return error.status === STATUS_MISDIRECTED;
   // `fetch` throws this when it cannot connect.

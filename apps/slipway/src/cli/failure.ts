@@ -1,4 +1,4 @@
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 
 import { DatabaseError } from "../database/database-error.ts";
 import { BackupError } from "../platform/backup-error.ts";
@@ -10,8 +10,8 @@ import type { CommandContext } from "./command-context.ts";
 import {
   isConnectionLost,
   isGatewayError,
-  isNotRunning,
-  explicitAddress,
+  isServerDownError,
+  explicitServerUrl,
   NotRunningError,
 } from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";
@@ -23,14 +23,14 @@ export async function explainFailure(error: unknown, context: CommandContext): P
   const say = (message: string, code: string, more: readonly string[] = []): void =>
     options.json === true
       ? printError(JSON.stringify({ error: message, code, ...(more.length > 0 ? { more } : {}) }))
-      : printError([formatMessage(message), ...more.map(formatLine)].join("\n"));
+      : printError([formatMessage(message), ...more.map(escapeLine)].join("\n"));
   if (error instanceof UsageError) {
     const [message = "", ...lines] = error.message.split("\n");
     say(message, "usage", [...lines, `See ${caller.program} --help`]);
     return ExitCode.usage;
   }
-  if (isNotRunning(error)) {
-    const where = explicitAddress(options, caller.environment);
+  if (isServerDownError(error)) {
+    const where = explicitServerUrl(options, caller.environment);
     const cause = isGatewayError(error)
       ? `The proxy in front of Slipway${urlSuffix(where)} returned ${error.status}.`
       : `The connection to Slipway${urlSuffix(where)} was lost.`;

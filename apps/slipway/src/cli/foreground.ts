@@ -6,7 +6,7 @@ import { PRODUCTION } from "../model/environment-names.ts";
 import type { StartedDeployment } from "../operations/deployments.ts";
 import { failingWorkers, followDeployment } from "../operations/follow-deployment.ts";
 import type { DeploymentView } from "../operations/views.ts";
-import { commandFlags, type Config } from "../platform/config.ts";
+import { dataDirFlags, type Config } from "../platform/config.ts";
 import { lockData, type DataLock } from "../platform/data-lock.ts";
 import { Platform } from "../platform/platform.ts";
 import { ProgressView } from "../text/progress-view.ts";
@@ -15,7 +15,7 @@ import {
   deploymentTitle,
   outcomeReport,
   failureReport,
-  liveTable,
+  liveAppsTable,
   welcomeMessage,
   type CliInvocation,
 } from "../text/report.ts";
@@ -72,7 +72,7 @@ export class ForegroundServer {
 
   private constructor(parts: ForegroundDeps) {
     this.#parts = parts;
-    this.#cli = { program: parts.command.program, flags: commandFlags(parts.config) };
+    this.#cli = { program: parts.command.program, flags: dataDirFlags(parts.config) };
   }
 
   /** Runs until the work is done or the user quits. Returns the exit code. Throws `DataLockedError`. */
@@ -263,7 +263,7 @@ export class ForegroundServer {
     if (first !== undefined) {
       const detail = await platform.views.deployment(first.live);
       this.#latest = { directory: detail && sourceDirectory(detail), project: first.name };
-      view.print(`\n${liveTable(served, terminal.style)}\n`);
+      view.print(`\n${liveAppsTable(served, terminal.style)}\n`);
     }
     this.#welcome(first?.name ?? "my-app");
     return apps.flat().length === served.length;

@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { DatabaseRecorder } from "../database/step-recorder.ts";
+import { DbStepRecorder } from "../database/step-recorder.ts";
 import { CommandContext } from "./command-context.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 import { watchDeployment } from "./watch-deployment.ts";
@@ -159,7 +159,7 @@ describe("the command line", () => {
     await using harness = await CommandHarness.open();
     const { world } = harness.api;
     const { builder, recorder, regions } = world.machine;
-    const real = new DatabaseRecorder(world.machine);
+    const real = new DbStepRecorder(world.machine);
     recorder.record = real.record.bind(real);
     const build = builder.build.bind(builder);
     builder.build = async (request, signal) => ({ ...(await build(request, signal)), image: "shop" });

@@ -8,7 +8,7 @@ import {
   CommandContext,
   type CommandHandler,
   type CommandRunner,
-  type SharedOptions,
+  type GlobalCliOptions,
 } from "./command-context.ts";
 import { addBackupCommand } from "./commands/backup.ts";
 import { addCanaryCommands } from "./commands/canary.ts";
@@ -45,7 +45,7 @@ export async function runCommandLine(args: readonly string[], own: CliProcess): 
     <Args extends readonly unknown[]>(work: CommandHandler<Args>) =>
     async (...input) => {
       const command = input.at(-1) as Command;
-      const options = command.optsWithGlobals<SharedOptions>();
+      const options = command.optsWithGlobals<GlobalCliOptions>();
       let context = new CommandContext(caller, options, args);
       try {
         if (options.url === undefined) {

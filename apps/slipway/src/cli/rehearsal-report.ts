@@ -1,19 +1,19 @@
 /** Runs `slipway serve --rehearse` and prints its report. */
 
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 
-import { rehearsePlatform, type PlatformRehearsal } from "../platform/backup/rehearsal.ts";
+import { dryRunStartup, type StartupDryRun } from "../platform/backup/startup-dry-run.ts";
 import type { Config } from "../platform/config.ts";
 import type { CommandContext } from "./command-context.ts";
 import { ExitCode } from "./exit-code.ts";
 
 export async function reportRehearsal(context: CommandContext, config: Config): Promise<ExitCode> {
-  const report = await rehearsePlatform(config);
+  const report = await dryRunStartup(config);
   context.result(report, () => format(report));
   return report.problems.length === 0 ? ExitCode.ok : ExitCode.failed;
 }
 
-function format(report: PlatformRehearsal): string {
+function format(report: StartupDryRun): string {
   const sections = {
     "A start would take over these deployments": report.deployments.map(
       ({ project, environment, number, status }) => `${project} ${environment} #${number}: ${status}`,
@@ -35,7 +35,7 @@ function format(report: PlatformRehearsal): string {
     "Rehearsal: nothing was started or changed.",
     `  Newest workflow record: ${report.lastRecordAt ?? "unknown"}`,
     ...Object.entries(sections).flatMap(([heading, lines]) =>
-      lines.length === 0 ? [] : ["", heading, ...lines.map((line) => `  ${formatLine(line)}`)],
+      lines.length === 0 ? [] : ["", heading, ...lines.map((line) => `  ${escapeLine(line)}`)],
     ),
   ].join("\n");
 }

@@ -79,7 +79,7 @@ export async function printBlocker(context: CommandContext, target: CommandTarge
 }
 
 /** Runs a command whose response has no body, and returns the resulting plan of the target's environment. */
-export async function withPlan(
+export async function runAndReadPlan(
   { client }: CommandContext,
   target: CommandTarget,
   command: () => Promise<void>,

@@ -4,12 +4,12 @@ import { DatabaseError } from "../database/database-error.ts";
 import type { WithPlan } from "../model/environment-plan.ts";
 import { failingWorkers, followDeployment } from "../operations/follow-deployment.ts";
 import type { DeploymentDetail } from "../operations/views.ts";
-import { displacementLines } from "../text/plan-report.ts";
+import { deployImpactLines } from "../text/plan-report.ts";
 import { ProgressView } from "../text/progress-view.ts";
 import { deploymentTitle, renameWarning, outcomeReport, formatMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
-import { isNotRunning, NotRunningError, REMOTE_RESTART_MS } from "./connection.ts";
+import { isServerDownError, NotRunningError, REMOTE_RESTART_MS } from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";
 import { environmentUrl } from "./target.ts";
 
@@ -28,7 +28,7 @@ export function printStarted(context: CommandContext, started: WithPlan<Deployme
     [
       deploymentTitle(started, "deploying", context.caller.terminal.style),
       `  ${context.command(`status ${started.id}`)}`,
-      ...displacementLines(started.plan),
+      ...deployImpactLines(started.plan),
       // This step has the warnings about the environment's name.
       ...started.steps.flatMap(({ name, note }) =>
         name === "environment" && note !== undefined ? `  ${formatMessage(note)}` : [],
@@ -54,7 +54,7 @@ export async function watchDeployment(
   const { signal } = stop;
   if (isShown)
     view.print(
-      [deploymentTitle(started, "deploying", terminal.style), ...displacementLines(started.plan)].join("\n"),
+      [deploymentTitle(started, "deploying", terminal.style), ...deployImpactLines(started.plan)].join("\n"),
     );
   const stopOutput = new AbortController();
   const output = isShown ? showBuild(context, started.id, view, stopOutput.signal) : undefined;
@@ -158,7 +158,7 @@ async function readWithRetry(
         continue;
       }
       const outage = outageReason(error);
-      if (outage === undefined && !isNotRunning(error) && !isUnrouted(error)) throw error;
+      if (outage === undefined && !isServerDownError(error) && !isUnrouted(error)) throw error;
       if (signal.aborted) return undefined;
       if (outage !== undefined && outage !== reason) say(`${outage} ${id} is waiting for the database.`);
       if (outage === undefined && stoppedAt === undefined)

@@ -6,12 +6,12 @@ import type { ActivationDecision } from "../model/activation.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { recordAudit } from "./audit.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
-import { dispatch, lockEnvironment } from "./environment-state.ts";
+import { dispatchEvent, lockEnvironment } from "./environment-state.ts";
 import { appendEvent } from "./event-log.ts";
 import { updateRow } from "./queries.ts";
 import { transitionStatus } from "./status-transition.ts";
 
-export interface Activation {
+export interface ActivationResult {
   /** The decision. "not running" means that the deployment has stopped since the last check and must be started first. */
   readonly outcome: ActivationDecision | "not running";
   /** The previously live deployment. */
@@ -38,9 +38,9 @@ export async function concludeRequest(
   environment: string,
   request: ActivationRequest,
   at: number,
-): Promise<Activation> {
+): Promise<ActivationResult> {
   const { kind, deployment } = request;
-  const outcome = await dispatch(change, environment, "conclude", request, at);
+  const outcome = await dispatchEvent(change, environment, "conclude", request, at);
   if (outcome === "cancelled") {
     const message = `The request to start ${deployment} was cancelled.`;
     throw new TerminalError(message, { code: "cancelled_by_user", status: 409 });
@@ -64,7 +64,7 @@ export async function activateDeployment(
   environment: string,
   request: ActivationRequest,
   at: number,
-): Promise<Activation> {
+): Promise<ActivationResult> {
   const { id, kind, deployment, actor } = request;
   await lockEnvironment(change, environment);
   const made = await change.selectFrom("activation").selectAll().where("id", "=", id).executeTakeFirst();
@@ -79,7 +79,7 @@ export async function activateDeployment(
   }
 
   const row = await findEnvironment(change, environment);
-  const outcome = await dispatch(change, environment, "switchTraffic", request, at);
+  const outcome = await dispatchEvent(change, environment, "switchTraffic", request, at);
   if (outcome === "interrupted" || row === undefined) throw interruptedError();
   const { routeVersion } = row;
   const result = { to: deployment, routeVersion, ...(row.liveId === null ? {} : { from: row.liveId }) };
@@ -129,7 +129,7 @@ async function record(
   change: DbTransaction,
   environmentId: string,
   { id, kind, actor, reason }: ActivationRequest,
-  { outcome, from, to, routeVersion }: Required<Pick<Activation, "routeVersion">> & Activation,
+  { outcome, from, to, routeVersion }: Required<Pick<ActivationResult, "routeVersion">> & ActivationResult,
   at: number,
 ): Promise<void> {
   await updateRow(change, "deployment", to, { liveAt: at, removeAt: null });

@@ -33,7 +33,7 @@ export async function copyRows(from: DbReader, to: DbReader): Promise<number> {
 }
 
 /** Compares every value. Returns the name of a table that differs, if there is one. */
-export async function findDifference(one: DbReader, other: DbReader): Promise<string | undefined> {
+export async function findDifferingTable(one: DbReader, other: DbReader): Promise<string | undefined> {
   for (const table of await allTables()) {
     const others = readPages(other, table);
     for await (const page of readPages(one, table)) {

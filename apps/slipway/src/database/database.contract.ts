@@ -5,16 +5,16 @@ import type { Dialect } from "kysely";
 
 import { listAuditEntries } from "../operations/audit.ts";
 import { Domains } from "../operations/domains.ts";
-import { readInventory } from "../operations/inventory.ts";
+import { readResourceCounts } from "../operations/resource-counts.ts";
 import { pruneDeployments } from "../operations/retention.ts";
 import { Tokens } from "../operations/tokens.ts";
 import { UploadRequests } from "../operations/upload-requests.ts";
 import { Variables } from "../operations/variables.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { recordAudit } from "./audit.ts";
-import { copyRows, findDifference } from "./copy-rows.ts";
+import { copyRows, findDifferingTable } from "./copy-rows.ts";
 import { Database, sqliteDialect } from "./database.ts";
-import { readState } from "./environment-state.ts";
+import { readEnvState } from "./environment-state.ts";
 
 /**
  * Defines the contract tests for a database. Each test gets an empty database. All databases use the same queries and
@@ -145,7 +145,7 @@ function testState(open: () => Promise<Dialect>): void {
     const waiting = await world.begin({ tree: undefined });
     await world.advance("2s");
     const { createdAt = 0 } = (await world.views.deployment(waiting)) ?? {};
-    const { deployments, ...totals } = await readInventory(world.core);
+    const { deployments, ...totals } = await readResourceCounts(world.core);
     assert.ok(totals.oldestInFlightMs > 0);
     assert.deepEqual(totals, {
       projects: 1,
@@ -157,7 +157,7 @@ function testState(open: () => Promise<Dialect>): void {
       ready: 1,
     });
     const newer = await world.deploy();
-    const state = await readState(world.core.database.read, (await world.production()).id, waiting);
+    const state = await readEnvState(world.core.database.read, (await world.production()).id, waiting);
     assert.deepEqual(
       state.deployments.map(({ status, supersededBy }) => [status, supersededBy]),
       [
@@ -174,7 +174,7 @@ function testState(open: () => Promise<Dialect>): void {
     const outdated = await guard();
     const { id } = await world.production();
     await world.environments.stop(id, "ada");
-    assert.equal((await readState(world.core.database.read, id)).isStopped, true);
+    assert.equal((await readEnvState(world.core.database.read, id)).isStopped, true);
     await assert.rejects(world.deletions.delete("shop", "ada", outdated), { code: "environment_changed" });
     await world.deletions.delete("shop", "ada", await guard());
   });
@@ -257,10 +257,10 @@ function testValues(open: () => Promise<Dialect>): void {
       (await other.read.selectFrom("step").selectAll().where("begunAt", "=", 0).execute()).length,
       450,
     );
-    assert.equal(await findDifference(database.read, other.read), undefined);
+    assert.equal(await findDifferingTable(database.read, other.read), undefined);
     await other.read.updateTable("step").set({ note: "" }).where("attempt", "=", 448).execute();
-    assert.equal(await findDifference(database.read, other.read), "step");
+    assert.equal(await findDifferingTable(database.read, other.read), "step");
     assert.equal(await copyRows(other.read, database.read), count);
-    assert.equal(await findDifference(other.read, database.read), undefined);
+    assert.equal(await findDifferingTable(other.read, database.read), undefined);
   });
 }

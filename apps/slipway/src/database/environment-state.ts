@@ -5,9 +5,9 @@ import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
 import {
   applyEvent,
-  type EventName,
-  type EventInput,
-  type EventOutcome,
+  type TransitionName,
+  type TransitionInput,
+  type TransitionResult,
 } from "../model/environment-state-machine.ts";
 import {
   getDeployment,
@@ -19,9 +19,9 @@ import {
 } from "../model/environment-state.ts";
 import { readCanary, writeCanary } from "./canaries.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
+import { readRequests, type RequestRow } from "./environment-requests.ts";
 import { appendEvent } from "./event-log.ts";
 import { findRow, updateRow } from "./queries.ts";
-import { readRequests, type RequestRow } from "./requests.ts";
 import { transitionStatus } from "./status-transition.ts";
 
 /**
@@ -38,16 +38,16 @@ export async function lockEnvironment(change: DbTransaction, environment: string
 }
 
 /** Applies an event to the environment in the caller's transaction, and returns the outcome. */
-export async function dispatch<Name extends EventName>(
+export async function dispatchEvent<Name extends TransitionName>(
   change: DbTransaction,
   environment: string,
   event: Name,
-  input: EventInput<Name>,
+  input: TransitionInput<Name>,
   at: number,
-): Promise<EventOutcome<Name>> {
+): Promise<TransitionResult<Name>> {
   await lockEnvironment(change, environment);
   const named: { readonly deployment?: string } = { ...(input as object | undefined) };
-  const before = await readState(change, environment, named.deployment);
+  const before = await readEnvState(change, environment, named.deployment);
   const { state, outcome } = applyEvent(before, event, input, at);
   await storeEnvironment(change, environment, before, state);
   for (const deployment of state.deployments)
@@ -62,7 +62,7 @@ export async function dispatch<Name extends EventName>(
  * Returns the environment's state, including the deployment `named`. A request can briefly outlive its environment, so a
  * deleted environment has a state without deployments.
  */
-export async function readState(
+export async function readEnvState(
   reader: DbReader,
   environment: string,
   named?: string,
@@ -217,6 +217,6 @@ async function announce(change: DbTransaction, environmentId: string, at: number
   await appendEvent(change, { at, ...row, environmentId, kind: "environment", detail: { requests: true } });
 }
 
-export async function readPlan(reader: DbReader, environment: string): Promise<EnvironmentPlan> {
-  return environmentPlan(await readState(reader, environment));
+export async function readEnvPlan(reader: DbReader, environment: string): Promise<EnvironmentPlan> {
+  return environmentPlan(await readEnvState(reader, environment));
 }

@@ -14,25 +14,25 @@ import type { Tables } from "./tables.ts";
 const STORED_TAGS_MAX = 100;
 
 /** Records a tag that is not deployed, and deletes the project's oldest such tags beyond the limit. */
-export async function storeTag(change: DbTransaction, row: Tables["storedTag"]): Promise<void> {
+export async function storeImageTag(change: DbTransaction, row: Tables["storedTag"]): Promise<void> {
   const { projectId } = row;
-  await deleteTag(change, projectId, row.tag);
+  await deleteImageTag(change, projectId, row.tag);
   const others = await change
     .selectFrom("storedTag")
     .select("tag")
     .where("projectId", "=", projectId)
     .orderBy("pushedAt", "desc")
     .execute();
-  for (const { tag } of others.slice(STORED_TAGS_MAX - 1)) await deleteTag(change, projectId, tag);
+  for (const { tag } of others.slice(STORED_TAGS_MAX - 1)) await deleteImageTag(change, projectId, tag);
   await change.insertInto("storedTag").values(row).execute();
 }
 
-export async function deleteTag(change: DbTransaction, projectId: string, tag: string): Promise<void> {
+export async function deleteImageTag(change: DbTransaction, projectId: string, tag: string): Promise<void> {
   await change.deleteFrom("storedTag").where("projectId", "=", projectId).where("tag", "=", tag).execute();
 }
 
 /** Returns the digest of each tag's latest push, regardless of whether its deployment succeeded. */
-export async function readTags(reader: DbReader, project: string): Promise<ReadonlyMap<string, string>> {
+export async function readImageTags(reader: DbReader, project: string): Promise<ReadonlyMap<string, string>> {
   const rows = await deploymentsWithProject(reader)
     .select("deployment.source")
     .where("project.name", "=", project)

@@ -44,7 +44,7 @@ export async function transitionStatus(change: DbTransaction, requested: StatusT
     parsePlan(row.plan)?.release !== undefined &&
     // A deployment that has yielded to a later request returns to "building", so its status alone does not show whether the
     // release command has run.
-    (RUNNING_STATUSES.includes(row.status) || (await hasReleased(change, deployment)));
+    (RUNNING_STATUSES.includes(row.status) || (await hasRunReleaseCommand(change, deployment)));
   const reason =
     requested.supersededBy === undefined ? requested.failure : replacedBy(requested.supersededBy);
   const failure = isReleased ? afterRelease(reason) : reason;
@@ -90,7 +90,7 @@ export async function allowWake(change: DbTransaction, deployment: string): Prom
 }
 
 /** Whether the deployment's release command has succeeded. */
-export async function hasReleased(reader: DbReader, deployment: string): Promise<boolean> {
+export async function hasRunReleaseCommand(reader: DbReader, deployment: string): Promise<boolean> {
   const step = await reader
     .selectFrom("step")
     .select("attempt")

@@ -5,7 +5,7 @@ import type { DbTransaction, Database } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
 import { selectDeployment } from "./queries.ts";
 
-export interface DatabaseRecorderOptions {
+export interface DbStepRecorderOptions {
   readonly database: Database;
   readonly clock: Clock;
 }
@@ -14,10 +14,10 @@ export interface DatabaseRecorderOptions {
  * Records each step execution and its result in the database. After a crash, the row shows that the step finished even if
  * the engine had not yet recorded it. The rows also show users how many times a step was attempted.
  */
-export class DatabaseRecorder implements StepRecorder {
-  readonly #options: DatabaseRecorderOptions;
+export class DbStepRecorder implements StepRecorder {
+  readonly #options: DbStepRecorderOptions;
 
-  constructor(options: DatabaseRecorderOptions) {
+  constructor(options: DbStepRecorderOptions) {
     this.#options = options;
   }
 

@@ -11,7 +11,7 @@ export interface ImageAccessOptions {
   readonly imageStore: ImageStore;
   /** Digests of the manifests that the deployments of a project use. */
   readonly usedBy: (project: string) => Promise<ReadonlySet<string>>;
-  /** See `LocalImagesOptions`. */
+  /** See `ImageServiceOptions`. */
   readonly registry: string | undefined;
   readonly now: () => number;
 }
@@ -112,7 +112,10 @@ export class ImageAccess {
     // Parse a sample name with two path components, so that the parser does not add Docker Hub's "library/" prefix.
     const sample = parseImageName(`${this.#options.registry}/a/b`);
     const prefix = sample.repository.slice(0, -"a/b".length);
-    if (canonicalHost(registry) !== canonicalHost(sample.registry) || !repository.startsWith(prefix))
+    if (
+      normalizeRegistryHost(registry) !== normalizeRegistryHost(sample.registry) ||
+      !repository.startsWith(prefix)
+    )
       return undefined;
     return repository.slice(prefix.length).split("/")[0];
   }
@@ -132,6 +135,6 @@ export class ImageAccess {
 }
 
 /** Normalizes a host, so that aliases of the same registry compare equal. */
-export function canonicalHost(host: string): string {
+export function normalizeRegistryHost(host: string): string {
   return new URL(`https://${host}`).host.replace(/^(localhost|\[::1\])(?=:|$)/, "127.0.0.1");
 }

@@ -3,9 +3,9 @@ import { Readable } from "node:stream";
 import { describe, it } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 
-import { containerCommand } from "../model/command-line.ts";
+import { containerCommand } from "../model/container-command.ts";
 import { clusterImageWarnings } from "../model/image-warnings.ts";
-import { buildObjects, toWorkload } from "../runtimes/kubernetes/desired-objects.ts";
+import { buildManifests, toWorkload } from "../runtimes/kubernetes/desired-objects.ts";
 import { encodeTarHeader, tarPadding } from "../storage/tar-header.ts";
 import { inspectImage, IMAGE_PLATFORM } from "./inspect-image.ts";
 
@@ -43,7 +43,7 @@ function inspect(config, { layers = [], settings, procfile = {} } = {}) {
 function podOf({ imageConfig, start }, patch, role = "web") {
   const site = { region: "eu", identity: "secret", graceMs: 1_000 };
   const spec = { deployment: "shop-1", start, cluster: { ...imageConfig, patch } };
-  return buildObjects(site, toWorkload(site, spec, role), { reference: "shop" }).at(-1).spec.template.spec;
+  return buildManifests(site, toWorkload(site, spec, role), { reference: "shop" }).at(-1).spec.template.spec;
 }
 
 describe("ENTRYPOINT", () => {

@@ -2,10 +2,10 @@
 
 import { z } from "zod";
 
-import { namesEntrypoint } from "../model/command-line.ts";
-import { entrypointUse, programSearchPaths, type ProgramLookup } from "../model/entrypoint.ts";
+import { namesEntrypoint } from "../model/container-command.ts";
+import { resolveEntrypoint, programSearchPaths, type ImageSearchPath } from "../model/entrypoint-wrappers.ts";
 import { exposedPorts } from "../model/image-ports.ts";
-import { hasAccountName, resolveUser, unverifiedAccount, type ImageAccount } from "../model/image-user.ts";
+import { needsPasswdLookup, resolveUser, fallbackImageUser, type ImageUser } from "../model/image-user.ts";
 import type { ImageConfig, ImageHealthcheck } from "../model/interfaces/builder.ts";
 import { signalNumber } from "../model/stop-signal.ts";
 import { OWNER_VARIABLE } from "../processes/orphans.ts";
@@ -44,7 +44,7 @@ export const imageConfigSchema = z.object({
 
 type Config = z.infer<typeof imageConfigSchema>;
 
-export interface ImageUse {
+export interface ImageRunOptions {
   /** The command lines of the web process, the release command and the workers. */
   readonly commandLines: readonly string[];
   /** The "entrypoint" setting. */
@@ -54,7 +54,7 @@ export interface ImageUse {
 export async function resolveImageConfig(
   config: Config,
   files: ImageFiles,
-  use: ImageUse,
+  use: ImageRunOptions,
 ): Promise<{ readonly imageConfig: ImageConfig; readonly warnings: readonly string[] }> {
   const { wrapper, warnings } = await resolveWrapper(config, files, use);
   const stopSignal = config.StopSignal ? signalNumber(config.StopSignal) : undefined;
@@ -104,17 +104,17 @@ function overriddenVariables({ Env }: Config): readonly string[] {
  * Resolves USER to numeric IDs where needed. The kubelet handles a bare user ID correctly, but it cannot verify a user name
  * and it ignores a group.
  */
-async function resolveAccount(user: string, files: ImageFiles): Promise<ImageAccount | undefined> {
-  if (!hasAccountName(user) && !user.includes(":")) return undefined;
-  const texts = await files.read(hasAccountName(user) ? ["/etc/passwd", "/etc/group"] : []);
-  if (texts === undefined) return unverifiedAccount(user);
+async function resolveAccount(user: string, files: ImageFiles): Promise<ImageUser | undefined> {
+  if (!needsPasswdLookup(user) && !user.includes(":")) return undefined;
+  const texts = await files.read(needsPasswdLookup(user) ? ["/etc/passwd", "/etc/group"] : []);
+  if (texts === undefined) return fallbackImageUser(user);
   return resolveUser(user, { passwd: texts.get("/etc/passwd") ?? "", group: texts.get("/etc/group") ?? "" });
 }
 
 async function resolveWrapper(
   config: Config,
   files: ImageFiles,
-  { commandLines, entrypoint: setting }: ImageUse,
+  { commandLines, entrypoint: setting }: ImageRunOptions,
 ) {
   const entrypoint = config.Entrypoint?.[0] ? config.Entrypoint : [];
   const lookup = toProgramLookup(config);
@@ -123,7 +123,7 @@ async function resolveWrapper(
   const text = paths.map((path) => texts?.get(path)).find((each) => each !== undefined);
   // Only shell scripts can be analyzed, not binaries or scripts in other languages.
   const script = text !== undefined && /^(#!.*sh\b|(?!#!)[^\0]*$)/.test(text) ? text : undefined;
-  const { wrapper, isCertain } = entrypointUse({ entrypoint, cmd: config.Cmd ?? [], setting, script });
+  const { wrapper, isCertain } = resolveEntrypoint({ entrypoint, cmd: config.Cmd ?? [], setting, script });
   const skips = (line: string): boolean => line !== "" && !namesEntrypoint(line, entrypoint, lookup);
   const warnings: string[] = [];
   if (!isCertain && commandLines.some(skips)) {
@@ -135,7 +135,7 @@ async function resolveWrapper(
   return { wrapper, warnings };
 }
 
-function toProgramLookup({ Env, WorkingDir }: Config): ProgramLookup {
+function toProgramLookup({ Env, WorkingDir }: Config): ImageSearchPath {
   const searchPath = Env?.findLast((each) => each.startsWith("PATH="))?.slice("PATH=".length);
   return { ...(WorkingDir && { workingDir: WorkingDir }), ...(searchPath && { searchPath }) };
 }

@@ -4,7 +4,7 @@ import type { BlobRange, BlobStore } from "../model/interfaces/blobs.ts";
 import {
   digestHex,
   parseManifest,
-  readDocument,
+  readOciDocument,
   type OciDescriptor,
   type ImageReader,
   type ImageManifest,
@@ -72,7 +72,7 @@ export class ImageStore implements ImageReader, ImageWriter {
 
   async document(digest: string): Promise<Uint8Array | undefined> {
     const content = await this.get(digest);
-    return content && readDocument(content);
+    return content && readOciDocument(content);
   }
 
   async manifest(digest: string): Promise<ImageManifest | undefined> {

@@ -1,8 +1,8 @@
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
+import { findWorkers } from "../app-files/find-workers.ts";
 import type { Procfile } from "../app-files/procfile.ts";
-import { findWorkers } from "../app-files/workers.ts";
 import {
   duplicateKeyWarnings,
   parseSettings,

@@ -90,7 +90,7 @@ export function digestHex(digest: string): string {
 }
 
 /** Reads a document into memory. Returns undefined if it exceeds `DOCUMENT_BYTES_MAX`. */
-export async function readDocument(
+export async function readOciDocument(
   content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<Uint8Array | undefined> {
   const chunks: Uint8Array[] = [];

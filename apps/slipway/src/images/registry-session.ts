@@ -5,7 +5,7 @@ import { errorReason } from "../model/error-reason.ts";
 import { DOCKER_HUB, isLocalRegistry, canonicalRegistry } from "../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
 import { encodedLogin } from "../model/registry-credentials.ts";
-import { imageDenied, tryParseJson, readDocument } from "./manifests.ts";
+import { imageDenied, tryParseJson, readOciDocument } from "./manifests.ts";
 import { readRegistryCerts } from "./registry-certificates.ts";
 import type { LoginLookup, RegistryLogins } from "./registry-logins.ts";
 import { registryTransport, type RegistryTransport } from "./registry-transport.ts";
@@ -130,7 +130,7 @@ export class RegistrySession {
       const head = { status: response.status, headers: response.headers, url: new URL(response.url || url) };
       if (isStreamed === true && response.ok && response.body !== null)
         return { ...head, bytes: new Uint8Array(), content: this.#stream(url, response.body, silence) };
-      return { ...head, bytes: (await readDocument(response.body ?? [])) ?? new Uint8Array() };
+      return { ...head, bytes: (await readOciDocument(response.body ?? [])) ?? new Uint8Array() };
     } finally {
       clearTimeout(timer);
     }

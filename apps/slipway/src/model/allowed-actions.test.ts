@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { possibleActions, type ActionContext } from "./allowed-actions.ts";
+import { possibleActions, type DeploymentActionInfo } from "./allowed-actions.ts";
 import { DEPLOYMENT_STATUSES } from "./deployment-status.ts";
 
-const LIVE: ActionContext = {
+const LIVE: DeploymentActionInfo = {
   status: "ready",
   wasLive: true,
   isLive: true,
@@ -16,7 +16,7 @@ const LIVE: ActionContext = {
 it("a deployment's state determines its available actions", () => {
   const first = { ...LIVE, wasLive: false, isLive: false };
   const replaced = { ...LIVE, isLive: false };
-  const cases: readonly (readonly [ActionContext, readonly string[]])[] = [
+  const cases: readonly (readonly [DeploymentActionInfo, readonly string[]])[] = [
     [{ ...first, status: "awaiting_upload" }, ["cancel"]],
     [{ ...first, status: "building" }, ["cancel", "redeploy"]],
     [{ ...first, status: "failed" }, ["redeploy"]],

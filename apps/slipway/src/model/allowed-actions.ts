@@ -7,7 +7,7 @@ import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "./deployment-status.t
 
 export type DeploymentAction = (typeof DEPLOYMENT_ACTIONS)[number];
 
-export interface ActionContext {
+export interface DeploymentActionInfo {
   readonly status: DeploymentStatus;
   /** True if the deployment is or has been live. */
   readonly wasLive: boolean;
@@ -25,7 +25,7 @@ export interface ActionContext {
 }
 
 /** Returns the reason why the action is not possible, or undefined if it is possible. */
-export function actionBlocker(action: DeploymentAction, info: ActionContext): string | undefined {
+export function actionBlocker(action: DeploymentAction, info: DeploymentActionInfo): string | undefined {
   const { status, isLive } = info;
   if (info.isProjectDeleted) return "its project is scheduled for deletion. Restore the project first";
   switch (action) {
@@ -52,12 +52,12 @@ export function actionBlocker(action: DeploymentAction, info: ActionContext): st
 
 export const DEPLOYMENT_ACTIONS = ["cancel", "promote", "rollback", "stop", "wake", "redeploy"] as const;
 
-export function possibleActions(info: ActionContext): readonly DeploymentAction[] {
+export function possibleActions(info: DeploymentActionInfo): readonly DeploymentAction[] {
   return DEPLOYMENT_ACTIONS.filter((action) => actionBlocker(action, info) === undefined);
 }
 
 /** Returns whether the deployment was live earlier, and a rollback can make it live again. */
-export function canRollBackTo(info: Omit<ActionContext, "isHeld" | "hasEarlier">): boolean {
+export function canRollBackTo(info: Omit<DeploymentActionInfo, "isHeld" | "hasEarlier">): boolean {
   return info.wasLive && !info.isLive && !info.isProjectDeleted && canStart(info);
 }
 
@@ -69,7 +69,7 @@ function canStart({
   status,
   wasLive,
   isRequested = false,
-}: Pick<ActionContext, "status" | "wasLive" | "isRequested">): boolean {
+}: Pick<DeploymentActionInfo, "status" | "wasLive" | "isRequested">): boolean {
   return (
     status === "ready" ||
     status === "stopped" ||

@@ -63,7 +63,7 @@ export interface BuildSettings {
   readonly release?: string;
   /** The directory to serve, relative to the application's directory. */
   readonly static?: string;
-  readonly processes?: readonly ProcessSetting[];
+  readonly processes?: readonly WorkerSettings[];
   /**
    * The file to build an image from, relative to the application's directory. False disables image builds even if there is a
    * Dockerfile.
@@ -74,7 +74,7 @@ export interface BuildSettings {
 }
 
 /** The settings of one worker process. Undefined fields fall back to the Procfile, then to the default. */
-export interface ProcessSetting {
+export interface WorkerSettings {
   readonly name: string;
   readonly start: string | undefined;
   readonly count: number | undefined;
@@ -137,7 +137,7 @@ const duration: Setting<number> = {
   read: (value) => (typeof value === "string" ? parseDuration(value) : undefined),
   expected: 'a duration with a unit, such as "30m"',
 };
-const processes: Setting<readonly ProcessSetting[]> = {
+const processes: Setting<readonly WorkerSettings[]> = {
   read: (value, fault) =>
     isJsonObject(value)
       ? Object.entries(value).map(([name, each]) => readProcess(name, each, fault))
@@ -306,7 +306,7 @@ export function duplicateKeyWarnings(content = ""): readonly string[] {
 }
 
 /** Parses a process setting: a command line, an instance count, or an object with either or both. */
-function readProcess(name: string, value: unknown, fault: ErrorFactory): ProcessSetting {
+function readProcess(name: string, value: unknown, fault: ErrorFactory): WorkerSettings {
   const refuse = (reason: string): TerminalError => fault(`the process "${name}" ${reason}.`, name);
   if (name === "web") throw refuse('is configured with the top-level settings "start" and "instances"');
   if (name === "release") throw refuse('is configured with the top-level setting "release"');

@@ -1,8 +1,8 @@
 /** The kinds of bad requests that a canary comparison checks, and their tolerances. */
 
-import { shareIncrease, sharePercent, rounded, type RequestShare } from "./share-statistics.ts";
+import { shareIncrease, sharePercent, rounded, type RequestShare } from "./proportion-statistics.ts";
 import {
-  bucketEnd,
+  bucketUpperMs,
   latencyBucket,
   percentile,
   sumNumbers,
@@ -74,7 +74,7 @@ export function canaryChecks(
 }
 
 /** Compares the WebSockets on their own, because they are often too few to affect the share of all requests. */
-export function socketChecks(
+export function webSocketChecks(
   live: TrafficCounts,
   canary: TrafficCounts,
   limit: number,
@@ -100,11 +100,11 @@ function latencyChecks(
   if (reference.requests === 0 || canary.requests === 0) return [];
   return SLOW_LIMITS.map(({ percent, limit }) => {
     const bucket = latencyBucket(percentile(reference, percent));
-    const ms = bucketEnd(bucket);
+    const ms = bucketUpperMs(bucket);
     const canaryBucket = latencyBucket(Math.max(ms * factor, ms + IRRELEVANT_MS));
     const slow = { reference: shareAbove(reference, bucket), canary: shareAbove(canary, canaryBucket) };
     const finding =
-      `The canary took more than ${rounded(bucketEnd(canaryBucket))} ms for ${formatShare(slow.canary)}, ` +
+      `The canary took more than ${rounded(bucketUpperMs(canaryBucket))} ms for ${formatShare(slow.canary)}, ` +
       `and ${referenceName} more than ${rounded(ms)} ms for ${formatShare(slow.reference)}.`;
     return { name: LATENCY_CHECK, ...slow, limit: limit + allowance, toleratesBursts: true, finding };
   });

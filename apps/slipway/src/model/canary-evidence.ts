@@ -1,10 +1,10 @@
 /** Summarizes the request counts of one version for users. */
 
-import { sharePercent } from "./share-statistics.ts";
+import { sharePercent } from "./proportion-statistics.ts";
 import { percentile, timedCounts, type TrafficCounts } from "./traffic-counts.ts";
 
 /** Covers all requests, including the excluded ones. Rollouts of earlier Slipway versions lack the optional counts. */
-export interface VersionEvidence {
+export interface VersionStats {
   readonly requests: number;
   readonly serverErrors: number;
   readonly clientErrors: number;
@@ -20,10 +20,10 @@ export interface VersionEvidence {
   readonly latency?: { readonly p50: number; readonly p90: number; readonly p99: number };
 }
 
-export function toVersionEvidence(counts: TrafficCounts): VersionEvidence {
+export function toVersionStats(counts: TrafficCounts): VersionStats {
   const { requests, incomplete = 0, excluded } = counts;
   return {
-    ...toHistoryEvidence(counts),
+    ...toHistoryStats(counts),
     incomplete,
     incompletePercent: sharePercent({ count: incomplete, of: requests }),
     excluded: excluded?.requests ?? 0,
@@ -31,7 +31,7 @@ export function toVersionEvidence(counts: TrafficCounts): VersionEvidence {
 }
 
 /** Summarizes only the counts that the traffic history has. */
-export function toHistoryEvidence(counts: TrafficCounts): VersionEvidence {
+export function toHistoryStats(counts: TrafficCounts): VersionStats {
   const { requests, serverErrors, clientErrors } = counts;
   const measured = timedCounts(counts);
   return {
@@ -51,7 +51,7 @@ export function toHistoryEvidence(counts: TrafficCounts): VersionEvidence {
 }
 
 /** Formats a version's failure rates. Adds the rates of `live` in parentheses, if given. */
-export function failureRatesText(version: VersionEvidence, live?: VersionEvidence): string {
+export function failureRatesText(version: VersionStats, live?: VersionStats): string {
   const rates = [
     ["serverErrorPercent", "server errors"],
     ["clientErrorPercent", "client errors"],

@@ -1,4 +1,4 @@
-import { deploymentOfStep, emptyPeriod, type CanaryMeasurement } from "./canary.ts";
+import { deploymentOfStep, emptyCanaryPeriod, type CanaryMeasurement } from "./canary.ts";
 import { addCounts, emptyCounts, type TrafficSample } from "./traffic-counts.ts";
 
 /** The most time that one arrival of canary requests adds to a step. The rest of a longer gap counts as not measured. */
@@ -19,7 +19,7 @@ export class CanaryMeasurements {
       if (sample.canary === undefined) continue;
       const { step, region, deployment } = sample.canary;
       const key = `${step} ${region}`;
-      const sum = this.#sums.get(key) ?? { step, region, ...emptyPeriod() };
+      const sum = this.#sums.get(key) ?? { step, region, ...emptyCanaryPeriod() };
       this.#sums.set(key, sum);
       const isCanary = deployment === deploymentOfStep(step);
       const version = isCanary ? sum.canary : sum.live;

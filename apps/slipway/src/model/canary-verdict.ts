@@ -4,13 +4,13 @@ import {
   canaryChecks,
   LATENCY_CHECK,
   formatShare,
-  socketChecks,
+  webSocketChecks,
   type CanaryCheck,
   type CanaryTolerances,
 } from "./canary-checks.ts";
-import { toVersionEvidence, type VersionEvidence } from "./canary-evidence.ts";
-import { divergence, logLikelihoodRatio, shareIncrease, type RequestShare } from "./share-statistics.ts";
-import { failingClientCount, withoutExcluded, type TrafficCounts } from "./traffic-counts.ts";
+import { toVersionStats, type VersionStats } from "./canary-evidence.ts";
+import { divergence, logLikelihoodRatio, shareIncrease, type RequestShare } from "./proportion-statistics.ts";
+import { failingClientCount, comparedCounts, type TrafficCounts } from "./traffic-counts.ts";
 
 export interface CanaryLimits {
   /** How far the canary's server error rate may exceed the live version's, in percentage points. Must be positive. */
@@ -29,8 +29,8 @@ export interface CanaryComparison {
   readonly verdict: CanaryVerdict;
   /** The explanation of the verdict, in complete sentences. */
   readonly reason: string;
-  readonly live: VersionEvidence;
-  readonly canary: VersionEvidence;
+  readonly live: VersionStats;
+  readonly canary: VersionStats;
 }
 
 /** What is known about a step besides the counts of the two versions. */
@@ -107,19 +107,19 @@ export function compareCanary(
   { percent, release }: ComparisonContext = {},
 ): CanaryComparison {
   const tolerances = toTolerances(limits);
-  const [live, canary] = [withoutExcluded(allLive), withoutExcluded(allCanary)];
+  const [live, canary] = [comparedCounts(allLive), comparedCounts(allCanary)];
   const result = (verdict: CanaryVerdict, reason: string): CanaryComparison => ({
     verdict,
     reason,
-    live: toVersionEvidence(allLive),
-    canary: toVersionEvidence(allCanary),
+    live: toVersionStats(allLive),
+    canary: toVersionStats(allCanary),
   });
   const hasBoth = live.requests > 0 && canary.requests > 0;
   const checks = hasBoth ? canaryChecks(live, canary, tolerances) : [];
   const failed = checks.find((check) => hasFailed(check, progress, canary.cookieFailures));
   if (failed !== undefined) return result("unhealthy", failed.finding);
   const concerns = [
-    ...socketChecks(live, canary, tolerances.serverErrors).flatMap(
+    ...webSocketChecks(live, canary, tolerances.serverErrors).flatMap(
       (check) => findConcern(check, progress) ?? [],
     ),
     ...(hasBoth && percent !== undefined

@@ -71,12 +71,12 @@ export interface CanaryStep {
   /** True if the step reached its deadline without a verdict. */
   isInconclusive?: true;
   /** The latest comparison in each region with traffic. */
-  evidence: readonly RegionEvidence[];
+  evidence: readonly RegionComparison[];
   /** The counts behind `evidence`. Kept only while samples can still arrive. */
-  counts?: readonly RegionCounts[] | undefined;
+  counts?: readonly RegionTraffic[] | undefined;
 }
 
-export interface RegionEvidence extends CanaryComparison {
+export interface RegionComparison extends CanaryComparison {
   readonly region: string;
 }
 
@@ -88,7 +88,7 @@ interface Period {
   measuredMs: number;
 }
 
-export interface RegionCounts extends Period {
+export interface RegionTraffic extends Period {
   readonly region: string;
   /**
    * The latest period after the step's duration, during a pause or a wait. It is also compared on its own, because the earlier
@@ -104,7 +104,7 @@ export interface CanaryMeasurement extends Period {
   readonly step: string;
 }
 
-/** The shortest length of `RegionCounts.recent`. In a shorter period, a single stall could cause a rollback. */
+/** The shortest length of `RegionTraffic.recent`. In a shorter period, a single stall could cause a rollback. */
 const RECENT_MS_MIN = 300_000;
 /** The number of requests after which the distribution over the regions is meaningful. */
 const DISTRIBUTION_REQUESTS = 100;
@@ -171,11 +171,15 @@ function addMeasurement(deployment: string, canary: Canary, more: CanaryMeasurem
     step.measuredAt = now;
   }
   const { counts = [] } = step;
-  const sum: RegionCounts = counts.find((each) => each.region === region) ?? { region, ...emptyPeriod() };
+  const sum: RegionTraffic = counts.find((each) => each.region === region) ?? {
+    region,
+    ...emptyCanaryPeriod(),
+  };
   const { durationMs } = step;
   // The late requests of the previous step are mostly slow ones, so they must not be compared on their own.
   if (index === canary.current && sum.measuredMs >= durationMs) {
-    if (sum.recent === undefined || sum.recent.measuredMs >= recentWindowMs(step)) sum.recent = emptyPeriod();
+    if (sum.recent === undefined || sum.recent.measuredMs >= recentWindowMs(step))
+      sum.recent = emptyCanaryPeriod();
     addPeriod(sum.recent, more);
   }
   // The canary has already warmed up in the regions that have completed their steps.
@@ -195,7 +199,7 @@ function addMeasurement(deployment: string, canary: Canary, more: CanaryMeasurem
   );
 }
 
-function compareRegion(canary: Canary, step: CanaryStep, counts: RegionCounts): RegionEvidence {
+function compareRegion(canary: Canary, step: CanaryStep, counts: RegionTraffic): RegionComparison {
   const { limits, beforeRelease: before } = canary;
   const { region, recent } = counts;
   const percent = regionPercent(canary, step, region);
@@ -235,7 +239,7 @@ function totalCounts(periods: readonly Period[]): TrafficCounts {
   return total;
 }
 
-export function emptyPeriod(): Period {
+export function emptyCanaryPeriod(): Period {
   return { live: emptyCounts(), canary: emptyCounts(), measuredMs: 0 };
 }
 
@@ -246,7 +250,7 @@ function addPeriod(sum: Period, more: Period): void {
 }
 
 /** Returns the comparison that decides whether a step is complete. */
-export function stepEvidence({ evidence, region }: CanaryStep): RegionEvidence | undefined {
+export function stepComparison({ evidence, region }: CanaryStep): RegionComparison | undefined {
   return evidence.find((each) => each.region === region);
 }
 
@@ -266,7 +270,7 @@ export function advanceCanary(
   const step = canary.steps[canary.current];
   if (canary.state !== "running" || step === undefined) return false;
   const isPaused = canary.pausedBy !== undefined;
-  const isHealthy = problem === undefined && stepEvidence(step)?.verdict === "healthy";
+  const isHealthy = problem === undefined && stepComparison(step)?.verdict === "healthy";
   const isOverdue = now >= dueAt(step);
   const waitingSince = isOverdue && !isPaused ? Math.max(step.waitingSince ?? now, observedSince) : undefined;
   if (problem?.isFatal === true)
@@ -299,9 +303,9 @@ function passStep(canary: Canary, now: number): void {
 
 function endWithoutVerdict(canary: Canary, step: CanaryStep, now: number): void {
   step.isInconclusive = true;
-  if (resultAtDeadline(canary, step) === "continue") return passStep(canary, now);
+  if (canaryTimeoutResult(canary, step) === "continue") return passStep(canary, now);
   const reason =
-    canary.problem ?? stepEvidence(step)?.reason ?? `No requests were measured in ${step.region}.`;
+    canary.problem ?? stepComparison(step)?.reason ?? `No requests were measured in ${step.region}.`;
   endCanary(
     canary,
     "rolled-back",
@@ -310,9 +314,9 @@ function endWithoutVerdict(canary: Canary, step: CanaryStep, now: number): void 
 }
 
 /** Returns what happens if the step's deadline arrives in the current state. */
-export function resultAtDeadline(canary: Canary, step: CanaryStep): CanaryRules["onInconclusive"] {
+export function canaryTimeoutResult(canary: Canary, step: CanaryStep): CanaryRules["onInconclusive"] {
   if (canary.problem !== undefined) return "rollback";
-  const evidence = stepEvidence(step);
+  const evidence = stepComparison(step);
   if (evidence?.verdict === "healthy") return "continue";
   const { requests = 0, serverErrors = 0 } = evidence?.canary ?? {};
   return serverErrors * 2 > requests ? "rollback" : (canary.limits.onInconclusive ?? "rollback");
@@ -328,7 +332,7 @@ export function stepDeadline({ limits }: Canary, step: CanaryStep): number {
 }
 
 /** Returns the next time at which `advanceCanary` can change the state without new input, if there is one. */
-export function nextCheckAt(canary: Canary, step: CanaryStep): number | undefined {
+export function nextCanaryCheckAt(canary: Canary, step: CanaryStep): number | undefined {
   if (step.isOverdue !== true) return dueAt(step);
   return step.waitingSince === undefined ? undefined : stepDeadline(canary, step);
 }
@@ -336,7 +340,7 @@ export function nextCheckAt(canary: Canary, step: CanaryStep): number | undefine
 /** Describes a step that has passed, in one line. */
 export function passedStepText(step: CanaryStep): string {
   const result = step.isInconclusive === true ? "no verdict at the deadline" : "healthy";
-  const { canary, live } = stepEvidence(step) ?? {};
+  const { canary, live } = stepComparison(step) ?? {};
   if (canary === undefined || live === undefined) return `${result}: no requests`;
   const { requests, excluded = 0 } = canary;
   const exclusion =

@@ -1,6 +1,6 @@
 /** Parses `.env` files. Rejects a file rather than truncating or corrupting a value. */
 
-import { lineNumber, normalizeNewlines, zeroBytesError } from "./text-decoding.ts";
+import { lineNumber, normalizeNewlines, nulBytesError } from "./text-decoding.ts";
 
 /** Slipway sets these for each instance. */
 export const RESERVED_VARIABLES: readonly string[] = ["PORT", "HOST", "REGION", "DEPLOYMENT"];
@@ -37,7 +37,7 @@ const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", '"': '"', 
  */
 export function parseEnvFile(file: string): ReadonlyMap<string, string> {
   const text = normalizeNewlines(file).replaceAll(/\r+\n?/g, "\n");
-  const zeroBytes = zeroBytesError(text);
+  const zeroBytes = nulBytesError(text);
   if (zeroBytes !== undefined) throw new EnvFileError(`Line ${zeroBytes}`);
   const variables = new Map<string, string>();
   for (let at = 0; ;) {

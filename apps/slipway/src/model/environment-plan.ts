@@ -91,7 +91,7 @@ export function plannedCanary(state: EnvironmentState): string | undefined {
  * Returns the deployment that the plan makes live, if its source may differ from that of the live version. A redeployment of
  * the live version would abandon that source, so the user must say which one to redeploy.
  */
-export function competingSource(state: EnvironmentState): string | undefined {
+export function competingDeployment(state: EnvironmentState): string | undefined {
   const live = getDeployment(state, state.live);
   const next = getDeployment(state, environmentPlan(state).next?.deployment);
   if (live === undefined || next === undefined || next === live) return undefined;

@@ -3,11 +3,10 @@
  * Operations and workflows call it through `dispatch` in `database/environment-state.ts`, and carry out the outcome.
  */
 
+import * as commands from "./command-transitions.ts";
 import { isFinalStatus, IN_FLIGHT_STATUSES } from "./deployment-status.ts";
-import * as commands from "./environment-commands.ts";
-import * as progress from "./environment-progress.ts";
 import {
-  copyState,
+  cloneEnvState,
   getDeployment,
   hasRolloutFailed,
   getRequest,
@@ -15,27 +14,28 @@ import {
   type RequestState,
 } from "./environment-state.ts";
 import { deployRequest, keepsLiveVersion, getPrecedence } from "./request-order.ts";
+import * as progress from "./workflow-transitions.ts";
 
 const { withdrawRollout, ...steps } = progress;
 const TRANSITIONS = { ...commands, ...steps };
 
-export type EventName = keyof typeof TRANSITIONS;
-export type EventInput<Name extends EventName> = Parameters<(typeof TRANSITIONS)[Name]>[1];
-export type EventOutcome<Name extends EventName> = ReturnType<(typeof TRANSITIONS)[Name]>;
+export type TransitionName = keyof typeof TRANSITIONS;
+export type TransitionInput<Name extends TransitionName> = Parameters<(typeof TRANSITIONS)[Name]>[1];
+export type TransitionResult<Name extends TransitionName> = ReturnType<(typeof TRANSITIONS)[Name]>;
 
 /** Returns the state after an event, and the outcome that the caller must carry out or report. Does not change `before`. */
-export function applyEvent<Name extends EventName>(
+export function applyEvent<Name extends TransitionName>(
   before: EnvironmentState,
   event: Name,
-  input: EventInput<Name>,
+  input: TransitionInput<Name>,
   now: number,
-): { readonly state: EnvironmentState; readonly outcome: EventOutcome<Name> } {
+): { readonly state: EnvironmentState; readonly outcome: TransitionResult<Name> } {
   const transition = TRANSITIONS[event] as (
     state: EnvironmentState,
-    input: EventInput<Name>,
+    input: TransitionInput<Name>,
     now: number,
-  ) => EventOutcome<Name>;
-  const state = copyState(before);
+  ) => TransitionResult<Name>;
+  const state = cloneEnvState(before);
   // Time alone can make a canary yield. Record that first, because the event may end the request that it has yielded to.
   endReplacedCanaries(state, now);
   const outcome = transition(state, input, now);

@@ -127,7 +127,7 @@ export function comparePositions(one: RequestPosition, other: RequestPosition): 
   return one.afterNumber - other.afterNumber || one.sequence - other.sequence;
 }
 
-export function isLater(one: RequestPosition, other: RequestPosition): boolean {
+export function isLaterRequest(one: RequestPosition, other: RequestPosition): boolean {
   return comparePositions(one, other) > 0;
 }
 
@@ -143,7 +143,7 @@ export function hasRolloutFailed(rollout: Rollout | undefined): boolean {
   return rollout?.state === "rolled-back" || rollout?.state === "aborted";
 }
 
-export function copyState(state: EnvironmentState): EnvironmentState {
+export function cloneEnvState(state: EnvironmentState): EnvironmentState {
   return {
     ...state,
     deployments: state.deployments.map((each) => ({ ...each })),
@@ -182,7 +182,7 @@ export function supersedeEarlier(
   kinds: readonly RequestKind[] = ["promote", "rollback", "wake", "stop"],
 ): void {
   for (const request of state.requests)
-    if (kinds.includes(request.kind) && isLater(position, request)) request.endedAs ??= "superseded";
+    if (kinds.includes(request.kind) && isLaterRequest(position, request)) request.endedAs ??= "superseded";
 }
 
 /** Like `supersedeEarlier`, and also prevents earlier deployments from going live automatically. */

@@ -4,7 +4,7 @@
 export const FALLBACK_USER_ID = 65_532;
 const ID_MAX = 2 ** 31 - 1;
 
-export interface ImageAccount {
+export interface ImageUser {
   readonly uid: number;
   readonly gid: number;
   /** Supplementary groups. */
@@ -15,12 +15,12 @@ export interface ImageAccount {
 }
 
 /** The contents of the image's /etc/passwd and /etc/group. A missing file is empty. */
-export interface AccountFiles {
+export interface PasswdFiles {
   readonly passwd: string;
   readonly group: string;
 }
 
-export function resolveUser(text: string, files: AccountFiles): ImageAccount {
+export function resolveUser(text: string, files: PasswdFiles): ImageUser {
   const [name = "", groupName = ""] = text.split(":");
   const warnings: string[] = [];
   const isRoot = name === "" || name === "root";
@@ -70,9 +70,9 @@ export function missingUserWarning(forcedUid?: number): string {
  * Returns the substitute account for an image whose account files cannot be read. Undefined for a numeric user, which the
  * kubelet verifies.
  */
-export function unverifiedAccount(text: string): ImageAccount | undefined {
+export function fallbackImageUser(text: string): ImageUser | undefined {
   const [name = ""] = text.split(":");
-  if (!hasAccountName(name)) return undefined;
+  if (!needsPasswdLookup(name)) return undefined;
   const warning =
     `Slipway could not read the image's /etc/passwd to verify that USER "${name}" is not root. ` +
     `The program runs as user ${FALLBACK_USER_ID}. Use a numeric USER.`;
@@ -80,7 +80,7 @@ export function unverifiedAccount(text: string): ImageAccount | undefined {
 }
 
 /** Whether USER has a name that only the image's files can resolve. */
-export function hasAccountName(text: string): boolean {
+export function needsPasswdLookup(text: string): boolean {
   return text.split(":").some((part) => !/^(\d*|root)$/.test(part));
 }
 

@@ -1,7 +1,7 @@
 import { errorReason } from "./error-reason.ts";
 import { portGuessText } from "./image-ports.ts";
-import { hasAccountName, missingUserWarning, resolveUser } from "./image-user.ts";
-import { appContainers, selectPatches, getObject, type PatchDocument } from "./patch/cluster-patch.ts";
+import { needsPasswdLookup, missingUserWarning, resolveUser } from "./image-user.ts";
+import { appContainers, selectPatches, objectAt, type PatchDocument } from "./patch/cluster-patch.ts";
 import type { RunPlan } from "./run-plan.ts";
 
 /** Returns warnings about image fields that behave differently in a cluster than under Docker. */
@@ -14,7 +14,8 @@ export function clusterImageWarnings({
   const { user = "", account, healthcheck, volumes } = imageConfig;
   const [name = "", group = ""] = user.split(":");
   // Only plans from earlier releases have a user name without an account.
-  const known = account ?? (hasAccountName(name) ? undefined : resolveUser(name, { passwd: "", group: "" }));
+  const known =
+    account ?? (needsPasswdLookup(name) ? undefined : resolveUser(name, { passwd: "", group: "" }));
   const warnings = [
     ...(known?.warnings ?? [
       `Slipway has not verified that the image's USER "${name}" is not root. Redeploy this version to verify it.`,
@@ -43,7 +44,7 @@ export function clusterImageWarnings({
 function choosesUser(process: string, patch: readonly PatchDocument[] = []): boolean {
   const documents = selectPatches(patch, "Deployment", process);
   return [...documents.map(({ spec }) => spec?.template?.spec), ...appContainers(documents)].some(
-    (each) => getObject(each, "securityContext")["runAsUser"] !== undefined,
+    (each) => objectAt(each, "securityContext")["runAsUser"] !== undefined,
   );
 }
 

@@ -1,4 +1,4 @@
-import { workerLog } from "./workers.ts";
+import { workerLogName } from "./workers.ts";
 
 export const BUILD_LOG = "build";
 /** The source that merges the logs of all instances and workers. No region or worker can have this name. */
@@ -17,7 +17,7 @@ export function parseLogSource(name: string, regions: readonly string[]): LogSou
   if (regions.includes(name)) return { name, kind: "web", region: name, index: 0 };
   const [, region = "", index] = /^(.+)-(\d+)$/.exec(name) ?? [];
   if (regions.includes(region)) return { name, kind: "web", region, index: Number(index) };
-  if (!name.startsWith(workerLog(""))) return undefined;
-  const [, worker, number = "1"] = /^([\w-]+)(?:\.(\d+))?$/.exec(name.slice(workerLog("").length)) ?? [];
+  if (!name.startsWith(workerLogName(""))) return undefined;
+  const [, worker, number = "1"] = /^([\w-]+)(?:\.(\d+))?$/.exec(name.slice(workerLogName("").length)) ?? [];
   return worker === undefined ? undefined : { name, kind: "worker", worker, index: Number(number) - 1 };
 }

@@ -14,7 +14,7 @@ export interface NamedEnvironment {
 }
 
 /** Returns the branch, tag or `--env` value that an environment was created for. */
-export function previewOrigin({ branch, givenName }: NamedEnvironment): string | null {
+export function previewSourceName({ branch, givenName }: NamedEnvironment): string | null {
   return branch ?? givenName;
 }
 
@@ -26,14 +26,15 @@ export function previewOrigin({ branch, givenName }: NamedEnvironment): string |
 export function previewName(input: string, kind: "branch" | "tag", all: readonly NamedEnvironment[]): string {
   const previews = all.filter(({ name }) => name !== PRODUCTION);
   const own =
-    previews.find((each) => each.branch === input) ?? previews.find((each) => previewOrigin(each) === input);
+    previews.find((each) => each.branch === input) ??
+    previews.find((each) => previewSourceName(each) === input);
   if (own !== undefined) return own.name;
   const label = hostLabel(input);
   const suffix = hash("sha256", input).slice(0, HASH_CHARACTERS);
   let name = label === PRODUCTION ? `${kind}-${PRODUCTION}` : label;
   // A branch can take over an existing preview that has no branch and whose given name is already the DNS label.
   const isFree = (each: NamedEnvironment): boolean =>
-    previewOrigin(each) === null ||
+    previewSourceName(each) === null ||
     (kind === "branch" && each.branch === null && each.givenName === each.name);
   const isTaken = (): boolean => previews.some((each) => each.name === name && !isFree(each));
   while (isTaken()) name = hostLabel(`${name}-${suffix}`);
@@ -49,8 +50,8 @@ export function resolveEnvName(input: string, all: readonly NamedEnvironment[]):
   if (label === input || label === PRODUCTION) return label;
   const lower = input.toLowerCase();
   const own =
-    all.find((each) => previewOrigin(each) === input) ??
-    all.find((each) => previewOrigin(each)?.toLowerCase() === lower) ??
+    all.find((each) => previewSourceName(each) === input) ??
+    all.find((each) => previewSourceName(each)?.toLowerCase() === lower) ??
     all.find(({ name }) => name === lower);
   return own?.name ?? previewName(input, "tag", all);
 }
@@ -71,7 +72,7 @@ export function envNameWarning(
       : `"${input}" is treated as the environment "${PRODUCTION}".`;
   const used = all.find((each) => each.name === name);
   if (used !== undefined) {
-    const owner = previewOrigin(used);
+    const owner = previewSourceName(used);
     if (owner === input || (input === name && (owner === null || hostLabel(owner) !== name)))
       return undefined;
     if (owner === null)
@@ -79,7 +80,7 @@ export function envNameWarning(
     return `The preview "${name}" was created for "${owner}", and "${input}" shares its live version, variables and files. For a separate preview, choose another name.`;
   }
   const holder = all.find((each) => each.name === label);
-  const owner = (holder && previewOrigin(holder)) ?? undefined;
+  const owner = (holder && previewSourceName(holder)) ?? undefined;
   if (owner === undefined) return undefined;
   return `The preview "${label}" belongs to "${owner}", so "${input}" gets the separate preview "${name}", with its own variables and files.`;
 }

@@ -12,7 +12,7 @@ import {
   getDeployment,
   hasRolloutFailed,
   isInFlight,
-  isLater,
+  isLaterRequest,
   getRequest,
   type ActivationRequest,
   type EnvironmentState,
@@ -63,7 +63,7 @@ export function getPrecedence(state: EnvironmentState, request: ActivationReques
   // if that request replaces its baseline.
   const isCanary = getDeployment(state, request.id)?.rollout !== undefined;
   const others = pending.filter(
-    (each) => (own === undefined || isLater(each, own)) && (isCanary || !isRollingOut(state, each)),
+    (each) => (own === undefined || isLaterRequest(each, own)) && (isCanary || !isRollingOut(state, each)),
   );
   // A restart does not change which version is live, so it yields only to requests that need the environment's exclusive
   // handler.
@@ -107,20 +107,20 @@ export function canCompareCanary(state: EnvironmentState, id: string, now: numbe
 }
 
 /** Returns the promotions, rollbacks and restarts in flight that would start the deployment. */
-export function startRequests(state: EnvironmentState, deployment: string): readonly RequestState[] {
+export function pendingStartRequests(state: EnvironmentState, deployment: string): readonly RequestState[] {
   return state.requests.filter(
     (each) => each.deploymentId === deployment && each.kind !== "deploy" && isInFlight(each),
   );
 }
 
 /** Returns the requests that precede request `id` and are currently starting a different deployment. */
-export function earlierStarts(state: EnvironmentState, id: string): readonly RequestState[] {
+export function earlierStartRequests(state: EnvironmentState, id: string): readonly RequestState[] {
   const own = getRequest(state, id);
   if (own === undefined) return [];
   return state.requests.filter((each) => {
     const status = getDeployment(state, each.deploymentId)?.status;
     if (each.kind === "wake" || (status !== "deploying" && status !== "verifying")) return false;
-    return isLater(own, each) && each.deploymentId !== own.deploymentId;
+    return isLaterRequest(own, each) && each.deploymentId !== own.deploymentId;
   });
 }
 
@@ -134,7 +134,8 @@ export function blockingRelease(state: EnvironmentState, id: string): RequestSta
   return (
     state.requests.find(({ releasingSince }) => releasingSince !== null) ??
     state.requests.find(
-      (each) => (each.wantsRelease || each.claimsAt !== null) && each.endedAs === null && isLater(each, own),
+      (each) =>
+        (each.wantsRelease || each.claimsAt !== null) && each.endedAs === null && isLaterRequest(each, own),
     )
   );
 }
@@ -148,7 +149,7 @@ export function exclusiveRelease(state: EnvironmentState, id: string): RequestSt
 export function blockedByRelease(state: EnvironmentState, own: RequestState): RequestState | undefined {
   const isBlocked = ({ wantsRelease, isQueued, claimsAt }: RequestState): boolean =>
     wantsRelease || (own.isQueued && (isQueued || claimsAt !== null));
-  return state.requests.find((each) => each.endedAs === null && isLater(each, own) && isBlocked(each));
+  return state.requests.find((each) => each.endedAs === null && isLaterRequest(each, own) && isBlocked(each));
 }
 
 /** Returns the request that prevents a deployment from starting, and whether its result or its release command is awaited. */

@@ -107,7 +107,7 @@ export function clusterSpec(
 }
 
 /** Returns the settings and limits that apply to every program of the plan. */
-export function commonSpec({
+export function baseInstanceSpec({
   settings,
   imageConfig,
   portGuess,
@@ -137,6 +137,6 @@ export function parsePlan(text: string | null): RunPlan | undefined {
   return { ...plan, settings: { ...DEFAULT_SETTINGS, ...plan.settings } };
 }
 
-export function toleratedRegions({ settings, regions }: RunPlan): number {
+export function regionFailuresMax({ settings, regions }: RunPlan): number {
   return settings.ready === "all but one" && regions.length > 1 ? 1 : 0;
 }

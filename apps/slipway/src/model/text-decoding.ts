@@ -64,7 +64,7 @@ export function normalizeNewlines(text: string): string {
 }
 
 /** Describes where a text has zero bytes, as a message that follows the word "line". Returns undefined if there are none. */
-export function zeroBytesError(text: string): string | undefined {
+export function nulBytesError(text: string): string | undefined {
   if (!text.includes("\0")) return undefined;
   return `${lineNumber(text, text.indexOf("\0"))} contains null bytes, which can happen when PowerShell appends to a file. Save the entire file as UTF-8.`;
 }

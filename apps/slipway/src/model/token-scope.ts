@@ -8,7 +8,7 @@ export function isInScope(scope: TokenScope, project: string): boolean {
 }
 
 /** Serializes a scope for a database column. */
-export function scopeColumn(scope: TokenScope): string | null {
+export function serializeScope(scope: TokenScope): string | null {
   return scope === undefined ? null : JSON.stringify(scope);
 }
 

@@ -88,7 +88,7 @@ export function latencyBucket(ms: number): number {
 }
 
 /** Returns the highest latency that a bucket holds, in milliseconds. */
-export function bucketEnd(bucket: number): number {
+export function bucketUpperMs(bucket: number): number {
   return FIRST_MS * GROWTH ** bucket;
 }
 
@@ -124,7 +124,7 @@ export function failingClientCount({ failingClients = "0" }: TrafficCounts): num
 }
 
 /** Returns the counts that the canary comparison uses. */
-export function withoutExcluded({ excluded, ...all }: TrafficCounts): TrafficCounts {
+export function comparedCounts({ excluded, ...all }: TrafficCounts): TrafficCounts {
   if (excluded === undefined) return all;
   const latency = all.latency.map((count, bucket) => count - (excluded.latency[bucket] ?? 0));
   const rest = { ...all, latency };

@@ -15,7 +15,7 @@ export function workerLabel(name: string, index: number): string {
 }
 
 /** Returns the name of a worker instance's log. It shares a namespace with "build" and the region names. */
-export function workerLog(label: string): string {
+export function workerLogName(label: string): string {
   return `worker.${label}`;
 }
 

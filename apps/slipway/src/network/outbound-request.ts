@@ -6,7 +6,7 @@ import { isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { checkServerIdentity, connect, createSecureContext, getCACertificates } from "node:tls";
 
-import { urlHost } from "./proxy-choice.ts";
+import { unbracketedHost } from "./proxy-choice.ts";
 import { openTunnel } from "./tunnel.ts";
 
 const AGENTS_MAX = 64;
@@ -40,11 +40,11 @@ export function outboundRequest(
   route: OutboundRoute,
   options: OutboundOptions,
 ): http.ClientRequest {
-  return (url.protocol === "https:" ? https : http).request(url, routedOptions(url, route, options));
+  return (url.protocol === "https:" ? https : http).request(url, withOutboundAgent(url, route, options));
 }
 
 /** Returns the request options with an agent for the route. Intended for clients that create the request themselves. */
-export function routedOptions(
+export function withOutboundAgent(
   url: URL,
   route: OutboundRoute,
   options: OutboundOptions,
@@ -61,7 +61,7 @@ export function routedOptions(
 }
 
 function createAgent(origin: URL, { tls, proxy }: OutboundRoute): http.Agent {
-  const { ca, extraCa = "", cert, key, servername = urlHost(origin), rejectUnauthorized } = tls;
+  const { ca, extraCa = "", cert, key, servername = unbracketedHost(origin), rejectUnauthorized } = tls;
   const secureContext = createSecureContext({
     ca: ca ?? [...new Set([...getCACertificates("default"), ...getCACertificates("system")]), extraCa],
     cert,

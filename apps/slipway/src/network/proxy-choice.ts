@@ -27,7 +27,7 @@ export function parseProxy(value: string, setting: string): URL {
 }
 
 /** The host name, or the IP address without brackets. */
-export function urlHost(url: URL): string {
+export function unbracketedHost(url: URL): string {
   return url.hostname.replace(/^\[(.*)\]$/, "$1");
 }
 
@@ -41,7 +41,7 @@ export function urlPort(url: URL): number {
  */
 function matches(entry: string, url: URL): boolean {
   if (entry === "*") return true;
-  const host = urlHost(url);
+  const host = unbracketedHost(url);
   const [, bracketed, plain, port] = /^(?:\[(.*)\]|([^:]*))(?::(\d+))?$/.exec(entry) ?? [];
   if (port !== undefined && Number(port) !== urlPort(url)) return false;
   const name = bracketed ?? plain ?? entry;

@@ -8,7 +8,7 @@ import { unescape } from "node:querystring";
 import type { SecureContext } from "node:tls";
 
 import { errorReason } from "../model/error-reason.ts";
-import { urlHost, urlPort } from "./proxy-choice.ts";
+import { unbracketedHost, urlPort } from "./proxy-choice.ts";
 
 const TIMEOUT_MS = 20_000;
 const SOCKS = { version: 5, anonymous: 0, password: 2, connect: 1, ipv4: 1, domain: 3, ipv6: 4 };
@@ -67,7 +67,7 @@ async function httpTunnel(proxy: URL, target: URL, secureContext: SecureContext,
 
 /** Opens a SOCKS5 tunnel (RFC 1928), with optional password authentication (RFC 1929). The proxy resolves host names. */
 async function socksTunnel(proxy: URL, target: URL, signal: AbortSignal): Promise<Socket> {
-  const socket = connect({ host: urlHost(proxy), port: urlPort(proxy), signal });
+  const socket = connect({ host: unbracketedHost(proxy), port: urlPort(proxy), signal });
   const closed = once(socket, "close").then(() => Promise.reject(new Error("it closed the connection")));
   closed.catch(() => undefined); // Only a failure during the handshake matters.
   const read = async (bytes: number): Promise<Buffer> => {
@@ -86,7 +86,7 @@ async function socksTunnel(proxy: URL, target: URL, signal: AbortSignal): Promis
       socket.write(Buffer.of(1, ...counted(unescape(proxy.username)), ...counted(unescape(proxy.password))));
       if ((await read(2))[1] !== 0) throw new Error("it rejected the user name or password");
     } else if (method !== SOCKS.anonymous) throw new Error("it requires authentication");
-    const [host, port] = [urlHost(target), urlPort(target)];
+    const [host, port] = [unbracketedHost(target), urlPort(target)];
     const address = isIPv4(host)
       ? [SOCKS.ipv4, ...host.split(".").map(Number)]
       : [SOCKS.domain, ...counted(host)];

@@ -9,7 +9,7 @@ import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinalStatus } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { envNameWarning, previewName } from "../model/preview-name.ts";
-import { ensureDestination, type DeployDestination } from "./destinations.ts";
+import { ensureDestination, type DeployDestination } from "./deploy-destinations.ts";
 
 export const MAIN_BRANCH = "main";
 

@@ -5,9 +5,9 @@ import { until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
 import { BucketBlobs } from "../storage/bucket-blobs.ts";
-import { BucketObjects } from "../storage/bucket-objects.ts";
+import { BucketUploadStore } from "../storage/bucket-upload-store.ts";
 import { FolderBlobs } from "../storage/folder-blobs.ts";
-import { FolderObjects } from "../storage/folder-objects.ts";
+import { FolderUploadStore } from "../storage/folder-upload-store.ts";
 import { BucketHarness } from "../testing/bucket-harness.ts";
 import { openWorld, testUploads } from "./uploads.contract.ts";
 
@@ -16,7 +16,11 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   const open = (directory, { secrets, clock }) => {
     const [place, now] = [bucket.place(), () => clock.now()];
     return {
-      objects: new BucketObjects(place, new FolderObjects(directory.file("uploads"), secrets, now), now),
+      objects: new BucketUploadStore(
+        place,
+        new FolderUploadStore(directory.file("uploads"), secrets, now),
+        now,
+      ),
       blobs: new BucketBlobs(place, new FolderBlobs(directory.file("store"))),
       put: async (url, body) => assert.ok((await fetch(url, { method: "PUT", body })).ok),
     };

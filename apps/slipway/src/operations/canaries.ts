@@ -1,9 +1,9 @@
 import { recordAudit } from "../database/audit.ts";
 import { runningCanary, writeCanary } from "../database/canaries.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { dispatch, readState } from "../database/environment-state.ts";
+import { findRequest } from "../database/environment-requests.ts";
+import { dispatchEvent, readEnvState } from "../database/environment-state.ts";
 import { selectDeployment } from "../database/queries.ts";
-import { findRequest } from "../database/requests.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { canCompareCanary } from "../model/request-order.ts";
 import { instanceProblem } from "../workflows/canary-health.ts";
@@ -72,7 +72,7 @@ export class Canaries {
       reason: `The canary was ${verb} by ${actor}.${reason === undefined ? "" : ` Reason: ${reason}`}`,
     });
     if (action === "abort") {
-      if (!(await dispatch(change, environmentId, "abort", ending("aborted"), at))) {
+      if (!(await dispatchEvent(change, environmentId, "abort", ending("aborted"), at))) {
         const isInFlight =
           IN_FLIGHT_STATUSES.includes(status) && (await findRequest(change, deployment))?.endedAs === null;
         throw reject(
@@ -82,13 +82,13 @@ export class Canaries {
     } else {
       const canary = await runningCanary(change, deployment);
       if (canary === undefined) throw reject(notRunning);
-      if (!canCompareCanary(await readState(change, environmentId), deployment, at))
+      if (!canCompareCanary(await readEnvState(change, environmentId), deployment, at))
         throw reject("Another request is interrupting its rollout.");
       if (action === "promote") {
         const problem = await instanceProblem(this.#deps, change, deployment);
         if (problem !== undefined)
           throw reject(`${problem.reason} Retry when the canary is healthy, or abort it.`);
-        await dispatch(change, environmentId, "promoteCanary", ending("promoted"), at);
+        await dispatchEvent(change, environmentId, "promoteCanary", ending("promoted"), at);
       } else
         await writeCanary(
           change,

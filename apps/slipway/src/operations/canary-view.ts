@@ -2,19 +2,19 @@
 
 import { formatDuration } from "@holdfast/sdk";
 
-import { toHistoryEvidence, type VersionEvidence } from "../model/canary-evidence.ts";
+import { toHistoryStats, type VersionStats } from "../model/canary-evidence.ts";
 import { SAMPLE_GAP_MS_MAX } from "../model/canary-measurements.ts";
 import { minCanaryRequests } from "../model/canary-verdict.ts";
 import {
   stepDeadline,
-  stepEvidence,
+  stepComparison,
   parseCanary,
-  resultAtDeadline,
+  canaryTimeoutResult,
   canarySplit,
   type Canary,
   type CanaryState,
   type CanaryStep,
-  type RegionEvidence,
+  type RegionComparison,
 } from "../model/canary.ts";
 import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
@@ -41,7 +41,7 @@ export interface CanaryView {
   /** When the current step ends at the latest, and its result in the current state. Absent unless the rollout is advancing. */
   readonly deadline?: { readonly at: number; readonly result: "rollback" | "continue" };
   /** The environment's requests in the ten minutes before the release command. Absent without such a command. */
-  readonly beforeRelease?: VersionEvidence;
+  readonly beforeRelease?: VersionStats;
   /** The actions that are currently possible. */
   readonly actions: readonly CanaryAction[];
 }
@@ -58,7 +58,7 @@ export interface CanaryStepView {
   /** True if the step reached its deadline without a verdict. */
   readonly isInconclusive?: true;
   /** The comparison in each region that had traffic. It includes the regions that had already completed their steps. */
-  readonly evidence: readonly RegionEvidence[];
+  readonly evidence: readonly RegionComparison[];
 }
 
 interface Row {
@@ -104,8 +104,8 @@ export function canaryView(
         evidence,
       }),
     ),
-    ...(step && { deadline: { at: stepDeadline(canary, step), result: resultAtDeadline(canary, step) } }),
-    ...(beforeRelease && { beforeRelease: toHistoryEvidence(beforeRelease) }),
+    ...(step && { deadline: { at: stepDeadline(canary, step), result: canaryTimeoutResult(canary, step) } }),
+    ...(beforeRelease && { beforeRelease: toHistoryStats(beforeRelease) }),
     actions: isRunning ? ["promote", pausedBy === undefined ? "pause" : "resume", "abort"] : [],
   };
 }
@@ -145,7 +145,7 @@ function describeState(
 
 /** Returns a sentence, with a leading space, about the time that the step still needs. Returns "" if that is unknown. */
 function formatEstimate({ limits }: Canary, step: CanaryStep, now: number): string {
-  const { requests = 0, excluded = 0 } = stepEvidence(step)?.canary ?? {};
+  const { requests = 0, excluded = 0 } = stepComparison(step)?.canary ?? {};
   const [compared, needed] = [requests - excluded, minCanaryRequests(limits)];
   if (compared === 0 || compared >= needed) return "";
   const ms = ((now - (step.startedAt ?? now)) * (needed - compared)) / compared;
@@ -155,7 +155,7 @@ function formatEstimate({ limits }: Canary, step: CanaryStep, now: number): stri
 
 /** Explains why an overdue step is not complete. Returns undefined if it only needs more time. */
 function overdueReason(step: CanaryStep, now: number): string | undefined {
-  const evidence = stepEvidence(step);
+  const evidence = stepComparison(step);
   if (evidence === undefined) {
     const none = `No requests have been measured in ${step.region}.`;
     if (step.evidence.length === 0) return none;

@@ -1,5 +1,5 @@
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
-import { newId } from "./destinations.ts";
+import { newId } from "./deploy-destinations.ts";
 import type { RevisionGuard } from "./revision-guard.ts";
 
 /** The default time during which a project's deletion can be undone. */

@@ -1,9 +1,9 @@
 import type { DbReader } from "../database/database.ts";
-import { readState } from "../database/environment-state.ts";
+import { requestsToStart } from "../database/environment-requests.ts";
+import { readEnvState } from "../database/environment-state.ts";
 import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
-import { requestsToStart } from "../database/requests.ts";
 import { rollbackChain } from "../model/activation.ts";
-import type { ActionContext } from "../model/allowed-actions.ts";
+import type { DeploymentActionInfo } from "../model/allowed-actions.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { plannedCanary } from "../model/environment-plan.ts";
 
@@ -13,7 +13,7 @@ const HISTORY_LIMIT = 50;
 export async function readActionContext(
   reader: DbReader,
   deployment: string,
-): Promise<(ActionContext & { readonly environmentId: string }) | undefined> {
+): Promise<(DeploymentActionInfo & { readonly environmentId: string }) | undefined> {
   const row = await deploymentsWithProject(reader)
     .select(["deployment.status", "deployment.liveAt", "deployment.environmentId"])
     .select(["environment.liveId", "environment.heldUpTo", "project.deletionId"])
@@ -30,7 +30,7 @@ export async function readActionContext(
     hasEarlier:
       isLive &&
       ((await findRollbackTarget(reader, row.environmentId)) ??
-        plannedCanary(await readState(reader, row.environmentId))) !== undefined,
+        plannedCanary(await readEnvState(reader, row.environmentId))) !== undefined,
     isRequested: (await requestsToStart(reader, deployment)).length > 0,
     isProjectDeleted: row.deletionId !== null,
   };
@@ -65,7 +65,7 @@ export async function listRollbackTargets(
   environmentId: string,
 ): Promise<readonly string[]> {
   const { chain, older } = await earlierVersions(reader, environmentId);
-  const state = await readState(reader, environmentId);
+  const state = await readEnvState(reader, environmentId);
   const live = plannedCanary(state) === undefined ? [] : [state.live ?? []].flat();
   return [...new Set([...live, ...chain, ...older])];
 }

@@ -1,9 +1,9 @@
 import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction } from "../database/database.ts";
-import { dispatch, readPlan } from "../database/environment-state.ts";
+import { dispatchEvent, readEnvPlan } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { linkVariables } from "../database/project-links.ts";
-import { deleteTag, storeTag } from "../database/pushed-images.ts";
+import { projectUrlVariables } from "../database/project-url-variables.ts";
+import { deleteImageTag, storeImageTag } from "../database/pushed-images.ts";
 import { deploymentsWithProject, findRow, readRow, updateRow } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
 import { newDeploymentId } from "../model/deployment-id.ts";
@@ -17,12 +17,12 @@ import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { ImageSources } from "../model/interfaces/images.ts";
 import type { FileTree } from "../model/interfaces/tree-store.ts";
-import { parseScope, scopeColumn, type TokenScope } from "../model/token-scope.ts";
+import { parseScope, serializeScope, type TokenScope } from "../model/token-scope.ts";
 import { toDeploymentFailure, failDeployment } from "../workflows/deployment-rows.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
 import { ensureBranch } from "./branches.ts";
 import { type OperationDeps, RefusedError, unknownDeployment } from "./dependencies.ts";
-import { ensureDestination, type DeployDestination, type EnvironmentRef } from "./destinations.ts";
+import { ensureDestination, type DeployDestination, type EnvironmentRef } from "./deploy-destinations.ts";
 import { requireRevision, type RevisionGuard } from "./revision-guard.ts";
 
 export interface NewDeployment extends DeployDestination, RevisionGuard {
@@ -82,16 +82,22 @@ export class Deployments {
         ? ensureBranch(change, requested, source.branch, at)
         : ensureDestination(change, requested, at));
       if (source.kind === "image" && source.tag !== undefined)
-        await deleteTag(change, place.projectId, source.tag);
+        await deleteImageTag(change, place.projectId, source.tag);
       const known =
         (await findByKey(change, place, requested)) ?? (await findSamePush(change, place, source));
       if (known !== undefined) return { begun: known, replaced: [] };
       await requireRevision(change, place.environmentId, requested);
-      const before = await readPlan(change, place.environmentId);
+      const before = await readEnvPlan(change, place.environmentId);
       const made = await this.#insert(change, place, requested, at);
       await recordDestination(change, made, warnings, at);
-      const superseded = await dispatch(change, place.environmentId, "deploy", { deployment: made.id }, at);
-      const plan = planAfterCommand(before, await readPlan(change, place.environmentId));
+      const superseded = await dispatchEvent(
+        change,
+        place.environmentId,
+        "deploy",
+        { deployment: made.id },
+        at,
+      );
+      const plan = planAfterCommand(before, await readEnvPlan(change, place.environmentId));
       return { begun: { ...made, plan }, replaced: superseded };
     });
     if (replaced.length > 0) await desired.apply();
@@ -107,7 +113,7 @@ export class Deployments {
     await database.change(async (change) => {
       const at = clock.now();
       const { projectId } = await ensureDestination(change, { name: project, project, scope }, at);
-      await storeTag(change, { projectId, tag, digest, pushedAt: at });
+      await storeImageTag(change, { projectId, tag, digest, pushedAt: at });
     });
   }
 
@@ -215,7 +221,13 @@ export class Deployments {
       if (found === undefined) throw unknownDeployment(id);
       await requireRevision(change, found.environmentId, guard);
       const at = clock.now();
-      const outcome = await dispatch(change, found.environmentId, "cancel", { deployment: id, actor }, at);
+      const outcome = await dispatchEvent(
+        change,
+        found.environmentId,
+        "cancel",
+        { deployment: id, actor },
+        at,
+      );
       if (outcome === "requests" || outcome === "deployment")
         await recordAudit(change, { at, actor, action: "cancel", target: id });
       if (outcome !== "rejected") return outcome === "requests" ? { invocationId: null } : found;
@@ -255,7 +267,7 @@ export class Deployments {
         variables: await this.#sealVariables(change, environmentId),
         trigger,
         actor,
-        scope: scopeColumn(scope),
+        scope: serializeScope(scope),
         clientKey: clientKey ?? null,
         createdAt: at,
       })
@@ -277,7 +289,7 @@ export class Deployments {
   async #sealVariables(change: DbTransaction, environmentId: string): Promise<string> {
     const { secrets } = this.#deps;
     const rows = await readVariableRows(change, environmentId);
-    const links = await linkVariables(change, environmentId);
+    const links = await projectUrlVariables(change, environmentId);
     if (rows.length + links.length === 0) return "";
     const own = rows.map((row) => [row.name, secrets.open(row.value, row.environmentId)] as const);
     return secrets.seal(JSON.stringify(Object.fromEntries([...links, ...own])), environmentId);

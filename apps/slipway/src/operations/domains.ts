@@ -44,7 +44,7 @@ export class Domains {
     name: string,
     actor: string,
     scope?: TokenScope,
-    guard: DomainGuard = {},
+    guard: DomainPrecondition = {},
   ): Promise<DomainView> {
     const { database, clock, desired, baseDomain, publicDomains, certificates } = this.#deps;
     const host = normalizeHost(name, baseDomain);
@@ -73,7 +73,12 @@ export class Domains {
     return this.#view(added);
   }
 
-  async remove(environmentId: string, name: string, actor: string, guard: DomainGuard = {}): Promise<void> {
+  async remove(
+    environmentId: string,
+    name: string,
+    actor: string,
+    guard: DomainPrecondition = {},
+  ): Promise<void> {
     const { database, desired, baseDomain } = this.#deps;
     const host = normalizeHost(name, baseDomain);
     await database.change(async (change) => {
@@ -184,13 +189,17 @@ async function requireUnreserved(
   );
 }
 
-export interface DomainGuard {
+export interface DomainPrecondition {
   /** If set, the request is rejected unless the domain exists and has this `createdAt`. */
   readonly ifCreatedAt?: number;
 }
 
 /** @throws RefusedError "environment_changed". */
-async function requireSame(change: DbTransaction, host: string, { ifCreatedAt }: DomainGuard): Promise<void> {
+async function requireSame(
+  change: DbTransaction,
+  host: string,
+  { ifCreatedAt }: DomainPrecondition,
+): Promise<void> {
   if (ifCreatedAt === undefined) return;
   const row = await change
     .selectFrom("domain")

@@ -1,20 +1,20 @@
 import { randomUUID } from "node:crypto";
 
-import { stopIfUnrouted, type Activation } from "../database/activate.ts";
+import { stopIfUnrouted, type ActivationResult } from "../database/activate.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { findEndedCanary, runningCanary } from "../database/canaries.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { dispatch, readPlan, readState } from "../database/environment-state.ts";
+import { dispatchEvent, readEnvPlan, readEnvState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { findRow, readRow, updateRow } from "../database/queries.ts";
 import { actionBlocker, type DeploymentAction } from "../model/allowed-actions.ts";
-import type { AcceptedCommand } from "../model/environment-commands.ts";
+import type { AcceptedCommand } from "../model/command-transitions.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { planAfterCommand, plannedCanary, type WithPlan } from "../model/environment-plan.ts";
 import { type OperationDeps, RefusedError, unknownDeployment } from "./dependencies.ts";
 import { readActionContext, findRollbackTarget } from "./deployment-history.ts";
 import { reconcileAbandoned } from "./maintenance-loop.ts";
-import { submitRequest, wakeLive } from "./requests.ts";
+import { submitRequest, wakeLiveDeployment } from "./request-submission.ts";
 import { requireRevision, type RevisionGuard } from "./revision-guard.ts";
 
 export interface ActionRequest extends RevisionGuard {
@@ -54,13 +54,13 @@ export class Environments {
     command: () => Promise<Result>,
   ): Promise<WithPlan<Result>> {
     const { read } = this.#deps.database;
-    const before = await readPlan(read, environmentId);
+    const before = await readEnvPlan(read, environmentId);
     const result = await command();
-    return { ...result, plan: planAfterCommand(before, await readPlan(read, environmentId)) };
+    return { ...result, plan: planAfterCommand(before, await readEnvPlan(read, environmentId)) };
   }
 
   /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
-  async promote(deployment: string, intent: ActionRequest): Promise<Activation> {
+  async promote(deployment: string, intent: ActionRequest): Promise<ActivationResult> {
     if ((await runningCanary(this.#deps.database.read, deployment)) !== undefined) {
       const message = `${deployment} is in a canary rollout. To skip its remaining steps, run: slipway canary promote ${deployment}`;
       throw new RefusedError("conflict", message);
@@ -73,9 +73,9 @@ export class Environments {
    * Rolls back to `to`. The default is the live version during a canary, and the previously live deployment otherwise. If the
    * same request is sent several times, only one takes effect. The others return the current live deployment.
    */
-  async rollBack(environmentId: string, intent: RollbackRequest): Promise<Activation> {
+  async rollBack(environmentId: string, intent: RollbackRequest): Promise<ActivationResult> {
     const { database } = this.#deps;
-    const state = await readState(database.read, environmentId);
+    const state = await readEnvState(database.read, environmentId);
     const { live } = state;
     if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
     const { seen = live, to, actor, reason } = intent;
@@ -97,15 +97,15 @@ export class Environments {
         to,
         previous: await findRollbackTarget(change, environmentId),
       };
-      const before = await readPlan(change, environmentId);
-      const accepted = await dispatch(change, environmentId, "rollback", command, at);
+      const before = await readEnvPlan(change, environmentId);
+      const accepted = await dispatchEvent(change, environmentId, "rollback", command, at);
       if (accepted.target === undefined)
         throw new RefusedError("conflict", `There is no deployment before ${seen} to roll back to.`);
       if (reliesOnSeen && accepted.request !== undefined)
         await rejectPossibleRepetition(change, environmentId, accepted.target);
       // A rollback that switches traffic is audited with the switch.
       if (accepted.request !== undefined) return accepted;
-      const { abandoned } = planAfterCommand(before, await readPlan(change, environmentId));
+      const { abandoned } = planAfterCommand(before, await readEnvPlan(change, environmentId));
       const detail = {
         abandoned: abandoned.flatMap(({ deployment }) => deployment ?? []),
         ...(reason !== undefined && { reason }),
@@ -162,7 +162,7 @@ export class Environments {
     await database.change(async (change) => {
       await requireRevision(change, environmentId, guard);
       const at = clock.now();
-      if (!(await dispatch(change, environmentId, "unpin", undefined, at))) return;
+      if (!(await dispatchEvent(change, environmentId, "unpin", undefined, at))) return;
       const { projectId } = await readRow(change, "environment", environmentId, ["projectId"]);
       const detail = { held: false, actor };
       await appendEvent(change, { at, projectId, environmentId, kind: "environment", detail });
@@ -191,13 +191,13 @@ export class Environments {
   }
 
   /** Restarts a live deployment that has stopped. */
-  async wakeDeployment(deployment: string, intent: ActionRequest): Promise<Activation> {
+  async wakeDeployment(deployment: string, intent: ActionRequest): Promise<ActivationResult> {
     const { environmentId } = await this.#require("wake", deployment, ["it is already running"]);
     return this.wake(environmentId, intent);
   }
 
   /** Restarts the environment's live deployment. */
-  async wake(environmentId: string, intent: ActionRequest): Promise<Activation> {
+  async wake(environmentId: string, intent: ActionRequest): Promise<ActivationResult> {
     const live = await findLiveId(this.#deps.database.read, environmentId);
     if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
     return this.#activate(environmentId, "wake", live, intent);
@@ -205,7 +205,7 @@ export class Environments {
 
   /** Wakes a stopped live deployment because a request has arrived. Concurrent requests start it only once. */
   wakeForRequest(deployment: string): Promise<void> {
-    return wakeLive(this.#deps, deployment, "visitor");
+    return wakeLiveDeployment(this.#deps, deployment, "visitor");
   }
 
   async #require(action: DeploymentAction, deployment: string, allowed: readonly string[]) {
@@ -231,7 +231,7 @@ export class Environments {
     const { database, clock } = this.#deps;
     const { request } = await database.change(async (change) => {
       await requireRevision(change, environmentId, guard);
-      return dispatch(change, environmentId, kind, { id: randomUUID(), actor }, clock.now());
+      return dispatchEvent(change, environmentId, kind, { id: randomUUID(), actor }, clock.now());
     });
     return submitRequest(this.#deps, request);
   }
@@ -241,10 +241,10 @@ export class Environments {
     kind: "promote" | "wake",
     deployment: string,
     intent: ActionRequest,
-  ): Promise<Activation> {
+  ): Promise<ActivationResult> {
     const { actor, reason } = intent;
     const made = await this.#execute(environmentId, intent, (change, id, at) =>
-      dispatch(change, environmentId, kind, { id, deployment, actor, reason }, at),
+      dispatchEvent(change, environmentId, kind, { id, deployment, actor, reason }, at),
     );
     return made ?? { outcome: "unchanged", to: deployment };
   }
@@ -257,7 +257,7 @@ export class Environments {
     environmentId: string,
     guard: RevisionGuard,
     accept: (change: DbTransaction, id: string, at: number) => Promise<AcceptedCommand>,
-  ): Promise<Activation | undefined> {
+  ): Promise<ActivationResult | undefined> {
     const { database, clock, engine, desired } = this.#deps;
     const own = randomUUID();
     const { request } = await database.change(async (change) => {
@@ -268,7 +268,9 @@ export class Environments {
       await desired.apply(); // The command may have taken a canary's traffic.
       return undefined;
     }
-    const made = await engine.handle<Activation | null>(await submitRequest(this.#deps, request)).attach();
+    const made = await engine
+      .handle<ActivationResult | null>(await submitRequest(this.#deps, request))
+      .attach();
     // If identical requests run concurrently, only the first reports the switch.
     return made === null || (request !== own && made.outcome !== "superseded") ? undefined : made;
   }

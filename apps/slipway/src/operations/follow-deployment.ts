@@ -33,7 +33,7 @@ export async function followDeployment({
     const detail = await read();
     if (detail === undefined) return undefined;
     onChange(detail);
-    if (hasEnded(detail) && pendingWorkers(detail).length === 0) {
+    if (isDeployFinished(detail) && pendingWorkers(detail).length === 0) {
       endedAt ??= Date.now();
       const open = runningSteps(detail.steps);
       // The deployment is live before the edge replicas have confirmed the switch. A region that lags adds a note.
@@ -93,7 +93,7 @@ export function failingWorkers({
  * Returns whether the deployment has finished. A finished deployment has gone live, has been held back by a rollback, or
  * will never go live.
  */
-export function hasEnded({ status }: Pick<DeploymentDetail, "status">): boolean {
+export function isDeployFinished({ status }: Pick<DeploymentDetail, "status">): boolean {
   return !IN_FLIGHT_STATUSES.includes(status);
 }
 

@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { withoutStyles } from "../model/terminal-styles.ts";
+import { stripAnsiStyles } from "../model/strip-ansi-styles.ts";
 import {
   readLogAfter,
   readLog,
@@ -25,13 +25,13 @@ export interface MergedLogs {
   readonly signal: AbortSignal;
 }
 
-export interface SourcedLine extends LogLine {
+export interface MergedLogLine extends LogLine {
   readonly source: string;
 }
 
-export interface MergedPage {
+export interface MergedLogPage {
   /** Oldest first. */
-  readonly lines: readonly SourcedLine[];
+  readonly lines: readonly MergedLogLine[];
   readonly end: LogPositions;
 }
 
@@ -53,7 +53,7 @@ export async function mergeLogsBefore(
   { paths, search, signal }: MergedLogs,
   linesMax: number,
   before?: LogPositions,
-): Promise<MergedPage & { readonly older: LogPositions }> {
+): Promise<MergedLogPage & { readonly older: LogPositions }> {
   const readers = createReaders(paths, before).filter(({ source }) => before?.has(source) ?? true);
   const matches = createMatcher(search);
   const end = new Map<string, LogPosition>();
@@ -68,7 +68,7 @@ export async function mergeLogsBefore(
     }
   };
   for (const reader of readers) await fill(reader);
-  const lines: SourcedLine[] = [];
+  const lines: MergedLogLine[] = [];
   for (let characters = 0; lines.length < linesMax && characters < PAGE_CHARACTERS_MAX;) {
     const reader = pick(readers, (order, best) => order >= best);
     const line = reader?.lines.pop();
@@ -91,7 +91,7 @@ export async function mergeLogsBefore(
 export async function mergeLogsAfter(
   { paths, search }: MergedLogs,
   after: LogPositions,
-): Promise<MergedPage & { readonly hasMore: boolean }> {
+): Promise<MergedLogPage & { readonly hasMore: boolean }> {
   const readers = createReaders(paths, after);
   const matches = createMatcher(search);
   const end = new Map(after);
@@ -102,7 +102,7 @@ export async function mergeLogsAfter(
     reader.hasMore = page.hasMore;
     await nextTick();
   }
-  const lines: SourcedLine[] = [];
+  const lines: MergedLogLine[] = [];
   // Stop when a log's next line has not been read yet, because it may be older than the remaining lines of the others.
   const isBlocked = (): boolean => readers.some((reader) => reader.hasMore && reader.lines.length === 0);
   for (
@@ -147,5 +147,5 @@ function pick(
 
 function createMatcher(search: string): (line: LogLine) => boolean {
   const requested = search.toLowerCase();
-  return ({ text }) => requested === "" || withoutStyles(text).toLowerCase().includes(requested);
+  return ({ text }) => requested === "" || stripAnsiStyles(text).toLowerCase().includes(requested);
 }

@@ -10,7 +10,7 @@ import {
   mergeLogsBefore,
   type MergedLogs,
   type LogPositions,
-  type SourcedLine,
+  type MergedLogLine,
 } from "./log-merge.ts";
 
 const POLL_MS = 250;
@@ -146,7 +146,7 @@ function readOne(source: string, path: string, linesMax: number, before: LogPosi
   };
 }
 
-function toPage(selected: string, lines: readonly SourcedLine[], end: LogPositions): LogEntries {
+function toPage(selected: string, lines: readonly MergedLogLine[], end: LogPositions): LogEntries {
   const entries = lines.map(({ at, source, text }) => ({
     ...(at === undefined ? {} : { at }),
     source,

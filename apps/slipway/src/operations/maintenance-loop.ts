@@ -1,7 +1,7 @@
-import { dispatch } from "../database/environment-state.ts";
+import { pendingRequests, requestsToStart } from "../database/environment-requests.ts";
+import { dispatchEvent } from "../database/environment-state.ts";
 import { imagesToKeep } from "../database/images-to-keep.ts";
 import { updateRow } from "../database/queries.ts";
-import { pendingRequests, requestsToStart } from "../database/requests.ts";
 import { isFinalStatus, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { parsePlan } from "../model/run-plan.ts";
@@ -11,7 +11,7 @@ import type { OperationDeps } from "./dependencies.ts";
 import { Deployments } from "./deployments.ts";
 import { restartIncompatible } from "./incompatible-workflows.ts";
 import { ProductionRestarter } from "./production-restarter.ts";
-import { recoverRequests } from "./requests.ts";
+import { recoverRequests } from "./request-submission.ts";
 import { pruneDeployments } from "./retention.ts";
 
 const INTERVAL_MS = 10_000;
@@ -201,7 +201,7 @@ export async function reconcileAbandoned(deps: OperationDeps): Promise<void> {
     }
     await database.change(async (change) => {
       await updateRow(change, "deployment", id, { invocationId: null });
-      await dispatch(change, environmentId, "finish", { id }, deps.clock.now());
+      await dispatchEvent(change, environmentId, "finish", { id }, deps.clock.now());
     });
   }
 }

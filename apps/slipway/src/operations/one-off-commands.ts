@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 
-import { quotePosix } from "../builders/host-shell.ts";
+import { quotePosix } from "../builders/shell-quoting.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { environmentsWithProject } from "../database/queries.ts";
 import type { CommandOutput, RunningCommand } from "../model/interfaces/region.ts";

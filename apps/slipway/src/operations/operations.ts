@@ -8,9 +8,9 @@ import { Deployments, type StartedDeployment } from "./deployments.ts";
 import { Domains } from "./domains.ts";
 import { Environments } from "./environments.ts";
 import { EventLog } from "./events.ts";
-import { readInventory, type Inventory } from "./inventory.ts";
 import { Logs } from "./logs.ts";
 import { OneOffCommands } from "./one-off-commands.ts";
+import { readResourceCounts, type ResourceCounts } from "./resource-counts.ts";
 import { Tokens } from "./tokens.ts";
 import { UploadRequests } from "./upload-requests.ts";
 import { Variables } from "./variables.ts";
@@ -33,7 +33,7 @@ export class Operations {
   readonly tokens: Tokens;
   readonly secrets: Secrets;
   readonly uploads: UploadRequests;
-  readonly inventory: () => Promise<Inventory>;
+  readonly inventory: () => Promise<ResourceCounts>;
   /** Returns audit log entries, newest first. */
   readonly auditEntries: (page: AuditQuery) => Promise<readonly AuditEntryView[]>;
 
@@ -54,7 +54,7 @@ export class Operations {
     this.tokens = new Tokens(deps);
     this.secrets = deps.secrets;
     this.uploads = new UploadRequests(deps);
-    this.inventory = () => readInventory(deps);
+    this.inventory = () => readResourceCounts(deps);
     this.auditEntries = (page) => listAuditEntries(deps, page);
   }
 }

@@ -1,7 +1,7 @@
 import { PRODUCTION } from "../model/environment-names.ts";
 import { shouldRun } from "../model/unexpected-stop.ts";
 import type { OperationDeps } from "./dependencies.ts";
-import { wakeLive } from "./requests.ts";
+import { wakeLiveDeployment } from "./request-submission.ts";
 
 const FIRST_DELAY_MS = 60_000;
 const DELAY_MS_MAX = 3_600_000;
@@ -43,7 +43,7 @@ export class ProductionRestarter {
       if (status !== "stopped" || (retry !== undefined && clock.now() < retry.dueAt)) continue;
       const delayMs = retry === undefined ? FIRST_DELAY_MS : Math.min(2 * retry.delayMs, DELAY_MS_MAX);
       this.#retries.set(id, { dueAt: clock.now() + delayMs, delayMs });
-      if (retry !== undefined) await wakeLive(this.#deps, id, "slipway");
+      if (retry !== undefined) await wakeLiveDeployment(this.#deps, id, "slipway");
     }
   }
 }

@@ -3,11 +3,11 @@
 import type { Selectable } from "kysely";
 
 import type { DbReader } from "../database/database.ts";
-import { readState } from "../database/environment-state.ts";
-import type { RequestRow } from "../database/requests.ts";
+import type { RequestRow } from "../database/environment-requests.ts";
+import { readEnvState } from "../database/environment-state.ts";
 import type { DeploymentTable, EnvironmentTable } from "../database/tables.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import { competingSource, environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
+import { competingDeployment, environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
 import { isInFlight, type RequestState } from "../model/environment-state.ts";
 import { findBlocker } from "../model/request-order.ts";
 import type { OperationDeps } from "./dependencies.ts";
@@ -52,7 +52,7 @@ export async function blockingRequest(
   environment: string,
   deployment: string,
 ): Promise<(RequestView & { readonly for: "result" | "release" }) | undefined> {
-  const blocker = findBlocker(await readState(database.read, environment), deployment, clock.now());
+  const blocker = findBlocker(await readEnvState(database.read, environment), deployment, clock.now());
   return blocker && { ...toView(blocker.request), for: blocker.for };
 }
 
@@ -106,12 +106,13 @@ export async function readActivity(
   const failedSwitches = failed.map(({ id }) => id).filter((id) => id !== liveId);
   const startFailure = failed.find(({ id }) => id === liveId)?.failureMessage ?? null;
   // Most environments are idle, so they need no further queries.
-  const state = inFlight.length + requests.length === 0 ? undefined : await readState(reader, environment.id);
+  const state =
+    inFlight.length + requests.length === 0 ? undefined : await readEnvState(reader, environment.id);
   const idle = {
     ...(liveId !== null && { live: liveId }),
     ...(isStopped === 1 && { isStopped: true as const }),
   };
-  const competing = state && competingSource(state);
+  const competing = state && competingDeployment(state);
   return {
     plan: state === undefined ? { ...idle, replaced: [], abandoned: [] } : environmentPlan(state),
     ...(competing !== undefined && { competingSource: competing }),

@@ -5,9 +5,9 @@ import { findRow, updateRow } from "../database/queries.ts";
 import type { TokenTable } from "../database/tables.ts";
 import { hostLabel } from "../model/host-label.ts";
 import type { Role } from "../model/roles.ts";
-import { parseScope, scopeColumn, type TokenScope } from "../model/token-scope.ts";
+import { parseScope, serializeScope, type TokenScope } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
-import { newId } from "./destinations.ts";
+import { newId } from "./deploy-destinations.ts";
 
 export interface TokenView {
   readonly id: string;
@@ -65,7 +65,7 @@ export class Tokens {
       id: newId("token"),
       name,
       role,
-      scope: scopeColumn(scope),
+      scope: serializeScope(scope),
       createdAt: clock.now(),
       usedAt: null,
     };

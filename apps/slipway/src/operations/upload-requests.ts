@@ -3,8 +3,8 @@ import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { ObjectInfo } from "../model/interfaces/object-store.ts";
 import type { TokenScope } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { newId } from "./deploy-destinations.ts";
 import { Deployments } from "./deployments.ts";
-import { newId } from "./destinations.ts";
 
 /** The time allowed for an upload. A deployment waits the same amount of time for its upload. */
 const UPLOAD_MS = 3_600_000;
@@ -20,7 +20,7 @@ export interface NewUpload {
  * The client that owns an upload. An upload has no project until it is deployed, so a project-scoped token can use only the
  * uploads that it created.
  */
-export interface Uploader {
+export interface UploadOwner {
   readonly tokenId?: string;
   readonly scope?: TokenScope;
 }
@@ -34,7 +34,11 @@ export class UploadRequests {
   }
 
   /** Creates an upload for a source archive and returns its URL. `api` is the address at which the client reaches Slipway. */
-  async create({ bytes, sha256 }: ObjectInfo, api: string, { tokenId }: Uploader = {}): Promise<NewUpload> {
+  async create(
+    { bytes, sha256 }: ObjectInfo,
+    api: string,
+    { tokenId }: UploadOwner = {},
+  ): Promise<NewUpload> {
     const { database, clock, objects } = this.#deps;
     const upload = newId("upload");
     const createdAt = clock.now();
@@ -74,7 +78,7 @@ export class UploadRequests {
 
   async require(
     upload: string,
-    { tokenId, scope }: Uploader = {},
+    { tokenId, scope }: UploadOwner = {},
   ): Promise<{ readonly bytes: number; readonly expiresAt: number }> {
     const { database } = this.#deps;
     const row = await findRow(database.read, "upload", upload, ["bytes", "expiresAt", "tokenId"]);

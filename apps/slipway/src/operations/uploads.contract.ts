@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { DatabaseRecorder } from "../database/step-recorder.ts";
+import { DbStepRecorder } from "../database/step-recorder.ts";
 import type { BlobStore } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import { GitRepositories } from "../sources/git-repositories.ts";
@@ -33,7 +33,7 @@ export async function openWorld(open: OpenUploads) {
   const { objects, blobs, put } = open(directory, machine);
   const store = await BlobTreeStore.open(directory.file("store"), blobs);
   const { database, clock } = machine;
-  const recorder = new DatabaseRecorder({ database, clock });
+  const recorder = new DbStepRecorder({ database, clock });
   const sources = new LocalSources({
     database,
     recorder,

@@ -1,6 +1,6 @@
 import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { readPlan } from "../database/environment-state.ts";
+import { readEnvPlan } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { readVariableRows } from "../database/variables.ts";
 import { EnvFileError, VARIABLE_NAME_RULE, RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
@@ -14,7 +14,7 @@ import {
   findDestination,
   envNameWarnings,
   type EnvironmentRef,
-} from "./destinations.ts";
+} from "./deploy-destinations.ts";
 
 /** Identifies the owner of variables by name. The environment may be `ALL_PREVIEWS`. */
 export interface VariableOwner {
@@ -52,7 +52,7 @@ export interface VariableChange {
   readonly note: string;
 }
 
-export interface VariableGuard {
+export interface VariablePrecondition {
   /** If set, the request is rejected if a variable that it names has changed after this time, in epoch milliseconds. */
   readonly ifUnchangedSince?: number;
 }
@@ -101,7 +101,7 @@ export class Variables {
     owner: VariableOwner,
     requested: readonly NewVariable[],
     actor: string,
-    guard: VariableGuard = {},
+    guard: VariablePrecondition = {},
   ): Promise<VariableChange> {
     for (const variable of requested) check(variable);
     const { database, clock } = this.#deps;
@@ -126,7 +126,11 @@ export class Variables {
   async import(
     owner: VariableOwner,
     file: string,
-    { isSecret, actor, ...guard }: VariableGuard & { readonly isSecret: boolean; readonly actor: string },
+    {
+      isSecret,
+      actor,
+      ...guard
+    }: VariablePrecondition & { readonly isSecret: boolean; readonly actor: string },
   ): Promise<VariableChange> {
     const all = [...readFile(file)].map(([name, value]) => ({ name, value, isSecret }));
     if (all.length === 0) throw new RefusedError("invalid", "The file contains no NAME=value lines.");
@@ -143,7 +147,7 @@ export class Variables {
     owner: VariableOwner,
     name: string,
     actor: string,
-    guard: VariableGuard = {},
+    guard: VariablePrecondition = {},
   ): Promise<VariableChange> {
     return this.#deps.database.change(async (change) => {
       const location = await findLocation(change, owner);
@@ -181,7 +185,7 @@ export class Variables {
     const detail = { names: changed };
     await appendEvent(change, { at, projectId, environmentId, kind: "variable", detail });
     await recordAudit(change, { at, ...action, target, detail });
-    const { next } = await readPlan(change, environmentId);
+    const { next } = await readEnvPlan(change, environmentId);
     if (table !== "variable" || next?.kind !== "deploy") return { changed, note: NOTE };
     const inFlight = `${next.deployment} is in flight and does not get the change. To release it with the change, run: slipway redeploy ${next.deployment}`;
     return { changed, note: `${NOTE} ${inFlight}` };
@@ -299,7 +303,7 @@ async function requireUnchanged(
   change: DbTransaction,
   location: VariableLocation,
   named: readonly { readonly name: string }[],
-  { ifUnchangedSince }: VariableGuard,
+  { ifUnchangedSince }: VariablePrecondition,
 ): Promise<void> {
   if (ifUnchangedSince === undefined) return;
   const names = new Set(named.map(({ name }) => name));

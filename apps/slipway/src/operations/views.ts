@@ -2,9 +2,9 @@
 
 import type { Selectable } from "kysely";
 
-import { linkName, linkVariables } from "../database/project-links.ts";
+import type { RequestRow } from "../database/environment-requests.ts";
+import { projectUrlVariable, projectUrlVariables } from "../database/project-url-variables.ts";
 import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
-import type { RequestRow } from "../database/requests.ts";
 import { projectRevision, environmentRevision } from "../database/revisions.ts";
 import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
 import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/allowed-actions.ts";
@@ -24,9 +24,9 @@ import { decryptVariables } from "../workflows/desired-state.ts";
 import { readBranches, type Branch } from "./branches.ts";
 import { canaryView, type CanaryView } from "./canary-view.ts";
 import { type OperationDeps, unknownDeployment } from "./dependencies.ts";
+import { findDestination, type EnvironmentRef } from "./deploy-destinations.ts";
 import { readActionContext, readSwitchHistory, listRollbackTargets } from "./deployment-history.ts";
-import { findDestination, type EnvironmentRef } from "./destinations.ts";
-import { buildRegionReport } from "./region-report.ts";
+import { buildRegionReport } from "./deployment-region-notes.ts";
 import {
   blockingRequest,
   type EnvironmentActivity,
@@ -422,9 +422,9 @@ export class Views {
     const live = await this.#deployments().where("deployment.id", "=", row.liveId).executeTakeFirst();
     if (live === undefined) return undefined;
     // Hide the links to projects outside the scope, because a link's variable is named after its project.
-    const visible = this.#scope?.map(linkName);
+    const visible = this.#scope?.map(projectUrlVariable);
     const links =
-      visible === undefined ? [] : await linkVariables(this.#deps.database.read, row.environmentId);
+      visible === undefined ? [] : await projectUrlVariables(this.#deps.database.read, row.environmentId);
     const hidden = new Map(links.filter(([name]) => visible?.includes(name) === false));
     const versionOf = ({ sourceDigest, plan, variables, environmentId }: DeploymentRow): ComparedVersion => ({
       sourceDigest,

@@ -13,7 +13,7 @@ import { closestName } from "../model/closest-name.ts";
 import { errorReason } from "../model/error-reason.ts";
 import { jsonSyntaxError } from "../model/json-errors.ts";
 import { lineNumber } from "../model/text-decoding.ts";
-import { clustersText, readClusters } from "../runtimes/kubernetes/cluster-settings.ts";
+import { serializeClusters, parseClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
 import {
   resolveDataDir,
   SERVER_SETTINGS,
@@ -64,7 +64,10 @@ function readVariables(path: string): readonly (readonly [variable: string, valu
     seen.add(name);
     if (setting === SERVER_SETTINGS.kubernetes && value !== undefined) {
       try {
-        return [setting.variable, clustersText(readClusters(getNodeValue(value) ?? {}, dirname(path)))];
+        return [
+          setting.variable,
+          serializeClusters(parseClusterSettings(getNodeValue(value) ?? {}, dirname(path))),
+        ];
       } catch (error) {
         throw fault(`"${name}" ${errorReason(error)}.`);
       }

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { commandFlags, readConfig, type SettingFlags } from "./config.ts";
+import { dataDirFlags, readConfig, type SettingFlags } from "./config.ts";
 
 describe("the settings", () => {
   it("come from flags first, then the environment, then the defaults", () => {
@@ -20,10 +20,10 @@ describe("the settings", () => {
   it("resolve directories relative to the user's working directory", () => {
     const config = readConfig({ data: "mine" }, { INIT_CWD: "/home/kim" }, "/repo");
     assert.equal(config.dataDirectory, resolve("/home/kim/mine"));
-    assert.equal(commandFlags(config), ` --data "${resolve("/home/kim/mine")}"`);
+    assert.equal(dataDirFlags(config), ` --data "${resolve("/home/kim/mine")}"`);
     if (process.platform !== "win32")
-      assert.equal(commandFlags({ dataDirectory: "/a/$(b)" }), " --data '/a/$(b)'");
-    assert.equal(commandFlags(readConfig({}, {}, "/repo")), "");
+      assert.equal(dataDirFlags({ dataDirectory: "/a/$(b)" }), " --data '/a/$(b)'");
+    assert.equal(dataDirFlags(readConfig({}, {}, "/repo")), "");
   });
 
   it("schedule backups with the endpoint of the store, and reject an incomplete schedule", () => {

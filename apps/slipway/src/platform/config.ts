@@ -18,9 +18,9 @@ import type { EdgeConfig } from "../proxy/open-edge.ts";
 import { parseTrustedProxies } from "../proxy/request-origin.ts";
 import { containerSocket } from "../runtimes/container-engine/engine-address.ts";
 import type { ContainerSettings } from "../runtimes/containers/containers.ts";
-import { readClusters, type ClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
+import { parseClusterSettings, type ClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
 import { DEFAULT_DATA_DIR, SAMPLE_APP_DIR } from "./installation.ts";
-import { PUBLIC_SETTINGS, readPublicAddress, type PublicAddress } from "./public-address.ts";
+import { PUBLIC_URL_SETTINGS, readPublicAddress, type PublicAddress } from "./public-address.ts";
 import { readSecretFiles, SECRET_FILE_SETTINGS, type SecretFiles } from "./secret-files.ts";
 import {
   integerSetting,
@@ -135,7 +135,7 @@ export const SERVER_SETTINGS = {
     "--host ADDRESS",
     "listen address for application traffic; 0.0.0.0 for all interfaces; default: 127.0.0.1",
   ),
-  ...PUBLIC_SETTINGS,
+  ...PUBLIC_URL_SETTINGS,
   tlsPort: textSetting("--tls-port N", "port for HTTPS traffic; default: none"),
   certificates: textSetting(
     "--certificates DIR",
@@ -324,7 +324,7 @@ export function workingDirectory(environment: EnvVars, cwd: string): string {
 }
 
 /** Returns the flags that make another command use the same data directory. */
-export function commandFlags({ dataDirectory }: Pick<Config, "dataDirectory">): string {
+export function dataDirFlags({ dataDirectory }: Pick<Config, "dataDirectory">): string {
   if (dataDirectory === DEFAULT_DATA_DIR) return "";
   if (process.platform === "win32") return ` --data "${dataDirectory}"`;
   // Avoid double quotes if the path contains characters that a shell would still expand inside them.
@@ -424,7 +424,7 @@ function clustersConfig(
   from: string,
 ): Config["kubernetes"] {
   return checked("--kubernetes", () => {
-    const clusters = json === undefined ? [] : readClusters(parse(json), from);
+    const clusters = json === undefined ? [] : parseClusterSettings(parse(json), from);
     const taken = clusters.find(({ name }) => local.includes(name));
     if (taken !== undefined) throw new Error(`defines "${taken.name}", which is already a local region`);
     return clusters;

@@ -25,7 +25,7 @@ export function isEdgeRunning(dataDirectory: string): Promise<boolean> {
 export async function stopDetached(
   dataDirectory: string,
 ): Promise<{ readonly edge: boolean; readonly instances: number }> {
-  resumePaused(dataDirectory);
+  resumePausedApps(dataDirectory);
   const edge = await reconnectDetached(edgeLifelinePath(dataDirectory));
   const held = await Promise.all(
     instanceLifelines(dataDirectory).map((file) => SupervisedProcess.takeOver(dirname(file))),
@@ -58,7 +58,7 @@ async function removeContainers(dataDirectory: string): Promise<void> {
  * Resumes application processes that an interrupted backup left suspended. This happens if the backup process and all of its
  * children are killed. The caller must hold the data directory's lock.
  */
-export function resumePaused(dataDirectory: string): void {
+export function resumePausedApps(dataDirectory: string): void {
   resumeProcesses(findOwnedProcesses(join(dataDirectory, "apps")));
 }
 

@@ -9,10 +9,10 @@ import type { Secrets } from "../model/interfaces/secrets.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { BucketBlobs } from "../storage/bucket-blobs.ts";
 import type { BucketLocation } from "../storage/bucket-location.ts";
-import { BucketObjects } from "../storage/bucket-objects.ts";
 import { bucketPrefixes, hasUsedBucket } from "../storage/bucket-prefixes.ts";
+import { BucketUploadStore } from "../storage/bucket-upload-store.ts";
 import { FolderBlobs } from "../storage/folder-blobs.ts";
-import { FolderObjects } from "../storage/folder-objects.ts";
+import { FolderUploadStore } from "../storage/folder-upload-store.ts";
 import { UsageError, type BucketConfig, type Config } from "./config.ts";
 
 /**
@@ -29,7 +29,7 @@ export interface Stores {
   readonly store: BlobTreeStore;
   readonly objects: ObjectStore;
   /** Receives the uploads that are sent directly to Slipway. */
-  readonly ownUploads: FolderObjects;
+  readonly ownUploads: FolderUploadStore;
   /** True if some blobs may be in a bucket that an earlier run used. */
   readonly isPartial: boolean;
   /** Aborts all requests to the bucket. */
@@ -47,14 +47,14 @@ export async function openStores(
   const closeStore = (): void => closing.abort();
   const { blobs, place } = await openBlobs(config, { signal: closing.signal, onWarning });
   const store = await BlobTreeStore.open(directory, blobs);
-  const ownUploads = new FolderObjects(join(config.dataDirectory, "uploads"), secrets, Date.now);
+  const ownUploads = new FolderUploadStore(join(config.dataDirectory, "uploads"), secrets, Date.now);
   const stores = { blobs, store, ownUploads, closeStore, isPartial: hasUsedBucket(directory) };
   if (place === undefined) return { ...stores, objects: ownUploads };
   store.deleteUnheld().catch((error: unknown) => {
     if (!closing.signal.aborted)
       onWarning(`${errorReason(error)} Live versions keep running. New deployments wait for the store.`);
   });
-  return { ...stores, objects: new BucketObjects(place, ownUploads, Date.now) };
+  return { ...stores, objects: new BucketUploadStore(place, ownUploads, Date.now) };
 }
 
 /**

@@ -2,9 +2,9 @@ import { join } from "node:path";
 
 import { Holdfast } from "@holdfast/server";
 
-import { findSource, requirePlan } from "../builders/source.ts";
+import { findSource, requireBuildPlan } from "../builders/source.ts";
 import { TrafficHistory } from "../database/traffic-history.ts";
-import type { LocalImages } from "../images/local-images.ts";
+import type { ImageService } from "../images/image-service.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { TokenScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "../operations/dependencies.ts";
@@ -23,9 +23,9 @@ import { BackupSchedule } from "./backup/backup-schedule.ts";
 import { OnlineBackups } from "./backup/online-backups.ts";
 import { removeBackupStatus } from "./backup/status-file.ts";
 import type { Config } from "./config.ts";
-import { disownProcesses, resumePaused } from "./detached-processes.ts";
+import { disownProcesses, resumePausedApps } from "./detached-processes.ts";
 import { launchCommand } from "./installation.ts";
-import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
+import { openPlatformDeps, type PlatformDeps, type PlatformEvents } from "./platform-dependencies.ts";
 import { urlOfHost } from "./public-address.ts";
 import { systemClock } from "./system-clock.ts";
 import { upgradeData } from "./upgrade/upgrade.ts";
@@ -50,7 +50,7 @@ export interface FolderDeployment {
 export class Platform extends Operations {
   /** The repositories that receive Git pushes. */
   readonly repositories: GitRepositories;
-  readonly images: LocalImages;
+  readonly images: ImageService;
   readonly backups: OnlineBackups;
   readonly traffic: TrafficStats;
   /** The number of processes from an earlier run that had to be killed. */
@@ -59,7 +59,7 @@ export class Platform extends Operations {
   readonly #closing = new AbortController();
   readonly #deps: OperationDeps;
   readonly #engine: Holdfast;
-  readonly #machine: LocalMachine;
+  readonly #machine: PlatformDeps;
   readonly #program: string;
   readonly #publicProxy: Config["publicProxy"];
   readonly #schedule: BackupSchedule | undefined;
@@ -69,7 +69,7 @@ export class Platform extends Operations {
   private constructor(parts: {
     readonly deps: OperationDeps;
     readonly engine: Holdfast;
-    readonly machine: LocalMachine;
+    readonly machine: PlatformDeps;
     readonly config: Config;
     readonly leftovers: number;
     readonly edgePort: number;
@@ -126,8 +126,8 @@ export class Platform extends Operations {
 
     // 1. Kill processes left over from an earlier run, so that they cannot modify the files that the following steps read.
     const leftovers = killOrphans(config.dataDirectory);
-    resumePaused(config.dataDirectory);
-    const machine = await openMachine(config, events);
+    resumePausedApps(config.dataDirectory);
+    const machine = await openPlatformDeps(config, events);
     const upgrade = await upgradeData(machine);
     if (upgrade !== undefined) events.onWarning(upgrade);
     await finishRestore(machine, events.onWarning);
@@ -199,7 +199,7 @@ export class Platform extends Operations {
    */
   async deploy({ directory, ...requested }: FolderDeployment): Promise<StartedDeployment> {
     const { name, folder } = findSource(directory, this.#machine.dataDirectory);
-    if (!this.images.canRun) requirePlan(directory);
+    if (!this.images.canRun) requireBuildPlan(directory);
     const source = { kind: "directory", directory, ...(folder === undefined ? {} : { folder }) } as const;
     return this.deployments.create({ ...requested, name, origin: directory, source });
   }

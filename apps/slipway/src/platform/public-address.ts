@@ -14,7 +14,7 @@ type Scheme = "http" | "https";
 
 const PORT_MAX = 65_535;
 
-export const PUBLIC_SETTINGS = {
+export const PUBLIC_URL_SETTINGS = {
   baseDomain: {
     flag: "--base-domain LIST",
     variable: "SLIPWAY_BASE_DOMAIN",
@@ -42,11 +42,11 @@ export const PUBLIC_SETTINGS = {
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 export function readPublicAddress(
-  input: (name: keyof typeof PUBLIC_SETTINGS) => string | undefined,
+  input: (name: keyof typeof PUBLIC_URL_SETTINGS) => string | undefined,
 ): PublicAddress {
-  const publicDomains = readSetting(PUBLIC_SETTINGS.baseDomain, input("baseDomain")) ?? [];
-  const scheme = readSetting(PUBLIC_SETTINGS.publicScheme, input("publicScheme"));
-  const port = readSetting(PUBLIC_SETTINGS.publicPort, input("publicPort"));
+  const publicDomains = readSetting(PUBLIC_URL_SETTINGS.baseDomain, input("baseDomain")) ?? [];
+  const scheme = readSetting(PUBLIC_URL_SETTINGS.publicScheme, input("publicScheme"));
+  const port = readSetting(PUBLIC_URL_SETTINGS.publicPort, input("publicPort"));
   if (scheme === undefined && port !== undefined)
     throw new UsageError("--public-port requires a scheme: --public-scheme https");
   if (scheme !== undefined && publicDomains.length === 0)

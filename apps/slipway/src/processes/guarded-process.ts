@@ -9,7 +9,7 @@ const WATCHDOG = fileURLToPath(new URL("watchdog.ts", import.meta.url));
 /** How long a program has to exit before it is killed. */
 const GRACE_MS = 3_000;
 
-export interface GuardedOptions {
+export interface GuardedProcessOptions {
   /** The command line, which a shell runs. */
   readonly commandLine: string;
   readonly directory: string;
@@ -43,7 +43,7 @@ export class GuardedProcess {
     child.stdin?.on("error", () => undefined);
   }
 
-  static start({ commandLine, directory, environment, output }: GuardedOptions): GuardedProcess {
+  static start({ commandLine, directory, environment, output }: GuardedProcessOptions): GuardedProcess {
     const child = spawn(process.execPath, [WATCHDOG, String(GRACE_MS), commandLine], {
       cwd: directory,
       env: environment,

@@ -10,7 +10,7 @@
 import { sep } from "node:path";
 
 import { listPids, readProcFile, signalProcess } from "./process-table.ts";
-import { findWithPs } from "./process-tools.ts";
+import { findWithPs } from "./ps-and-lsof.ts";
 
 /** Set in every process that Slipway starts. Holds the data directory, or the subdirectory that the program belongs to. */
 export const OWNER_VARIABLE = "SLIPWAY_OWNER";
@@ -33,11 +33,11 @@ export function findOwnedProcesses(directory: string): readonly number[] {
  * time for them to exit. Returns the number of processes killed. The caller must hold the data directory's lock.
  */
 export function killOrphans(owner: string): number {
-  return killByVariable(`${OWNER_VARIABLE}=${owner}`);
+  return killByEnvVar(`${OWNER_VARIABLE}=${owner}`);
 }
 
 /** Like `killOrphans`, for all processes whose environment contains `mark`, given as "NAME=value". */
-export function killByVariable(mark: string): number {
+export function killByEnvVar(mark: string): number {
   const killed = new Set<number>();
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const pids = findByVariable((variable) => variable === mark);

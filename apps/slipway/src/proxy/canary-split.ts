@@ -1,12 +1,12 @@
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import type { SampleVersion } from "../model/traffic-counts.ts";
+import type { RequestPurpose } from "./asset-request-detection.ts";
 import {
   cookieAttributes,
   readStickyCookie,
   type LoadBalancer,
   type ClientIdentity,
 } from "./load-balancer.ts";
-import type { RequestPurpose } from "./request-purpose.ts";
 import type { Upstream } from "./routing-snapshot.ts";
 import type { MeasuredRequest, TrafficCounter } from "./traffic-counter.ts";
 

@@ -2,8 +2,8 @@
 
 import type { IncomingMessage } from "node:http";
 
-import type { EdgePage } from "./edge-page.ts";
-import type { StreamFraming } from "./stream-relay.ts";
+import type { StreamFraming } from "./frame-aware-relay.ts";
+import type { EdgePage } from "./render-status-page.ts";
 
 export const DEADLINE_EXCEEDED = 4;
 const FAILED_PRECONDITION = 9;

@@ -2,8 +2,8 @@ import type { EventEmitter } from "node:events";
 
 import type { DrainOptions, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { Address } from "../model/interfaces/region.ts";
+import type { CloseStream } from "./frame-aware-relay.ts";
 import type { DeploymentTargets } from "./routing-snapshot.ts";
-import type { CloseStream } from "./stream-relay.ts";
 
 /**
  * A request counts as long-running after this many milliseconds. A drain never holds new requests while a long-running

@@ -5,8 +5,8 @@ import { CertificateAuthority, type AcmeSettings } from "./certificates/certific
 import { CertificateRenewer } from "./certificates/certificate-renewer.ts";
 import type { ListenerSettings } from "./edge-listener.ts";
 import { EdgeProcess } from "./edge-process.ts";
-import { EdgeServer } from "./edge-server.ts";
-import { RegionalEdgeServer, type EdgeRegion } from "./regional-edge-server.ts";
+import { MultiRegionEdge, type EdgeRegion } from "./multi-region-edge.ts";
+import { EdgePublisher } from "./route-publisher.ts";
 
 /** Command-line settings that determine how clients reach the applications. */
 export type EdgeConfig = Pick<ListenerSettings, "host" | "tlsPort" | "trustedProxies" | "trustedHeaders"> & {
@@ -26,7 +26,7 @@ export interface EdgeDeps {
 }
 
 export interface OpenEdge {
-  readonly edge: EdgeServer;
+  readonly edge: EdgePublisher;
   /** Undefined if the edge proxy does not listen for TLS. */
   readonly certificates: CertificateRenewer | undefined;
 }
@@ -34,11 +34,11 @@ export interface OpenEdge {
 /** Sets up the edge proxy, which runs in its own process, and the renewal of its certificates. */
 export function openEdge({ config, clock, dataDirectory, lingerMs, regions, onWarning }: EdgeDeps): OpenEdge {
   const { authority, certificateFolder, ...settings } = config;
-  const Server = regions.some((region) => region.edge !== undefined) ? RegionalEdgeServer : EdgeServer;
+  const Server = regions.some((region) => region.edge !== undefined) ? MultiRegionEdge : EdgePublisher;
   const edge = new Server(regions, new EdgeProcess({ dataDirectory, lingerMs, onWarning }), settings);
   if (settings.tlsPort === undefined) return { edge, certificates: undefined };
   const folder = join(dataDirectory, "certificates");
-  const answerChallenge: EdgeServer["answerChallenge"] = (token, response) =>
+  const answerChallenge: EdgePublisher["answerChallenge"] = (token, response) =>
     edge.answerChallenge(token, response);
   const orders = authority && new CertificateAuthority({ ...authority, folder, answerChallenge });
   const renewer = new CertificateRenewer({

@@ -14,7 +14,7 @@ import { Server, type Socket } from "node:net";
 import { errorMessage } from "../model/error-reason.ts";
 import { Lifeline } from "../processes/lifeline.ts";
 import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
-import { PublicServer, type ListeningPort } from "./public-server.ts";
+import { PublicServer, type PortHandover } from "./public-server.ts";
 
 /** The interval between traffic reports to Slipway, in milliseconds. */
 const REPORT_MS = 500;
@@ -66,7 +66,7 @@ process.on("SIGTERM", end);
 /** Resolves when this process is listening on the ports of its predecessor. */
 function inherit(): Promise<void> {
   return new Promise((resolve) => {
-    process.on("message", (port: ListeningPort, server: unknown) => {
+    process.on("message", (port: PortHandover, server: unknown) => {
       // Adopt the server immediately, because this process is already accepting connections on it.
       if (server instanceof Server) return listener.adopt(port, server);
       process.send?.("listening", () => process.disconnect());

@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { constants, Http2ServerResponse, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
 
 import { headersByName, http2Headers, responseHeaders } from "./forwarded-headers.ts";
+import { BYTE_FRAMING, relayStream, type CloseStream, type StreamFraming } from "./frame-aware-relay.ts";
 import * as grpc from "./grpc.ts";
 import type { Http2Pool, StreamSlot } from "./http2-pool.ts";
 import {
@@ -15,7 +16,6 @@ import {
   type ProxyOutcome,
 } from "./proxy-request.ts";
 import type { Upstream } from "./routing-snapshot.ts";
-import { BYTE_FRAMING, relayStream, type CloseStream, type StreamFraming } from "./stream-relay.ts";
 import { CLIENT_CLOSED } from "./traffic-counter.ts";
 
 const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;

@@ -10,16 +10,16 @@ import { Transform, type Readable } from "node:stream";
 
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { requestPath, requestHeaders, responseHeaders } from "./forwarded-headers.ts";
-import type { InFlightRequest } from "./in-flight-tracker.ts";
-import type { RequestOrigin } from "./request-origin.ts";
-import type { Upstream } from "./routing-snapshot.ts";
 import {
   BYTE_FRAMING,
   SseFraming,
   relayStream,
   type CloseStream,
   type StreamFraming,
-} from "./stream-relay.ts";
+} from "./frame-aware-relay.ts";
+import type { InFlightRequest } from "./in-flight-tracker.ts";
+import type { RequestOrigin } from "./request-origin.ts";
+import type { Upstream } from "./routing-snapshot.ts";
 
 /** The idle timeout before the response starts, in milliseconds. There is no idle timeout after that. */
 export const RESPONSE_IDLE_MS = 60_000;
@@ -79,7 +79,7 @@ export type ProxyOutcome =
     };
 
 /** Classifies an error on a connection to an instance. */
-export function classifyError({
+export function classifyProxyError({
   code = "",
   message,
 }: NodeJS.ErrnoException): [reason: string, isBrokenOff: boolean] {
@@ -120,7 +120,7 @@ export function proxyRequest(
     };
     response.once("close", onClientGone);
     passage.abandon = (reason) => fail(reason, true);
-    outgoing.on("error", (error) => fail(...classifyError(error))); // Not `once`: a failed request may emit more errors.
+    outgoing.on("error", (error) => fail(...classifyProxyError(error))); // Not `once`: a failed request may emit more errors.
     outgoing.once("timeout", () => fail("silence"));
     outgoing.on("information", (information) => forwardEarlyHints(information, exchange));
     outgoing.once("upgrade", (_, socket) => {

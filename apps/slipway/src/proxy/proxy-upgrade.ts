@@ -2,17 +2,17 @@ import { request as httpRequest, STATUS_CODES, type IncomingMessage } from "node
 import { finished, type Duplex } from "node:stream";
 
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
-import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { requestPath, responseHeaders, upgradeHeaders } from "./forwarded-headers.ts";
+import { BYTE_FRAMING, relayStream, type CloseStream } from "./frame-aware-relay.ts";
 import {
-  classifyError,
+  classifyProxyError,
   type ProxyExchange,
   type ProxyOutcome,
   RESPONSE_IDLE_MS,
   whenConnected,
 } from "./proxy-request.ts";
+import { pageHeaders, renderPage, type EdgePage } from "./render-status-page.ts";
 import type { Upstream } from "./routing-snapshot.ts";
-import { BYTE_FRAMING, relayStream, type CloseStream } from "./stream-relay.ts";
 import {
   closingFrame,
   WebSocketFraming,
@@ -88,7 +88,7 @@ export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): P
     });
     outgoing.on("error", (error) => {
       client.off("close", onClientGone);
-      const [reason, isBrokenOff] = classifyError(error);
+      const [reason, isBrokenOff] = classifyProxyError(error);
       resolve({ kind: "failed", reason, isSent, isBrokenOff: isBrokenOff && reason !== "silence" });
     });
     whenConnected(outgoing, () => {

@@ -8,6 +8,8 @@ import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { LISTEN_BACKLOG, listen, listenOnFreePort, stopListening } from "../network/listen.ts";
+import { LinkPorts } from "./app-to-app-ports.ts";
+import { lacksAsset } from "./asset-request-detection.ts";
 import { BodyStallMonitor } from "./body-stall-monitor.ts";
 import { type Certificate, findForHost } from "./certificate.ts";
 import {
@@ -16,23 +18,21 @@ import {
   type ListenerSettings,
   type EdgePorts,
 } from "./edge-listener.ts";
-import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { requestPath, SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
+import type { CloseStream } from "./frame-aware-relay.ts";
 import { isGrpcCall, pageAsStatus } from "./grpc.ts";
 import { H2cDetector } from "./h2c-detector.ts";
 import { Http2Listener, ALPN_PROTOCOLS } from "./http2-listener.ts";
 import { Http2Pool } from "./http2-pool.ts";
 import { InFlightTracker } from "./in-flight-tracker.ts";
-import { LinkPorts } from "./link-ports.ts";
 import { sendHeadersOnly, proxyHttp2 } from "./proxy-http2.ts";
 import { proxyRequest } from "./proxy-request.ts";
 import { proxyUpgrade, rejectUpgrade } from "./proxy-upgrade.ts";
+import { pageHeaders, renderPage, type EdgePage } from "./render-status-page.ts";
 import { requestOrigin, parseTrustedProxies, type RequestOrigin } from "./request-origin.ts";
-import { lacksAsset } from "./request-purpose.ts";
 import type { RoutingSnapshot } from "./routing-snapshot.ts";
 import { RequestRouter, type RoutedRequest } from "./routing.ts";
 import { httpsRequired } from "./status-pages.ts";
-import type { CloseStream } from "./stream-relay.ts";
 import { CLIENT_CLOSED, TrafficCounter } from "./traffic-counter.ts";
 
 /** The TLS contexts for all certificates, by host name. */
@@ -84,7 +84,7 @@ const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 const OTHER_FAMILY: Readonly<Record<string, string>> = { "127.0.0.1": "::1", "0.0.0.0": "::" };
 
 /** Describes a listening port that an edge proxy hands over to its successor. */
-export interface ListeningPort {
+export interface PortHandover {
   /** The host and port settings that produced these ports. */
   readonly wanted: string;
   readonly ports: EdgePorts;
@@ -149,14 +149,14 @@ export class PublicServer implements EdgeListener {
   }
 
   /** Takes over a port from the edge proxy that is being replaced. */
-  adopt({ wanted, ports, isSecure }: ListeningPort, server: NetServer): void {
+  adopt({ wanted, ports, isSecure }: PortHandover, server: NetServer): void {
     this.#requested = wanted;
     this.#ports = ports;
     this.#serve(isSecure).listen(server, LISTEN_BACKLOG);
   }
 
   /** Returns the listening ports, for handover to a successor. */
-  listening(): readonly { readonly port: ListeningPort; readonly server: NetServer }[] {
+  listening(): readonly { readonly port: PortHandover; readonly server: NetServer }[] {
     const info = { wanted: this.#requested, ports: this.#ports };
     return this.#servers.flatMap((server) =>
       server.listening ? [{ port: { ...info, isSecure: server instanceof TlsServer }, server }] : [],

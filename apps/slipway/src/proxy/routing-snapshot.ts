@@ -43,10 +43,10 @@ export interface RoutingSnapshot {
  * The part of a region that the edge proxy uses. Without `onChange`, the region's instances are read only when a route
  * changes.
  */
-export type RegionView = Pick<Region, "name" | "list"> & Partial<Pick<Region, "onChange">>;
+export type UpstreamSource = Pick<Region, "name" | "list"> & Partial<Pick<Region, "onChange">>;
 
 /** Returns the instances of all deployments. */
-export function collectTargets(regions: readonly RegionView[]): ReadonlyMap<string, DeploymentTargets> {
+export function collectUpstreams(regions: readonly UpstreamSource[]): ReadonlyMap<string, DeploymentTargets> {
   const found = new Map<
     string,
     { targets: Upstream[]; unresponsive: Address[]; stalled: Address[]; states: string[]; isBroken: boolean }

@@ -2,15 +2,15 @@ import type { IncomingMessage } from "node:http";
 
 import type { EdgeRoute } from "../model/interfaces/edge.ts";
 import { AdmissionQueue } from "./admission-queue.ts";
+import { requestPurpose } from "./asset-request-detection.ts";
 import { CanarySplit } from "./canary-split.ts";
 import { LISTENER_DEFAULTS } from "./edge-listener.ts";
-import type { EdgePage } from "./edge-page.ts";
 import { isGrpcCall } from "./grpc.ts";
 import type { InFlightRequest, InFlightTracker } from "./in-flight-tracker.ts";
 import { stickyCookie, LoadBalancer, type ClientIdentity } from "./load-balancer.ts";
 import { hasBody, type ProxyOutcome } from "./proxy-request.ts";
+import type { EdgePage } from "./render-status-page.ts";
 import type { RequestOrigin } from "./request-origin.ts";
-import { requestPurpose } from "./request-purpose.ts";
 import type { DeploymentTargets, RoutingSnapshot, Upstream } from "./routing-snapshot.ts";
 import * as pages from "./status-pages.ts";
 import type { MeasuredRequest, TrafficCounter } from "./traffic-counter.ts";

@@ -1,5 +1,5 @@
-import type { EdgePage } from "./edge-page.ts";
 import { RESPONSE_IDLE_MS } from "./proxy-request.ts";
+import type { EdgePage } from "./render-status-page.ts";
 
 const RETRY_S = 5;
 const BROKEN_RETRY_S = 30;

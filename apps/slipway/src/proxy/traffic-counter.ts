@@ -8,7 +8,7 @@ import {
   type SampleVersion,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
-import { ClientWeights } from "./client-weights.ts";
+import { CanarySampleLimits } from "./canary-sample-limits.ts";
 
 /** The most samples that wait for Slipway, about 60 MB. Above this limit, the oldest samples are dropped. */
 const WAITING_MAX = 50_000;
@@ -62,7 +62,7 @@ export class TrafficCounter {
   /** Oldest first. */
   readonly #waiting: TrafficSample[] = [];
   /** By canary step. */
-  readonly #weights = new Map<string, ClientWeights>();
+  readonly #weights = new Map<string, CanarySampleLimits>();
 
   visited(host: string): void {
     const known = this.#hosts.get(host);
@@ -167,9 +167,9 @@ export class TrafficCounter {
     return sample;
   }
 
-  #getWeights({ step }: SampleVersion): ClientWeights {
+  #getWeights({ step }: SampleVersion): CanarySampleLimits {
     let weights = this.#weights.get(step);
-    if (weights === undefined) this.#weights.set(step, (weights = new ClientWeights()));
+    if (weights === undefined) this.#weights.set(step, (weights = new CanarySampleLimits()));
     return weights;
   }
 
@@ -230,7 +230,11 @@ export class TrafficCounter {
   }
 }
 
-function addClientFailure(sample: TrafficSample, weights: ClientWeights, client: number | undefined): void {
+function addClientFailure(
+  sample: TrafficSample,
+  weights: CanarySampleLimits,
+  client: number | undefined,
+): void {
   if (client === undefined) return;
   sample.cookieFailures = (sample.cookieFailures ?? 0) + 1;
   if (weights.hasStartedFailing(client)) addFailingClients(sample, 1n << BigInt(client));

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 
-import type { StreamFraming } from "./stream-relay.ts";
+import type { StreamFraming } from "./frame-aware-relay.ts";
 
 const FINAL = 0x80;
 const OPCODE = 0x0f;

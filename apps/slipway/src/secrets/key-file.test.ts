@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { FileSecrets } from "./file-secrets.ts";
+import { FileSecrets } from "./secret-encryption.ts";
 
 const KEY = Buffer.alloc(32, 1);
 const OTHER_KEY = Buffer.alloc(32, 2);

@@ -5,11 +5,11 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { skimText } from "../app-files/text-files.ts";
+import { readTextLossy } from "../app-files/text-files.ts";
 import { errorReason } from "../model/error-reason.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 import { renameWithRetry } from "../storage/rename-with-retry.ts";
-import { SourceBudget } from "../storage/source-budget.ts";
+import { SourceLimiter } from "../storage/source-size-limits.ts";
 import { CHUNK_BYTES } from "../storage/tar-writer.ts";
 import { readGitLines, runGit, type GitOptions } from "./run-git.ts";
 
@@ -172,9 +172,9 @@ export class GitRepositories {
     await mkdir(folder, { recursive: true, mode: MODE_PRIVATE });
     const environment = { GIT_INDEX_FILE: `${folder}.index`, GIT_DIR: path, GIT_WORK_TREE: folder };
     try {
-      const submodules = await measure(path, commit, new SourceBudget(folder));
+      const submodules = await measure(path, commit, new SourceLimiter(folder));
       await runGit(["read-tree", "-m", "-u", commit], { environment });
-      const attributes = skimText(join(folder, ".gitattributes"));
+      const attributes = readTextLossy(join(folder, ".gitattributes"));
       return [
         ...(submodules.length === 0
           ? []
@@ -201,7 +201,11 @@ export class GitRepositories {
  * Checks the files of a commit against the budget without writing them, and returns the paths of its submodules. A push of a few
  * hundred bytes can describe billions of files, because trees can share subtrees.
  */
-async function measure(repository: string, commit: string, budget: SourceBudget): Promise<readonly string[]> {
+async function measure(
+  repository: string,
+  commit: string,
+  budget: SourceLimiter,
+): Promise<readonly string[]> {
   const submodules: string[] = [];
   await readGitLines(
     ["ls-tree", "-r", "-t", "--long", commit],

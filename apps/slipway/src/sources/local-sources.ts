@@ -20,7 +20,7 @@ import {
 import { unpackArchive } from "../storage/archive-file.ts";
 import { readChunks } from "../storage/folder-blobs.ts";
 import { diskFullError, isDiskFull } from "../storage/free-space.ts";
-import { SourceBudget } from "../storage/source-budget.ts";
+import { SourceLimiter } from "../storage/source-size-limits.ts";
 import type { GitRepositories } from "./git-repositories.ts";
 
 const BYTES_PER_KB = 1024;
@@ -171,7 +171,7 @@ function formatSize(tree: FileTree): string {
  */
 async function unpackSource(file: string, folder: string): Promise<void> {
   try {
-    await unpackArchive(readChunks(file), folder, new SourceBudget(folder));
+    await unpackArchive(readChunks(file), folder, new SourceLimiter(folder));
   } catch (error) {
     if (error instanceof TerminalError) throw error;
     if (isDiskFull(error)) throw diskFullError(`The disk that contains ${folder} is full.`);

@@ -12,7 +12,7 @@ import { pipeline } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 
 import { requireFreeSpace } from "./free-space.ts";
-import type { SourceBudget } from "./source-budget.ts";
+import type { SourceLimiter } from "./source-size-limits.ts";
 import { unpackTree } from "./tar-reader.ts";
 import { packTree, CHUNK_BYTES, tooLargeError, TREE_BYTES_MAX, type PackOptions } from "./tar-writer.ts";
 
@@ -72,7 +72,7 @@ export async function packArchive(
 export async function unpackArchive(
   packed: AsyncIterable<Uint8Array>,
   directory: string,
-  budget?: SourceBudget,
+  budget?: SourceLimiter,
   finalDirectory = directory,
 ): Promise<string> {
   const hash = createHash(DIGEST_ALGORITHM);

@@ -13,10 +13,10 @@ import { BucketHarness } from "../testing/bucket-harness.ts";
 import { BlobTreeStore } from "./blob-tree-store.ts";
 import { putBlob, readBlob, testBlobs } from "./blobs.contract.ts";
 import { BucketBlobs } from "./bucket-blobs.ts";
-import { BucketObjects } from "./bucket-objects.ts";
 import { bucketPrefixes } from "./bucket-prefixes.ts";
+import { BucketUploadStore } from "./bucket-upload-store.ts";
 import { FolderBlobs } from "./folder-blobs.ts";
-import { FolderObjects } from "./folder-objects.ts";
+import { FolderUploadStore } from "./folder-upload-store.ts";
 import { addressOf, testObjects } from "./objects.contract.ts";
 import { ALL, testTrees, writeTree } from "./trees.contract.ts";
 
@@ -30,9 +30,9 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   const blobsAt = async (location = harness.place(), directory = new TemporaryDirectory().path) =>
     new BucketBlobs(location, await FolderBlobs.open(directory));
   const objectsAt = (location = harness.place()) =>
-    new BucketObjects(
+    new BucketUploadStore(
       location,
-      new FolderObjects(new TemporaryDirectory().path, undefined, Date.now),
+      new FolderUploadStore(new TemporaryDirectory().path, undefined, Date.now),
       Date.now,
     );
   const treesAt = async (directory, location = harness.place()) => {

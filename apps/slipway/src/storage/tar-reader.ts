@@ -6,7 +6,7 @@ import { dirname, join, posix, sep, toNamespacedPath } from "node:path";
 import { setImmediate } from "node:timers/promises";
 
 import { requireFreeSpace } from "./free-space.ts";
-import type { SourceBudget } from "./source-budget.ts";
+import type { SourceLimiter } from "./source-size-limits.ts";
 import { readTarContent, tarEntries, type TarEntry } from "./tar-entries.ts";
 import {
   FOLDER_MODE_MASK,
@@ -31,7 +31,7 @@ const SLICE_MS = 10;
 export async function unpackTree(
   tar: AsyncIterable<Uint8Array>,
   directory: string,
-  budget?: SourceBudget,
+  budget?: SourceLimiter,
   finalDirectory = directory,
 ): Promise<void> {
   const links: { readonly name: string; readonly path: string; readonly target: string }[] = [];
@@ -106,7 +106,7 @@ async function writeContent(
   entry: TarEntry,
   path: string,
   mode: number,
-  budget?: SourceBudget,
+  budget?: SourceLimiter,
 ): Promise<void> {
   if (entry.size <= CHUNK_BYTES)
     writeFileSync(path, await readTarContent(entry, CHUNK_BYTES), { mode, flag: "wx" });

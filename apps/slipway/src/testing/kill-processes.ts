@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 
-import { findOwnedProcesses, killByVariable, OWNER_VARIABLE } from "../processes/orphans.ts";
+import { findOwnedProcesses, killByEnvVar, OWNER_VARIABLE } from "../processes/orphans.ts";
 
 /** Kills all processes that belong to a data directory, and removes the sockets that they leave behind. Linux only. */
 export function killProcesses(directory: string): void {
@@ -12,7 +12,7 @@ export function killProcesses(directory: string): void {
   const owners = pids.flatMap((pid) =>
     wordsOf(pid, "environ").filter((variable) => variable.startsWith(`${OWNER_VARIABLE}=`)),
   );
-  for (const owner of new Set(owners)) killByVariable(owner);
+  for (const owner of new Set(owners)) killByEnvVar(owner);
   for (const socket of sockets) rmSync(dirname(socket), { recursive: true, force: true });
 }
 

@@ -1,9 +1,9 @@
 /** Formats the progress and evidence of a canary rollout. */
 
 import { formatDuration } from "@holdfast/sdk";
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 
-import { failureRatesText, type VersionEvidence } from "../model/canary-evidence.ts";
+import { failureRatesText, type VersionStats } from "../model/canary-evidence.ts";
 import type { CanaryStepView, CanaryView } from "../operations/canary-view.ts";
 import type { TextStyle } from "./style.ts";
 
@@ -17,7 +17,7 @@ const VERDICTS = {
 export function canaryProgress(canary: CanaryView | undefined): string | undefined {
   const step = canary?.steps.find(({ status }) => status === "running");
   if (canary === undefined || step === undefined) return undefined;
-  if (canary.state !== "running") return formatLine(canary.summary);
+  if (canary.state !== "running") return escapeLine(canary.summary);
   const evidence = step.evidence.find(({ region }) => region === step.region);
   if (evidence === undefined) return `canary ${stepText(step)}`;
   const { canary: own, live } = evidence;
@@ -53,7 +53,7 @@ function stepText({ percent, region, measuredMs, durationMs }: CanaryStepView): 
   return `${percent}% in ${region}, measured ${measured} of ${formatDuration(durationMs)}`;
 }
 
-function versionText(version: VersionEvidence): string {
+function versionText(version: VersionStats): string {
   const { requests, excluded = 0, latency } = version;
   if (requests === 0) return "no requests";
   const times = latency === undefined ? "" : `, p50 ${latency.p50} ms, p99 ${latency.p99} ms`;

@@ -1,4 +1,4 @@
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 
 import type { CertificateState } from "../model/interfaces/certificates.ts";
 import { formatRelative } from "./format-time.ts";
@@ -12,6 +12,6 @@ export function certificateProblems(
     if (certificate?.problem === undefined) return [];
     const { problem, hint = "", retryAt } = certificate;
     const retry = retryAt === undefined ? "" : ` Next attempt: ${formatRelative(retryAt, now)}.`;
-    return [formatLine(`${host}: ${problem} ${hint}${retry}`)];
+    return [escapeLine(`${host}: ${problem} ${hint}${retry}`)];
   });
 }

@@ -1,4 +1,4 @@
-import { shellQuote, formatLine } from "@holdfast/ui/text";
+import { shellQuote, escapeLine } from "@holdfast/ui/text";
 
 import type { DeploymentAction } from "../model/allowed-actions.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
@@ -68,7 +68,7 @@ export function describeDeployment(
     `${bold(id)}: deployment #${number} of ${project}${environment === PRODUCTION ? "" : `, ${environment}`}`,
     "",
     ...fields.flatMap(([name, value]) => (value === undefined ? [] : [row(name, formatMessage(value))])),
-    ...(failure?.lines ?? []).map((line) => `  ${" ".repeat(NAME_WIDTH)}  ${dim("│")} ${formatLine(line)}`),
+    ...(failure?.lines ?? []).map((line) => `  ${" ".repeat(NAME_WIDTH)}  ${dim("│")} ${escapeLine(line)}`),
     ...stepLines(detail, now, style),
     ...(canary === undefined || canary.steps.length === 0 ? [] : ["", ...canaryLines(canary, style)]),
     ...instanceLines(detail, now, style),
@@ -141,8 +141,8 @@ function instanceLines(detail: DeploymentDetail, now: number, { dim }: TextStyle
       if (lastExit === undefined) return [line];
       const indent = `  ${" ".repeat(NAME_WIDTH)}  `;
       const ended = `${formatRelative(lastExit.at, now)}: ${lastExit.reason}. Restarts: ${restarts}`;
-      const lines = lastExit.lastLines.map((each) => `${indent}${dim("│")} ${formatLine(each)}`);
-      return [line, `${indent}${formatLine(ended)}`, ...lines];
+      const lines = lastExit.lastLines.map((each) => `${indent}${dim("│")} ${escapeLine(each)}`);
+      return [line, `${indent}${escapeLine(ended)}`, ...lines];
     }),
   ];
 }

@@ -31,6 +31,6 @@ export function planLines(plan: EnvironmentPlan | undefined): readonly string[] 
 }
 
 /** Returns the plan of a new deployment if that deployment affects other requests. */
-export function displacementLines(plan: EnvironmentPlan | undefined): readonly string[] {
+export function deployImpactLines(plan: EnvironmentPlan | undefined): readonly string[] {
   return plan === undefined || plan.replaced.length + plan.abandoned.length === 0 ? [] : planLines(plan);
 }

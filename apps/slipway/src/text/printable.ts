@@ -1,6 +1,6 @@
 /** Keeps control sequences in user-supplied text, such as commit messages and error messages, from reaching terminals. */
 
-import { formatLines } from "@holdfast/ui/text";
+import { escapeLines } from "@holdfast/ui/text";
 
 /**
  * A placeholder for the escape character in Slipway's own sequences. It is random and never printed, so no input can contain
@@ -18,5 +18,5 @@ export function controlSequence(parameters: string): string {
  * the value of valid JSON.
  */
 export function printable(text: string): string {
-  return text.replaceAll(/[^\t]+/g, formatLines).replaceAll(OWN_ESCAPE, "\u001B");
+  return text.replaceAll(/[^\t]+/g, escapeLines).replaceAll(OWN_ESCAPE, "\u001B");
 }

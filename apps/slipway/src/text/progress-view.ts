@@ -3,7 +3,7 @@
  * with a live timer at the bottom.
  */
 
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 
 import { runningSteps, pendingWorkers, startingWorkers } from "../operations/follow-deployment.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
@@ -89,7 +89,7 @@ export class ProgressView {
   printOutput(line: string): void {
     const { dim } = this.#options.style;
     this.#recentOutput = [...this.#recentOutput, line].slice(-RECENT_LINES);
-    this.print(`      ${dim("│")} ${dim(formatLine(line))}`);
+    this.print(`      ${dim("│")} ${dim(escapeLine(line))}`);
   }
 
   /**
@@ -112,7 +112,7 @@ export class ProgressView {
     this.#wait(
       display,
       display.active.length > 0
-        ? (canaryProgress(detail.canary) ?? (detail.notes && formatLine(detail.notes.join(" "))))
+        ? (canaryProgress(detail.canary) ?? (detail.notes && escapeLine(detail.notes.join(" "))))
         : (workerWait(detail) ?? waitingReason(detail, this.#options.now())),
       whose,
     );
@@ -168,7 +168,7 @@ export class ProgressView {
     const { words = { program: "slipway", flags: "" } } = this.#options;
     const isWaiting = canary?.state === "waiting";
     if (isWaiting && display.isCanaryWaiting !== true) {
-      this.print(`  · ${formatLine(canary.summary)}`);
+      this.print(`  · ${escapeLine(canary.summary)}`);
       const deadline = deadlineText(canary, this.#options.now());
       if (deadline !== undefined) this.print(`    ${deadline}`);
       this.print(`    to make it live   ${formatCommand(words, `canary promote ${id}`)}`);
@@ -216,7 +216,7 @@ export class ProgressView {
     // empty, because writing to it may also wrap.
     for (const line of lines)
       screen.write(
-        `${style.cyan(`  ${FRAMES[this.#frame]} ${formatLine(line)}`.slice(0, Math.max(1, screen.columns - 1)))}\n`,
+        `${style.cyan(`  ${FRAMES[this.#frame]} ${escapeLine(line)}`.slice(0, Math.max(1, screen.columns - 1)))}\n`,
       );
     this.#drawn += lines.length;
   }
@@ -256,5 +256,5 @@ function displayName({ name, attempt }: StepView): string {
 function workerWait(detail: DeploymentDetail): string | undefined {
   const [worker] = [...pendingWorkers(detail), ...startingWorkers(detail)];
   const reason = worker?.readiness?.reason ?? "still starting";
-  return worker && formatLine(`live, waiting for worker "${worker.name}": ${reason}`);
+  return worker && escapeLine(`live, waiting for worker "${worker.name}": ${reason}`);
 }

@@ -1,6 +1,6 @@
 /** Formats the reports that are printed when an operation finishes. */
 
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 
 import { PRODUCTION } from "../model/environment-names.ts";
 import { describeFailure } from "../model/failure-codes.ts";
@@ -29,7 +29,7 @@ export function formatCommand({ program, flags }: CliInvocation, command: string
  * output.
  */
 export function formatMessage(message: string): string {
-  return message.split("\n").map(formatLine).join("\n    │ ");
+  return message.split("\n").map(escapeLine).join("\n    │ ");
 }
 
 export function failureReport(what: string, error: unknown, style: TextStyle): string {
@@ -86,7 +86,7 @@ export function outcomeReport(detail: DeploymentDetail, info: OutcomeContext, st
 function workerWarnings(detail: DeploymentDetail, cli: CliInvocation): readonly string[] {
   return [
     ...failingWorkers(detail).flatMap(({ name, reason }) => [
-      `    Warning: The worker "${name}" ${formatLine(reason)}.`,
+      `    Warning: The worker "${name}" ${escapeLine(reason)}.`,
       "    Slipway does not roll back automatically, and does not keep the previous version of this worker running.",
       `    view logs   ${formatCommand(cli, `logs ${detail.id} --process ${name}`)}`,
     ]),
@@ -137,7 +137,7 @@ function withoutPrinted(lines: readonly string[], above: readonly string[]): rea
 }
 
 function logLines(lines: readonly string[], { dim }: TextStyle): readonly string[] {
-  return lines.map((line) => `      ${dim("│")} ${formatLine(line)}`);
+  return lines.map((line) => `      ${dim("│")} ${escapeLine(line)}`);
 }
 
 export interface WelcomeInfo {
@@ -179,7 +179,7 @@ export function welcomeMessage(info: WelcomeInfo, style: TextStyle): string {
 }
 
 /** Returns one line for each live application. */
-export function liveTable(
+export function liveAppsTable(
   apps: readonly { readonly name: string; readonly url: string }[],
   { green, bold }: TextStyle,
 ): string {

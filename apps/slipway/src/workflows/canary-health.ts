@@ -8,7 +8,7 @@ import type { Canary, InstanceProblem } from "../model/canary.ts";
 import { errorReason } from "../model/error-reason.ts";
 import { isHealthyStatus } from "../model/healthy-status.ts";
 import type { Instance } from "../model/interfaces/region.ts";
-import { parsePlan, toleratedRegions } from "../model/run-plan.ts";
+import { parsePlan, regionFailuresMax } from "../model/run-plan.ts";
 import type { Dependencies } from "./dependencies.ts";
 import { reportEvent, type RequestRef, runUntilPreempted, waitUntil } from "./request-precedence.ts";
 
@@ -32,7 +32,7 @@ export async function instanceProblem(
     (name) => regionProblem(name, listInstances(deps, name, deployment), deps.clock.now()) ?? [],
   );
   return problems.toSorted((one, other) => Number(other.isFatal) - Number(one.isFatal))[
-    toleratedRegions(plan)
+    regionFailuresMax(plan)
   ];
 }
 
@@ -94,7 +94,7 @@ async function requireResponse(deps: Dependencies, claim: RequestRef, cancelled:
     waitUntil(deps, signal, async () => {
       const results = await Promise.all(plan.regions.map((region) => failureIn(region, signal)));
       signal.throwIfAborted();
-      const failure = results.filter((result) => result !== undefined)[toleratedRegions(plan)];
+      const failure = results.filter((result) => result !== undefined)[regionFailuresMax(plan)];
       if (failure === undefined || clock.now() < deadline)
         return { isMet: failure === undefined, recheckAt: clock.now() + HEALTH_RECHECK_MS };
       throw new TerminalError(`${failure}, so Slipway did not switch traffic to it.`, {
@@ -157,7 +157,7 @@ function regionProblem(
  * Returns true if the deployment's last start has failed, or if none of its web instances is healthy and all of them keep
  * failing. One restart of an instance is not enough.
  */
-export async function isFailing(
+export async function isDeploymentFailing(
   { database, regions }: Dependencies,
   deployment: string | null | undefined,
 ): Promise<boolean> {
@@ -186,7 +186,7 @@ export async function promoteIfLiveIsDown(
   canary: Canary,
 ): Promise<boolean> {
   // A canary cannot be compared with a version that is down, and must not be limited to its share.
-  if (canary.pausedBy !== undefined || !(await isFailing(deps, canary.baseline))) return false;
+  if (canary.pausedBy !== undefined || !(await isDeploymentFailing(deps, canary.baseline))) return false;
   const reason = "The remaining steps were skipped, because the live version is down.";
   return reportEvent(deps, claim, "promoteCanary", { deployment: claim.request.deployment, reason });
 }

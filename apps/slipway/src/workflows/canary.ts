@@ -11,25 +11,36 @@ import { CancelledError, TerminalError, type Context } from "@holdfast/sdk";
 import { interruptedError } from "../database/activate.ts";
 import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
 import type { DbReader } from "../database/database.ts";
-import { dispatch } from "../database/environment-state.ts";
+import { dispatchEvent } from "../database/environment-state.ts";
 import { selectDeployment } from "../database/queries.ts";
 import { formatCanarySteps } from "../model/canary-settings.ts";
-import { advanceCanary, nextCheckAt, passedStepText, canarySteps, type Canary } from "../model/canary.ts";
+import {
+  advanceCanary,
+  nextCanaryCheckAt,
+  passedStepText,
+  canarySteps,
+  type Canary,
+} from "../model/canary.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { reasonToSkipCanary } from "../model/environment-state-machine.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
 import { canCompareCanary } from "../model/request-order.ts";
 import { parsePlan } from "../model/run-plan.ts";
-import { HEALTH_RECHECK_MS, instanceProblem, isFailing, promoteIfLiveIsDown } from "./canary-health.ts";
+import {
+  HEALTH_RECHECK_MS,
+  instanceProblem,
+  isDeploymentFailing,
+  promoteIfLiveIsDown,
+} from "./canary-health.ts";
 import { trackedStep, type Dependencies } from "./dependencies.ts";
 import { failDeployment } from "./deployment-rows.ts";
 import { awaitRequests } from "./drain-requests.ts";
-import { conflictWarnings } from "./file-handover.ts";
+import { fileConflictWarnings } from "./file-handover-checks.ts";
 import { keepsFiles } from "./regions.ts";
 import {
   reportEvent,
-  loadState,
+  loadEnvState,
   waitUntil,
   runUntilPreempted,
   type RequestRef,
@@ -93,8 +104,8 @@ async function decide(deps: Dependencies, claim: RequestRef): Promise<Decision> 
     liveRegions.length > 0 && findMissingRegions(deps.regions, liveRegions).length === liveRegions.length;
   // If a region of the new version is missing too, the configuration may only be mistyped.
   const hasLostRegions = isLiveOffline && findMissingRegions(deps.regions, plan.regions).length === 0;
-  const info = { hasLostRegions, isFailing: await isFailing(deps, baseline) };
-  const reason = reasonToSkipCanary(await loadState(claim, database.read), info);
+  const info = { hasLostRegions, isFailing: await isDeploymentFailing(deps, baseline) };
+  const reason = reasonToSkipCanary(await loadEnvState(claim, database.read), info);
   if (reason !== undefined || baseline === null) return skip(reason ?? "no version is live");
   const isReplaced = row.replacingId !== null;
   if (isReplaced || (plan.settings.keepsFiles ?? (await keepsFiles(deps.regions, baseline, environmentId))))
@@ -113,7 +124,7 @@ function unavailable(why: string): TerminalError {
 
 /**
  * Sends a growing share of traffic to a started deployment, and resolves when the deployment may go live. If this function
- * throws, or if the following switch is interrupted, the caller must call `withdrawCanary` and then `stopStarted`.
+ * throws, or if the following switch is interrupted, the caller must call `withdrawCanary` and then `stopStartedInstances`.
  */
 export async function rollOutCanary(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;
@@ -136,7 +147,7 @@ export async function withdrawCanary(
   const { deployment } = claim.request;
   // The row decides the outcome, because a rollback or an abort can be committed after the step was interrupted.
   const failure = await ctx.cleanup((c) => c.run("withdraw canary", () => withdraw(deps, claim)));
-  const warn = (): Promise<readonly string[]> => conflictWarnings(deps, deployment);
+  const warn = (): Promise<readonly string[]> => fileConflictWarnings(deps, deployment);
   const drainStep = (c: Context): Promise<string> =>
     trackedStep(c, deps, { deployment, name: "drain", describe: String, warn }, ({ signal }) =>
       drain(deps, deployment, failure, signal),
@@ -160,7 +171,7 @@ function begin(deps: Dependencies, claim: RequestRef): Promise<readonly { name: 
       first.startedAt = now;
       await writeCanary(change, deployment, canary, now);
       // This ends any earlier canary.
-      await dispatch(change, claim.environment, "claim", { id, isImmediate: true }, now);
+      await dispatchEvent(change, claim.environment, "claim", { id, isImmediate: true }, now);
     }
     const hasRegions = canary.steps.some(({ region }) => region !== first.region);
     return canary.steps
@@ -178,7 +189,7 @@ async function requireComparable(
   claim: RequestRef,
   reader: DbReader,
 ): Promise<void> {
-  if (!canCompareCanary(await loadState(claim, reader), claim.request.deployment, clock.now()))
+  if (!canCompareCanary(await loadEnvState(claim, reader), claim.request.deployment, clock.now()))
     throw interruptedError();
 }
 
@@ -218,7 +229,7 @@ async function observe(
         });
       }
       if (problem !== undefined) return { isMet: false, recheckAt: clock.now() + HEALTH_RECHECK_MS };
-      return { isMet: false, recheckAt: nextCheckAt(canary, step) };
+      return { isMet: false, recheckAt: nextCanaryCheckAt(canary, step) };
     }),
   ).catch(async (error: unknown) => {
     await read(database.read); // An abort also interrupts the request. Report the abort in that case.
@@ -248,7 +259,7 @@ async function drain(
   const note = await awaitRequests(deps, deployment, cancelled, (signal) =>
     edge.whenDrained(deployment, signal),
   );
-  // `stopStarted` sets the status for every other outcome.
+  // `stopStartedInstances` sets the status for every other outcome.
   if (failure?.code === "cancelled_by_user") await failDeployment(deps, deployment, failure);
   return note;
 }

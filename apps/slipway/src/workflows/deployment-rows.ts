@@ -3,8 +3,8 @@
 import { CancelledError, TerminalError } from "@holdfast/sdk";
 
 import type { DbTransaction } from "../database/database.ts";
-import { dispatch } from "../database/environment-state.ts";
-import { linkedServices } from "../database/project-links.ts";
+import { dispatchEvent } from "../database/environment-state.ts";
+import { linkedServices } from "../database/project-url-variables.ts";
 import { findRow, readRow, updateRow } from "../database/queries.ts";
 import { transitionStatus } from "../database/status-transition.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
@@ -12,7 +12,7 @@ import type { DeploymentFailure } from "../model/environment-state.ts";
 import { describeFailure, isFailureCode } from "../model/failure-codes.ts";
 import { parseImageName } from "../model/image-name.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
-import { APP_IMAGE } from "../model/patch/cluster-patch.ts";
+import { IMAGE_PLACEHOLDER } from "../model/patch/cluster-patch.ts";
 import { countInstances, createRunPlan, type RunPlan } from "../model/run-plan.ts";
 import { parseScope } from "../model/token-scope.ts";
 import type { Dependencies } from "./dependencies.ts";
@@ -76,7 +76,9 @@ async function requireSidecarAccess(
   const named = (settings.kubernetes ?? []).flatMap(({ spec }) => {
     const { containers, initContainers } = spec?.template?.spec ?? {};
     return [...(containers ?? []), ...(initContainers ?? [])].flatMap((each) =>
-      "image" in each && typeof each.image === "string" && each.image !== APP_IMAGE ? [each.image] : [],
+      "image" in each && typeof each.image === "string" && each.image !== IMAGE_PLACEHOLDER
+        ? [each.image]
+        : [],
     );
   });
   if (named.length === 0) return;
@@ -144,7 +146,8 @@ export async function failDeployment(
   const at = deps.clock.now();
   await deps.database.change(async (change) => {
     const row = await findRow(change, "deployment", deployment, ["environmentId"]);
-    if (row !== undefined) await dispatch(change, row.environmentId, "fail", { deployment, failure }, at);
+    if (row !== undefined)
+      await dispatchEvent(change, row.environmentId, "fail", { deployment, failure }, at);
   });
   await deps.desired.apply();
 }

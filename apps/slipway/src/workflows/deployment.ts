@@ -1,7 +1,7 @@
 import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { linkVariables } from "../database/project-links.ts";
+import { projectUrlVariables } from "../database/project-url-variables.ts";
 import { deploymentsWithProject, findRow, selectDeployment, updateRow } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
@@ -13,7 +13,6 @@ import type { BuildResult } from "../model/interfaces/builder.ts";
 import { formatFileCount, type FileTree } from "../model/interfaces/tree-store.ts";
 import { parsePlan } from "../model/run-plan.ts";
 import { parseScope } from "../model/token-scope.ts";
-import { runCheckStep, needsVersionCheck } from "./check-version.ts";
 import { trackedStep, type Dependencies } from "./dependencies.ts";
 import {
   advanceStatus,
@@ -23,8 +22,9 @@ import {
   toDeploymentFailure,
 } from "./deployment-rows.ts";
 import { decryptVariables } from "./desired-state.ts";
-import { requireFileAccess } from "./file-handover.ts";
+import { requireFileAccess } from "./file-handover-checks.ts";
 import { preStartWarnings } from "./image-warnings.ts";
+import { runPreflightStep, needsPreflight } from "./preflight-check.ts";
 import { executeRequest, finishRequest } from "./request.ts";
 import { resolveImage } from "./resolve-image.ts";
 import { fetchArtifact, unpackArtifact, UNPACK_RETRY } from "./start-deployment.ts";
@@ -104,7 +104,7 @@ export function defineDeployment(deps: Dependencies) {
             },
           );
         } else if (hasBucket) await fetchArtifact(ctx, deps, deployment, artifact);
-        if (isChecked) await runCheckStep(ctx, deps, deployment);
+        if (isChecked) await runPreflightStep(ctx, deps, deployment);
         entered = environment;
         const request: ActivationRequest = {
           id: deployment,
@@ -201,7 +201,7 @@ async function build(ctx: Ctx, deps: Dependencies, deployment: string): Promise<
         .executeTakeFirstOrThrow();
       const { folder } = JSON.parse(row.source) as DeploymentSource;
       const variables = decryptVariables(secrets, row.variables, row.environment);
-      const links = await linkVariables(database.read, row.environment);
+      const links = await projectUrlVariables(database.read, row.environment);
       // Treat a variable as non-secret only if its value has not changed since the deployment started. Otherwise, the value
       // that the deployment uses may have been a secret.
       const plain = (await readVariableRows(database.read, row.environment))
@@ -263,7 +263,7 @@ async function readDeployInfo(deps: Dependencies, deployment: string) {
     artifact: plan?.artifact ?? "",
     hasImage: plan?.image !== undefined,
     hasBucket,
-    isChecked: needsVersionCheck(regions, plan),
+    isChecked: needsPreflight(regions, plan),
     ...(plan?.settings.canary !== undefined && { hasCanary: true }),
   };
 }

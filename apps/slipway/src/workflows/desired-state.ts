@@ -8,7 +8,7 @@ import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
 import { addPublicRoutes } from "../model/public-hosts.ts";
-import { clusterSpec, parsePlan, commonSpec, type RunPlan } from "../model/run-plan.ts";
+import { clusterSpec, parsePlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
 import { RouteDistributor } from "./region-routes.ts";
 
 /** A route without its version. All routes from one pass share the same version. */
@@ -265,7 +265,7 @@ export function buildWebSpec(
     count: settings.instances,
     variables: decryptVariables(secrets, row.variables, row.environmentId),
     files: row.environmentId,
-    ...commonSpec(plan),
+    ...baseInstanceSpec(plan),
     ...clusterSpec(plan, row),
     ...(image === undefined ? {} : { image }),
     ...(folder === undefined ? {} : { folder }),

@@ -4,32 +4,32 @@ import {
   activateDeployment,
   interruptedError,
   stopIfUnrouted,
-  type Activation,
+  type ActivationResult,
 } from "../database/activate.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
-import { dispatch } from "../database/environment-state.ts";
+import { requestsToStart } from "../database/environment-requests.ts";
+import { dispatchEvent } from "../database/environment-state.ts";
 import { findRow, readRow, updateRoute } from "../database/queries.ts";
-import { requestsToStart } from "../database/requests.ts";
 import { allowWake, transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
-import { earlierStarts } from "../model/request-order.ts";
+import { earlierStartRequests } from "../model/request-order.ts";
 import { instanceProblem, isReadyForSwitch } from "./canary-health.ts";
-import { checkVersion } from "./check-version.ts";
 import { type Dependencies, trackedStep, uninterruptible } from "./dependencies.ts";
 import { failDeployment } from "./deployment-rows.ts";
 import { storedPlan, drainLiveVersion } from "./drain-requests.ts";
-import { rejectConflictingFiles } from "./file-handover.ts";
+import { rejectConflictingFiles } from "./file-handover-checks.ts";
 import { retirementStop, type StopCause } from "./handler-references.ts";
-import { deleteDeployment, deletePreview, endPreview, hasActiveWorkflow } from "./preview.ts";
-import { mustStopLiveFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
+import { preflightVersion } from "./preflight-check.ts";
+import { mustStopLiveFirst, needsScaleUp, untilAbandonedStopped, untilStopped } from "./regions.ts";
+import { deleteDeployment, deletePreview, endPreview, hasActiveWorkflow } from "./remove-preview.ts";
 import {
   isInterruption,
   reportEvent,
   requirePrecedence,
-  stopStarted,
+  stopStartedInstances,
   readPrecedence,
-  loadState,
+  loadEnvState,
   runUntilPreempted,
   type RequestRef,
 } from "./request-precedence.ts";
@@ -76,7 +76,7 @@ export function defineEnvironment(deps: Dependencies) {
   const options = { cancellation: "strict" } as const;
   return object("environment", options, {
     /** Switches the environment's traffic to a deployment, starting the deployment first if it is not running. */
-    activate: async (ctx, request: ActivationRequest): Promise<Activation> => {
+    activate: async (ctx, request: ActivationRequest): Promise<ActivationResult> => {
       const claim = { environment: ctx.key, request };
       for (let starts = 0; ; starts++) {
         const view = await ctx.run("look", () => readView(deps, claim));
@@ -140,7 +140,7 @@ async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
     // A restart has not started any instances yet, so it must not stop any. Another request may be starting the same
     // deployment.
     if (request.kind === "wake") await database.change((change) => allowWake(change, request.deployment));
-    else if (request.isCanary !== true) await stopStarted(deps, claim, interruptedError());
+    else if (request.isCanary !== true) await stopStartedInstances(deps, claim, interruptedError());
   }
   requirePrecedence(found);
   const rows = await database.read
@@ -153,7 +153,7 @@ async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
   const { liveId, replacingId, isHandingOver } = row;
   const isUp =
     rows.some(({ id, status }) => id === request.deployment && UP.includes(status)) &&
-    !lacksCapacity(regions, request.deployment) &&
+    !needsScaleUp(regions, request.deployment) &&
     !(await isUnhealthyCanary(deps, request));
   if (liveId === null || liveId === request.deployment) return { isUp };
   // An earlier request started to stop the live version and then yielded. This request continues from there.
@@ -163,7 +163,7 @@ async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
   if (!isBegun && !(isRunning && (await mustStopLiveFirst(regions, { live: liveId, environment }, plan))))
     return { isUp };
   // A replaced canary can drain for minutes, and the next version would start without the files in the meantime.
-  const yielding = earlierStarts(await loadState(claim, database.read), request.id);
+  const yielding = earlierStartRequests(await loadEnvState(claim, database.read), request.id);
   const lingering = rows
     .filter(
       ({ id, status }) => status === "ready" || yielding.some(({ deploymentId }) => deploymentId === id),
@@ -186,11 +186,11 @@ function switchTraffic(
   deps: Dependencies,
   request: ActivationRequest,
   cancelSignal: AbortSignal,
-): Promise<Activation> {
+): Promise<ActivationResult> {
   const { deployment } = request;
   const claim = { environment: ctx.key, request };
   let lagging: readonly string[] = [];
-  const describe = (activation: Activation): string =>
+  const describe = (activation: ActivationResult): string =>
     describeSwitch(activation) + (lagging.length === 0 ? "" : `; not yet confirmed in ${lagging.join(", ")}`);
   return trackedStep(ctx, deps, { deployment, name: "switch", describe }, async (step) => {
     // A cancellation ends the waits. It fails the step only before the transaction.
@@ -207,7 +207,7 @@ function switchTraffic(
   });
 }
 
-function describeSwitch({ outcome, from, to }: Activation): string {
+function describeSwitch({ outcome, from, to }: ActivationResult): string {
   if (outcome !== "switch") return outcome;
   return from === undefined || from === to ? "first deployment" : `from ${from}`;
 }
@@ -229,7 +229,7 @@ async function replace(ctx: ObjectContext, deps: Dependencies, claim: RequestRef
         ({ attempt, signal }) =>
           runUntilPreempted(deps, claim, signal, async (whileWanted) => {
             await unpackArtifact(deps, deployment, attempt);
-            await checkVersion(deps, deployment, whileWanted);
+            await preflightVersion(deps, deployment, whileWanted);
             if (claim.request.isCanary === true) await rejectConflictingFiles(deps, deployment);
             await untilAbandonedStopped(deps, ctx.key, deployment);
           }),
@@ -260,7 +260,7 @@ async function abandon(
 ): Promise<never> {
   if (claim.request.isCanary === true && ending === undefined && isInterruption(error)) throw error;
   await ctx.cleanup(async (c) => {
-    await c.run(`give up ${claim.request.deployment}`, () => stopStarted(deps, claim, error));
+    await c.run(`give up ${claim.request.deployment}`, () => stopStartedInstances(deps, claim, error));
     if (ending !== undefined) await restartLive(c, deps, ending);
   });
   throw error;
@@ -324,7 +324,7 @@ async function closeEnvironment(
 ): Promise<string | null> {
   const live = await database.change(async (change) => {
     if (by !== "idle") {
-      const outcome = await dispatch(change, environment, "close", { id: by.request }, clock.now());
+      const outcome = await dispatchEvent(change, environment, "close", { id: by.request }, clock.now());
       if (outcome === "superseded") return undefined;
       await change
         .updateTable("environment")
@@ -368,7 +368,9 @@ async function stopLive(deps: Dependencies, environment: string, live: string, b
       await database.change((change) => stopIfUnrouted(change, environment, id, clock.now()));
     const id = by === "idle" ? undefined : by.request;
     if (id !== undefined)
-      await database.change((change) => dispatch(change, environment, "freeCapacity", { id }, clock.now()));
+      await database.change((change) =>
+        dispatchEvent(change, environment, "freeCapacity", { id }, clock.now()),
+      );
   }
   await stopReady(deps, live);
 }
@@ -394,7 +396,7 @@ async function restartLive(ctx: ObjectContext, deps: Dependencies, live: string)
     await startDeployment(ctx, deps, claim);
   } catch (error) {
     const isTakenOver = await ctx.run(`give up ${live}`, async () => {
-      await stopStarted(deps, claim, error);
+      await stopStartedInstances(deps, claim, error);
       return isInterruption(error) && (await readPrecedence(deps, claim)).state !== "over";
     });
     if (isTakenOver) return;
@@ -433,7 +435,7 @@ async function retire(
   ctx: ObjectContext,
   deps: Dependencies,
   { id }: ActivationRequest,
-  { outcome, from }: Activation,
+  { outcome, from }: ActivationResult,
 ): Promise<void> {
   const replaced = outcome === "switch" ? from : undefined;
   if (replaced === undefined) return;

@@ -6,7 +6,7 @@
 
 import type { HandlerRef } from "@holdfast/sdk";
 
-import type { Activation } from "../database/activate.ts";
+import type { ActivationResult } from "../database/activate.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 
 export interface RetirementRequest {
@@ -36,7 +36,7 @@ function exclusive<Input extends readonly unknown[], Output>(service: string, ha
 
 export const retirementStop = reference<[input: RetirementRequest], void>("retirement", "stop", "plain");
 
-export const environmentActivate = exclusive<[input: ActivationRequest], Activation>(
+export const environmentActivate = exclusive<[input: ActivationRequest], ActivationResult>(
   "environment",
   "activate",
 );

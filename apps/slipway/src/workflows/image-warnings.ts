@@ -1,14 +1,14 @@
 /** Warnings about how an image runs in its regions. They appear in step descriptions, never in the journal. */
 
 import type { DbReader } from "../database/database.ts";
-import { linkVariables } from "../database/project-links.ts";
+import { projectUrlVariables } from "../database/project-url-variables.ts";
 import { selectDeployment } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
 import { checkFailedWarning, clusterImageWarnings } from "../model/image-warnings.ts";
-import { parsePlan, commonSpec, type RunPlan } from "../model/run-plan.ts";
+import { parsePlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
 import { unsavedFilesText } from "../model/unsaved-files-text.ts";
 import type { Dependencies } from "./dependencies.ts";
-import { fileWarnings } from "./file-handover.ts";
+import { fileWarnings } from "./file-handover-checks.ts";
 
 /**
  * Returns the warnings that are known once the image has been pulled, including the files that will be lost with the live
@@ -30,7 +30,7 @@ export async function preStartWarnings(deps: Dependencies, deployment: string): 
     artifact,
     image,
     files: row.environmentId,
-    ...commonSpec(plan),
+    ...baseInstanceSpec(plan),
     ...(health && { health }),
   };
   const regions = deps.regions.filter(({ name }) => plan.regions.includes(name));
@@ -53,7 +53,7 @@ async function linkWarnings(
   const names = new Set(imageConfig?.urlVariables);
   if (names.size === 0) return [];
   for (const { name } of await readVariableRows(reader, environmentId)) names.delete(name);
-  return (await linkVariables(reader, environmentId))
+  return (await projectUrlVariables(reader, environmentId))
     .filter(([name]) => names.has(name))
     .map(
       ([name]) =>

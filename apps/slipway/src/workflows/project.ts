@@ -2,7 +2,7 @@ import { object, type ObjectContext } from "@holdfast/sdk";
 
 import { recordAudit } from "../database/audit.ts";
 import type { DbReader, DbTransaction } from "../database/database.ts";
-import { dispatch } from "../database/environment-state.ts";
+import { dispatchEvent } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { deploymentsWithEnvironment, updateRow } from "../database/queries.ts";
 import { projectRevision, readRevisions } from "../database/revisions.ts";
@@ -10,7 +10,7 @@ import { transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { type Dependencies, uninterruptible } from "./dependencies.ts";
 import { environmentActivate, projectPurge } from "./handler-references.ts";
-import { deleteDeployment } from "./preview.ts";
+import { deleteDeployment } from "./remove-preview.ts";
 
 /**
  * How early a purge call can arrive and still be carried out, in milliseconds on the machine's clock. If the call arrives
@@ -157,7 +157,7 @@ async function bumpRouteVersions(change: DbTransaction, projectId: string): Prom
 
 async function stopAll(change: DbTransaction, projectId: string, at: number): Promise<void> {
   for (const id of await environmentIds(change, projectId))
-    await dispatch(change, id, "cancelRequests", undefined, at);
+    await dispatchEvent(change, id, "cancelRequests", undefined, at);
   const running = await deploymentsWithEnvironment(change)
     .select(["deployment.id", "deployment.status", "deployment.liveAt"])
     .where("environment.projectId", "=", projectId)

@@ -17,7 +17,7 @@ export function requireRegion(regions: readonly Region[], name: string): Region 
 }
 
 /** Whether a running deployment has to scale up before it takes over from the live one. */
-export function lacksCapacity(regions: readonly Region[], deployment: string): boolean {
+export function needsScaleUp(regions: readonly Region[], deployment: string): boolean {
   return regions.some((region) => region.lacksCapacity?.(deployment) === true);
 }
 

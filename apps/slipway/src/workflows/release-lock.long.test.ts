@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { DatabaseRecorder } from "../database/step-recorder.ts";
+import { DbStepRecorder } from "../database/step-recorder.ts";
 import type { AppSettings } from "../model/app-settings.ts";
 import type { DesiredInstances } from "../model/interfaces/region.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
@@ -13,7 +13,7 @@ const ADA = { actor: "ada" };
 
 /** Deploys two versions without a release command, and gives every later deployment one. Steps are stored, as in production. */
 async function withRelease(world: TestSlipway, settings: Partial<AppSettings> = {}) {
-  Object.assign(world.machine, { recorder: new DatabaseRecorder(world.machine) });
+  Object.assign(world.machine, { recorder: new DbStepRecorder(world.machine) });
   const [region] = world.machine.regions;
   world.machine.builder.settings = settings;
   const [first, second] = [await world.deploy(), await world.deploy()];

@@ -6,15 +6,15 @@
 import { TerminalError, type Context } from "@holdfast/sdk";
 
 import { interruptedError } from "../database/activate.ts";
-import { dispatch } from "../database/environment-state.ts";
-import { findRequest } from "../database/requests.ts";
+import { findRequest } from "../database/environment-requests.ts";
+import { dispatchEvent } from "../database/environment-state.ts";
 import { newerRelease } from "../database/status-transition.ts";
 import { getRequest, type DeploymentFailure } from "../model/environment-state.ts";
 import { blockedByRelease, blockingRelease } from "../model/request-order.ts";
 import type { Dependencies } from "./dependencies.ts";
 import {
   reportEvent,
-  loadState,
+  loadEnvState,
   waitUntil,
   runUntilPreempted,
   type RequestRef,
@@ -85,12 +85,12 @@ async function acquireLock(
   await reportEvent(deps, claim, "awaitRelease", request);
   for (;;) {
     await waitUntil(deps, signal, async () => ({
-      isMet: blockingRelease(await loadState(claim, database.read), request.id) === undefined,
+      isMet: blockingRelease(await loadEnvState(claim, database.read), request.id) === undefined,
     }));
     const outcome = await database.change(async (change) => {
       signal.throwIfAborted();
       const input = { ...request, newerRelease: await newerRelease(change, request.deployment) };
-      return dispatch(change, environment, "beginRelease", input, clock.now());
+      return dispatchEvent(change, environment, "beginRelease", input, clock.now());
     });
     if (outcome === "interrupted") throw interruptedError();
     if (outcome !== "busy") return outcome === "acquired" ? undefined : outcome;
@@ -140,7 +140,7 @@ async function reasonToStop(
   graceMs: number,
 ): Promise<TerminalError | number | undefined> {
   const { request } = claim;
-  const state = await loadState(claim, database.read);
+  const state = await loadEnvState(claim, database.read);
   const own = getRequest(state, request.id);
   if (own === undefined && request.isRecorded !== true) return undefined;
   if (own === undefined || own.endedAs === "cancelled") {

@@ -4,9 +4,13 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { interruptedError } from "../database/activate.ts";
 import type { DbReader } from "../database/database.ts";
-import { dispatch, readState } from "../database/environment-state.ts";
+import { dispatchEvent, readEnvState } from "../database/environment-state.ts";
 import { allowWake } from "../database/status-transition.ts";
-import type { EventName, EventInput, EventOutcome } from "../model/environment-state-machine.ts";
+import type {
+  TransitionName,
+  TransitionInput,
+  TransitionResult,
+} from "../model/environment-state-machine.ts";
 import type { ActivationRequest, EnvironmentState } from "../model/environment-state.ts";
 import { getPrecedence, type Precedence } from "../model/request-order.ts";
 import type { Dependencies } from "./dependencies.ts";
@@ -26,8 +30,11 @@ export interface WaitCondition {
   readonly recheckAt?: number | undefined;
 }
 
-export function loadState({ environment, request }: RequestRef, reader: DbReader): Promise<EnvironmentState> {
-  return readState(reader, environment, request.deployment);
+export function loadEnvState(
+  { environment, request }: RequestRef,
+  reader: DbReader,
+): Promise<EnvironmentState> {
+  return readEnvState(reader, environment, request.deployment);
 }
 
 export async function readPrecedence(
@@ -35,17 +42,17 @@ export async function readPrecedence(
   claim: RequestRef,
   reader: DbReader = deps.database.read,
 ): Promise<Precedence> {
-  return getPrecedence(await loadState(claim, reader), claim.request, deps.clock.now());
+  return getPrecedence(await loadEnvState(claim, reader), claim.request, deps.clock.now());
 }
 
 /** Reports an event to the environment's state machine, in a transaction of its own. */
-export function reportEvent<Name extends EventName>(
+export function reportEvent<Name extends TransitionName>(
   { database, clock }: Dependencies,
   { environment }: RequestRef,
   event: Name,
-  input: EventInput<Name>,
-): Promise<EventOutcome<Name>> {
-  return database.change((change) => dispatch(change, environment, event, input, clock.now()));
+  input: TransitionInput<Name>,
+): Promise<TransitionResult<Name>> {
+  return database.change((change) => dispatchEvent(change, environment, event, input, clock.now()));
 }
 
 /** @throws TerminalError "interrupted", unless the request may continue. */
@@ -121,7 +128,7 @@ export function isInterruption(error: unknown): boolean {
  * Stops the instances that a request has started. If `error` is an interruption, the request can resume later. Any other
  * error fails the request.
  */
-export async function stopStarted(
+export async function stopStartedInstances(
   deps: Dependencies,
   { environment, request }: RequestRef,
   error: unknown,
@@ -131,7 +138,7 @@ export async function stopStarted(
   const hasFailed = !isInterruption(error);
   if (hasFailed) await failDeployment(deps, deployment, toDeploymentFailure(error));
   await database.change(async (change) => {
-    await dispatch(change, environment, "standDown", { ...request, hasFailed }, clock.now());
+    await dispatchEvent(change, environment, "standDown", { ...request, hasFailed }, clock.now());
     if (request.kind === "wake") await allowWake(change, deployment);
   });
   await desired.apply();

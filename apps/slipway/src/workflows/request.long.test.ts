@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { describe, it } from "node:test";
 
 import { BuildQueue } from "../builders/build-queue.ts";
-import { dispatch } from "../database/environment-state.ts";
+import { dispatchEvent } from "../database/environment-state.ts";
 import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { requestWaitText } from "../text/wait-reasons.ts";
@@ -273,7 +273,7 @@ describe("requests and restarts", () => {
     const live = await world.deploy();
     const { id: environmentId } = await world.production();
     const stop = { ...ADA, id: "delayed" };
-    await world.machine.database.change((change) => dispatch(change, environmentId, "stop", stop, 0));
+    await world.machine.database.change((change) => dispatchEvent(change, environmentId, "stop", stop, 0));
     await world.environments.wake(environmentId, ADA);
     await world.look();
     await world.advance("20s");
@@ -315,7 +315,7 @@ describe("interrupted requests", () => {
     const { id: environmentId } = await world.production();
     const requested = { ...ADA, id: "lost", previous: first, seen: second };
     await world.machine.database.change((change) =>
-      dispatch(change, environmentId, "rollback", requested, 0),
+      dispatchEvent(change, environmentId, "rollback", requested, 0),
     );
     await world.look();
     await world.advance("10s");

@@ -1,10 +1,10 @@
 import { workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { concludeRequest, type Activation } from "../database/activate.ts";
-import { dispatch } from "../database/environment-state.ts";
+import { concludeRequest, type ActivationResult } from "../database/activate.ts";
+import { findRequest } from "../database/environment-requests.ts";
+import { dispatchEvent } from "../database/environment-state.ts";
 import { findRow, selectDeployment } from "../database/queries.ts";
-import { findRequest } from "../database/requests.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { exclusiveRelease } from "../model/request-order.ts";
 import { planCanary, rollOutCanary, withdrawCanary } from "./canary.ts";
@@ -21,9 +21,9 @@ import { hasReleaseLock } from "./release-lock.ts";
 import {
   isInterruption,
   reportEvent,
-  stopStarted,
+  stopStartedInstances,
   readPrecedence,
-  loadState,
+  loadEnvState,
   waitUntil,
   runUntilPreempted,
   type RequestRef,
@@ -37,7 +37,7 @@ export function defineRequest(deps: Dependencies) {
   return workflow(
     "request",
     { input, key: ({ id }) => id, cancellation: "strict" },
-    async (ctx, { id }): Promise<Activation | null> => {
+    async (ctx, { id }): Promise<ActivationResult | null> => {
       // A cancelled request also needs its row, for `finishRequest`.
       const row = await ctx.cleanup((c) =>
         c.run("read", async () => (await findRequest(deps.database.read, id)) ?? null),
@@ -78,7 +78,7 @@ export async function executeRequest(
   environment: string,
   requested: ActivationRequest,
   hasCanary = false,
-): Promise<Activation> {
+): Promise<ActivationResult> {
   const { database, desired, clock } = deps;
   const request = { ...requested, isRecorded: true };
   const claim = { environment, request };
@@ -177,7 +177,7 @@ async function prepareSwitch(
       // would not notice a cancellation until the command had ended.
       await runUntilPreempted(deps, claim, signal, (inner) =>
         waitUntil(deps, inner, async () => ({
-          isMet: exclusiveRelease(await loadState(claim, database.read), id) === undefined,
+          isMet: exclusiveRelease(await loadEnvState(claim, database.read), id) === undefined,
         })),
       );
     });
@@ -188,7 +188,11 @@ async function prepareSwitch(
 }
 
 /** If the switch is interrupted, drains the canary outside the exclusive handler, so that the later request can proceed. */
-async function switchToCanary(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<Activation> {
+async function switchToCanary(
+  ctx: Context,
+  deps: Dependencies,
+  claim: RequestRef,
+): Promise<ActivationResult> {
   try {
     return await ctx.call(environmentActivate, claim.environment, { ...claim.request, isCanary: true });
   } catch (error) {
@@ -208,7 +212,7 @@ async function stopInstances(
   const cause = hasTraffic
     ? await withdrawCanary(ctx, deps, claim, error).catch((cancellation: unknown) => cancellation)
     : error;
-  await ctx.cleanup((c) => c.run("stand down", () => stopStarted(deps, claim, cause)));
+  await ctx.cleanup((c) => c.run("stand down", () => stopStartedInstances(deps, claim, cause)));
   throw cause;
 }
 
@@ -225,7 +229,7 @@ export async function finishRequest(
   await ctx.cleanup(async (c) => {
     const isHeld = await c.run("finish", () =>
       database.change(async (change) => {
-        await dispatch(change, environment, "finish", { id }, clock.now());
+        await dispatchEvent(change, environment, "finish", { id }, clock.now());
         const row = await findRow(change, "environment", environment, ["replacingId", "isHandingOver"]);
         return row !== undefined && (row.replacingId !== null || row.isHandingOver === 1);
       }),

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { TerminalError, type Context, type RetryOptions, type StepContext } from "@holdfast/sdk";
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { dispatch } from "../database/environment-state.ts";
+import { dispatchEvent } from "../database/environment-state.ts";
 import { deploymentsWithProject, findRow, readRow, selectDeployment } from "../database/queries.ts";
-import { hasReleased, transitionStatus } from "../database/status-transition.ts";
+import { hasRunReleaseCommand, transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { errorReason } from "../model/error-reason.ts";
@@ -13,18 +13,18 @@ import { isHealthyStatus } from "../model/healthy-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address } from "../model/interfaces/region.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
-import { earlierStarts } from "../model/request-order.ts";
+import { earlierStartRequests } from "../model/request-order.ts";
 import {
   clusterSpec,
-  commonSpec,
+  baseInstanceSpec,
   originalCommand,
   parsePlan,
   type RunPlan,
-  toleratedRegions,
+  regionFailuresMax,
 } from "../model/run-plan.ts";
 import { trackedStep, type Dependencies } from "./dependencies.ts";
 import { decryptVariables } from "./desired-state.ts";
-import { awaitFiles } from "./file-handover.ts";
+import { awaitFileHandover } from "./file-handover-checks.ts";
 import { postStartWarnings, preStartWarnings } from "./image-warnings.ts";
 import { requireRegion, untilAbandonedStopped } from "./regions.ts";
 import { withReleaseLock, type RunReleaseCommand } from "./release-lock.ts";
@@ -32,7 +32,7 @@ import {
   isInterruption,
   requirePrecedence,
   readPrecedence,
-  loadState,
+  loadEnvState,
   runUntilPreempted,
   type RequestRef,
 } from "./request-precedence.ts";
@@ -63,12 +63,12 @@ interface StartInfo {
 
 /**
  * Starts a deployment, and resolves when it is healthy and has passed the "visit" step. It has received no traffic at that
- * point. The caller must call `stopStarted` if this fails or is interrupted.
+ * point. The caller must call `stopStartedInstances` if this fails or is interrupted.
  */
 export async function startDeployment(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;
   const info = await ctx.run(`look at ${deployment}`, async ({ signal }) => {
-    await awaitFiles(deps, claim, signal); // The release command needs the files too.
+    await awaitFileHandover(deps, claim, signal); // The release command needs the files too.
     return readStartInfo(deps, claim);
   });
   const { plan } = info;
@@ -108,10 +108,10 @@ async function readStartInfo(
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw endedError(deployment);
-  const isFirstTime = row.liveAt === null && !(await hasReleased(database.read, deployment));
+  const isFirstTime = row.liveAt === null && !(await hasRunReleaseCommand(database.read, deployment));
   // `start` checks capacity too. Check it now as well, because a release command's changes cannot be undone.
   if (isFirstTime && plan.release !== undefined) {
-    const earlier = earlierStarts(await loadState(claim, database.read), request.id);
+    const earlier = earlierStartRequests(await loadEnvState(claim, database.read), request.id);
     const yielding = earlier.flatMap(({ deploymentId }) => deploymentId ?? []);
     const lack = await capacityShortage(database.read, deployment, instancesMax, yielding);
     if (lack !== undefined) throw lack;
@@ -159,7 +159,7 @@ function release(
           const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
           const place = { ...(folder === undefined ? {} : { folder }), ...imageField(plan) };
           return region.runOnce(
-            { ...spec, ...place, ...commonSpec(plan), ...clusterSpec(plan, row) },
+            { ...spec, ...place, ...baseInstanceSpec(plan), ...clusterSpec(plan, row) },
             command,
             signal,
           );
@@ -278,10 +278,10 @@ async function reserveCapacity(
   const { id, deployment } = request;
   const now = clock.now();
   const isFull = (await capacityShortage(change, deployment, instancesMax)) !== undefined;
-  if (isFull) await dispatch(change, environment, "freeCapacity", request, now);
+  if (isFull) await dispatchEvent(change, environment, "freeCapacity", request, now);
   const lack = isFull ? await capacityShortage(change, deployment, instancesMax) : undefined;
   if (lack !== undefined) throw lack;
-  await dispatch(change, environment, "claim", { id, isImmediate: isFull }, now);
+  await dispatchEvent(change, environment, "claim", { id, isImmediate: isFull }, now);
 }
 
 async function capacityShortage(
@@ -316,7 +316,7 @@ async function untilHealthy(
   plan: RunPlan,
 ): Promise<void> {
   const { deployment } = claim.request;
-  const failuresMax = toleratedRegions(plan);
+  const failuresMax = regionFailuresMax(plan);
   let failures = 0;
   const waits = plan.regions.map(async (name) => {
     const isDispensable = (): boolean =>

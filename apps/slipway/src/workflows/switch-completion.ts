@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { Activation } from "../database/activate.ts";
-import { pendingRequests } from "../database/requests.ts";
-import { toleratedRegions } from "../model/run-plan.ts";
+import type { ActivationResult } from "../database/activate.ts";
+import { pendingRequests } from "../database/environment-requests.ts";
+import { regionFailuresMax } from "../model/run-plan.ts";
 import type { Dependencies } from "./dependencies.ts";
 import { storedPlan } from "./drain-requests.ts";
 import { waitUntil, type RequestRef } from "./request-precedence.ts";
@@ -20,7 +20,7 @@ const DISPENSABLE_MS = 10_000;
 export async function untilSwitched(
   deps: Dependencies,
   { environment, request }: RequestRef,
-  { outcome, from }: Activation,
+  { outcome, from }: ActivationResult,
   cancelled: AbortSignal,
 ): Promise<readonly string[]> {
   if (outcome !== "switch" || deps.regions.every(({ edge }) => edge === undefined)) return [];
@@ -38,7 +38,7 @@ export async function untilSwitched(
   // A region that the new version has left is always dispensable, because a deployment is the way to leave a lost region.
   const isEnough = (): boolean => {
     const required = plan?.regions.filter((name) => pending.has(name)) ?? [];
-    return required.length <= (plan === undefined ? 0 : toleratedRegions(plan));
+    return required.length <= (plan === undefined ? 0 : regionFailuresMax(plan));
   };
   const dispensed = async (): Promise<void> => {
     do await sleep(DISPENSABLE_MS, undefined, { signal });

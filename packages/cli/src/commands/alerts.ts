@@ -1,6 +1,6 @@
 import type { AlertTestResult } from "@holdfast/protocol";
 
-import { changeOptions, defineCommand, type Command } from "../command.ts";
+import { mutationOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
@@ -10,7 +10,7 @@ export const test: Command = defineCommand({
     "The running server sends the alert to each receiver, regardless of its severity filter. A PagerDuty test alert is resolved " +
     "immediately. The exit code is 1 if a receiver does not accept the alert.",
   args: [{ name: "RECEIVER", help: "test only the receiver with this name", optional: true }],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [
     { line: "holdfast alerts test", help: "test all receivers" },
     { line: "holdfast alerts test oncall", help: "test one receiver" },

@@ -5,8 +5,8 @@ import { readInstant } from "../invocations/filter-options.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { readCount } from "../shared/read-option.ts";
-import { fetchPages } from "../shared/show-rows.ts";
+import { readCount } from "../shared/option-parsers.ts";
+import { fetchPages } from "../shared/paged-output.ts";
 
 const LIMIT_DEFAULT = 50;
 

@@ -1,7 +1,7 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
-import { formatBytes, formatLine } from "@holdfast/protocol";
+import { formatBytes, escapeLine } from "@holdfast/protocol";
 import { DirectoryLockedError } from "@holdfast/server";
 import {
   openBackupBucket,
@@ -15,9 +15,9 @@ import {
 
 import { CliError, usageError } from "../cli-error.ts";
 import {
-  changeOptions,
+  mutationOptions,
   type Command,
-  type ConnectionValues,
+  type ConnectionOptionValues,
   defineCommand,
   stringOption,
 } from "../command.ts";
@@ -25,7 +25,7 @@ import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import { programVersion } from "../program-version.ts";
-import { backupFailure } from "../server/backup-failure.ts";
+import { toBackupError } from "../server/backup-failure.ts";
 import { connectClient } from "../shared/connect-client.ts";
 import { verifyBackupStream } from "../shared/verify-backup.ts";
 
@@ -44,7 +44,7 @@ export const backup: Command = defineCommand({
   ],
   options: {
     data: stringOption("DIR", "back up the data directory of a stopped server"),
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     { line: "holdfast backup /backups/", help: "create a timestamped file in this directory" },
@@ -64,11 +64,11 @@ export const backup: Command = defineCommand({
       out.endProgress();
       const { time, position, version } = await manifest;
       const made = { backup: target.path, bytes: source.bytes, time, position, version };
-      const summary = `${formatBytes(source.bytes)}, includes everything acknowledged up to ${formatLine(time)}`;
+      const summary = `${formatBytes(source.bytes)}, includes everything acknowledged up to ${escapeLine(time)}`;
       if (target.path === STDOUT) out.note(summary);
-      else out.result(made, () => out.print(`${formatLine(target.path)}: ${summary}`));
+      else out.result(made, () => out.print(`${escapeLine(target.path)}: ${summary}`));
     } catch (error) {
-      throw backupFailure(error, dirname(target.path));
+      throw toBackupError(error, dirname(target.path));
     }
   },
 });
@@ -128,7 +128,7 @@ async function writeOut(contents: AsyncIterable<Uint8Array>, { stdout }: Environ
 }
 
 async function openSource(
-  options: ConnectionValues & { readonly data: string | undefined },
+  options: ConnectionOptionValues & { readonly data: string | undefined },
   environment: Environment,
 ): Promise<PackedBackup> {
   if (options.data === undefined) {

@@ -5,11 +5,11 @@ import { parseDuration } from "@holdfast/protocol";
 import { CliError } from "../cli-error.ts";
 import { type Command, connectionOptions, defineCommand, stringOption } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { callArgs, callOptions, readCall } from "../handler-calls/call-options.ts";
+import { callArgs, callOptions, parseCallArgs } from "../handler-calls/call-options.ts";
 import { fullTime } from "../output/format-time.ts";
 import { printValue } from "../output/print-value.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { readDuration } from "../shared/read-option.ts";
+import { readDuration } from "../shared/option-parsers.ts";
 
 export const call: Command = defineCommand({
   description:
@@ -32,7 +32,7 @@ export const call: Command = defineCommand({
   async run(context) {
     const { options, out, environment } = context;
     const client = connectClient(options, environment);
-    const { target, input, provided } = await readCall(context, client);
+    const { target, input, provided } = await parseCallArgs(context, client);
     const timeout = readDuration(options.timeout, "--timeout");
     const signal = timeout === undefined ? undefined : AbortSignal.timeout(parseDuration(timeout) ?? 0);
     const waiting = signal === undefined ? provided : { ...provided, signal };
@@ -75,7 +75,7 @@ export const send: Command = defineCommand({
   async run(context) {
     const { options, out, environment } = context;
     const client = connectClient(options, environment);
-    const { target, input, provided } = await readCall(context, client);
+    const { target, input, provided } = await parseCallArgs(context, client);
     const delay = readDuration(options.delay, "--delay");
     const later = delay === undefined ? provided : { ...provided, delay };
     const { invocationId, status, executionTime } = await client.send(

@@ -13,12 +13,16 @@ import {
 import type { ValueCodec } from "@holdfast/sdk";
 
 import { defineCommand, type Command } from "../command.ts";
-import { toFileError } from "../dev/file-error.ts";
+import { toLoadError } from "../dev/file-error.ts";
 import { importExports, loadServices, ImportedSdk } from "../dev/load-services.ts";
 import { findCatchOrFinally } from "../replay-check/catch-blocks.ts";
-import type { CheckerMessage } from "../replay-check/checker-process.ts";
+import type { ReplayCheckerMessage } from "../replay-check/checker-process.ts";
 import { journalMessages } from "../replay-check/journal-source.ts";
-import { guardOmittedFields, hasOmissionMarker, watchOmittedFields } from "../replay-check/omitted-fields.ts";
+import {
+  guardOmittedFields,
+  hasOmissionMarker,
+  watchOmittedFields,
+} from "../replay-check/redacted-fields.ts";
 
 const NO_KEY = {
   kind: "cannot-tell",
@@ -72,7 +76,7 @@ export const checkServices: Command = defineCommand({
       });
       sendToParent({ kind: "ready", manifest: endpoint.manifest });
     } catch (error) {
-      sendToParent({ kind: "failed", error: toFileError(error, environment.directory) });
+      sendToParent({ kind: "failed", error: toLoadError(error, environment.directory) });
     }
     return await new Promise<never>(() => undefined);
   },
@@ -107,6 +111,6 @@ async function checkJournal(
   return verdict.kind !== "goes-on" && verdict.cause === "unreadable" ? { ...verdict, ...NO_KEY } : verdict;
 }
 
-function sendToParent(message: CheckerMessage): void {
+function sendToParent(message: ReplayCheckerMessage): void {
   process.send?.(message);
 }

@@ -3,9 +3,9 @@ import { resolve } from "node:path";
 
 import { HoldfastClientError } from "@holdfast/client";
 import {
-  formatLine,
+  escapeLine,
   triggerWarnings,
-  type CheckReport,
+  type CompatibilityReport,
   type CheckTriggersResponse,
   type EndpointManifest,
 } from "@holdfast/protocol";
@@ -25,7 +25,7 @@ import {
 } from "../replay-check/journal-source.ts";
 import { connectClient } from "../shared/connect-client.ts";
 import { printCheckReport } from "../shared/replay-check-view.ts";
-import { showTriggers } from "../shared/trigger-view.ts";
+import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
 const PROGRESS_EVERY = 500;
 
@@ -76,9 +76,9 @@ export const check: Command = defineCommand({
     const { triggers, warnings } = await changedTriggers(journals, await fileCheck.manifest, out);
     out.result({ ...report, ...(triggers.length > 0 && { triggers }), ...(warnings && { warnings }) }, () => {
       printCheckReport(out, report);
-      showTriggers(triggers, out);
+      showTriggerChanges(triggers, out);
       for (const warning of [...triggerWarnings(triggers), ...(warnings ?? [])])
-        out.print(out.paint("yellow", formatLine(warning)));
+        out.print(out.paint("yellow", escapeLine(warning)));
     });
     const isDoubled = options.strict && triggers.some(({ change }) => change === "doubled");
     const isVoid = hasCheckedNothing(report);
@@ -115,13 +115,16 @@ async function changedTriggers(
   }
 }
 
-function passes(report: CheckReport, isStrict: boolean): boolean {
+function passes(report: CompatibilityReport, isStrict: boolean): boolean {
   const parts = [report, report.schedules];
   if (parts.some(({ incompatible }) => incompatible > 0)) return false;
   return !isStrict || !parts.some(hasUnchecked);
 }
 
-function hasUnchecked({ unknown, otherServices }: Pick<CheckReport, "unknown" | "otherServices">): boolean {
+function hasUnchecked({
+  unknown,
+  otherServices,
+}: Pick<CompatibilityReport, "unknown" | "otherServices">): boolean {
   return unknown > 0 || Object.keys(otherServices).length > 0;
 }
 
@@ -129,7 +132,7 @@ function hasUnchecked({ unknown, otherServices }: Pick<CheckReport, "unknown" | 
  * Returns true if there was something to check but nothing got a definite verdict. Schedules count only if no invocation is
  * in flight.
  */
-function hasCheckedNothing(report: CheckReport): boolean {
+function hasCheckedNothing(report: CompatibilityReport): boolean {
   const part = report.total > 0 || hasUnchecked(report) ? report : report.schedules;
   return part.compatible + part.incompatible === 0 && hasUnchecked(part);
 }

@@ -4,10 +4,10 @@ import {
   type ClusterInfo,
   type ClusterPartitionInfo,
   type ClusterServerInfo,
-  formatLine,
+  escapeLine,
 } from "@holdfast/protocol";
 
-import { changeOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
+import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { Output } from "../output/output.ts";
@@ -63,7 +63,7 @@ function showPartitions(partitions: readonly ClusterPartitionInfo[], out: Output
   );
   for (const { id, servers } of partitions) {
     for (const { name, unfit } of servers)
-      if (unfit !== undefined) out.note(formatLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
+      if (unfit !== undefined) out.note(escapeLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
     if (servers.length === 1)
       out.note(`Partition ${id} has no followers. No server can take over if its leader fails.`);
   }
@@ -85,7 +85,7 @@ function showCluster({ servers, epoch, position, checkpointPosition }: ClusterIn
     ["Checkpoint", checkpointPosition === 0 ? "no shared checkpoint yet" : `at entry ${checkpointPosition}`],
   ]);
   for (const { name, unfit } of servers)
-    if (unfit !== undefined) out.note(formatLine(`${name} is unfit to be the leader: ${unfit}.`));
+    if (unfit !== undefined) out.note(escapeLine(`${name} is unfit to be the leader: ${unfit}.`));
   if (servers.length === 1)
     out.note("The cluster has no followers. No server can take over if the leader fails.");
 }
@@ -94,19 +94,19 @@ export const handOver: Command = defineCommand({
   description:
     "Use this before maintenance on the leader's machine. No requests fail, and invocations resume after their last recorded step. " +
     "You cannot choose which follower takes over. With several partitions, the leader of partition 0 hands over all of its partitions.",
-  options: changeOptions,
+  options: mutationOptions,
   examples: [{ line: "holdfast cluster hand-over", help: "transfer leadership and print the new leader" }],
   async run({ options, out, environment }) {
     const { admin } = connectClient(options, environment);
     const [before] = (await admin.cluster()).servers;
-    out.progress(`Transferring leadership from ${formatLine(before?.name ?? "")}…`);
+    out.progress(`Transferring leadership from ${escapeLine(before?.name ?? "")}…`);
     const info = await admin.handOver();
     out.endProgress();
     const [leading] = info.servers;
     const hasMoved = [info, ...(info.partitions ?? [])].every(
       ({ servers }) => servers[0]?.name !== before?.name,
     );
-    const name = formatLine((hasMoved ? leading : before)?.name ?? "");
+    const name = escapeLine((hasMoved ? leading : before)?.name ?? "");
     out.result(info, () =>
       out.print(
         hasMoved ? `${name} is now the leader` : `${name} is still the leader: no other server took over`,

@@ -3,7 +3,7 @@
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import {
   type DeploymentInfo,
-  formatLine,
+  escapeLine,
   formatSinceUsage,
   type RegisterDeploymentResponse,
   type SinceName,
@@ -11,7 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import {
-  changeOptions,
+  mutationOptions,
   type Command,
   confirmOption,
   connectionOptions,
@@ -24,7 +24,7 @@ import type { ItemColumn, Output } from "../output/output.ts";
 import type { Cell } from "../output/table.ts";
 import { connectClient } from "../shared/connect-client.ts";
 import { deploymentStatusCell, showDeployment, showServiceChanges } from "../shared/deployment-view.ts";
-import { readHeaders, readPairs } from "../shared/read-option.ts";
+import { readHeaders, readKeyValues } from "../shared/option-parsers.ts";
 import { checkAndRegister } from "../shared/registration-check.ts";
 import { printCheckGroups } from "../shared/replay-check-view.ts";
 
@@ -94,7 +94,7 @@ export const register: Command = defineCommand({
       help: "metadata to store with the deployment",
     },
     "no-check": { type: "boolean", help: "skip the replay check of in-flight invocations" },
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     { line: "holdfast deployments register http://localhost:9080", help: "register a local service" },
@@ -106,7 +106,7 @@ export const register: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const headers = readHeaders(options.header);
-    const metadata = readPairs(options.metadata, "--metadata");
+    const metadata = readKeyValues(options.metadata, "--metadata");
     const { admin } = connectClient(options, environment);
     const request = {
       url: args[0] ?? "",
@@ -129,7 +129,7 @@ function showRegistration(response: RegisterDeploymentResponse, url: string, out
   const isSame = !created && replaced !== true && changes.every(({ change }) => change === "unchanged");
   const what = isSame ? "Already registered" : dryRun ? "Would register" : "Registered";
   const id = deployment === undefined ? "" : ` as ${deployment.id}`;
-  out.print(`${what}: ${formatLine(url)}${id}`);
+  out.print(`${what}: ${escapeLine(url)}${id}`);
   if (!dryRun && deployment?.release !== undefined) out.print(`Release: ${deployment.release}`);
   showServiceChanges(response, out);
   if (isSame && changes.every(({ warnings }) => warnings.length === 0)) out.print(CODE_NOTE);
@@ -158,7 +158,7 @@ export const activate: Command = defineCommand({
   options: {
     breaking: { type: "boolean", help: "allow removing handlers that exist only in the newer deployment" },
     "dry-run": { type: "boolean", help: "show the changes without applying them" },
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [{ line: "holdfast deployments activate dp_1cPQ", help: "switch back to an earlier version" }],
   async run({ args, options, out, environment }) {
@@ -236,7 +236,7 @@ export const move: Command = defineCommand({
   ],
   options: {
     "dry-run": { type: "boolean", help: "check the new URL without changing the deployment" },
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     { line: "holdfast deployments move dp_1cPQ http://shop-v42.new:9080", help: "move to another host" },
@@ -246,7 +246,7 @@ export const move: Command = defineCommand({
     const isDryRun = options["dry-run"];
     const moved = await deployments.move(args[0] ?? "", args[1] ?? "", isDryRun ? { dryRun: true } : {});
     out.result(moved, () =>
-      out.print(`${moved.id} ${isDryRun ? "can be moved" : "moved"} to ${formatLine(moved.url ?? "")}`),
+      out.print(`${moved.id} ${isDryRun ? "can be moved" : "moved"} to ${escapeLine(moved.url ?? "")}`),
     );
   },
 });
@@ -263,7 +263,7 @@ export const remove: Command = defineCommand({
       help: "remove the deployment even if it is in use, after confirmation",
     },
     ...confirmOption,
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     { line: "holdfast deployments remove dp_1cPQ", help: "remove a drained deployment" },
@@ -279,7 +279,7 @@ export const remove: Command = defineCommand({
     // receives new calls, --force is enough.
     const asks = options.force && !options.yes && (activeInvocations > 0 || out.isInteractive);
     const inUse = asks ? await removeUnforced(deployments, id) : undefined;
-    if (inUse !== undefined && !(await out.confirm(`${formatLine(inUse)}. Remove it anyway?`)))
+    if (inUse !== undefined && !(await out.confirm(`${escapeLine(inUse)}. Remove it anyway?`)))
       return ExitCode.failed;
     if (!asks || inUse !== undefined) await deployments.remove(id, options.force ? { force: true } : {});
     out.result({ id, removed: true, invocationsLeft: activeInvocations }, () => out.print(`${id} removed`));

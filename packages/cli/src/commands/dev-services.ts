@@ -4,12 +4,12 @@ import { DEV_MODE_OPTION, type Servable } from "@holdfast/protocol";
 import type { Interceptor, ServedEndpoint } from "@holdfast/sdk";
 
 import { type Command, defineCommand, stringOption } from "../command.ts";
-import { toFileError } from "../dev/file-error.ts";
+import { toLoadError } from "../dev/file-error.ts";
 import { DRAIN_MS, type FromServicesMessage, type ToServicesMessage } from "../dev/ipc-messages.ts";
 import { importExports, loadServices, ImportedSdk } from "../dev/load-services.ts";
 import { fileStamp } from "../dev/watched-files.ts";
 import { ExitCode } from "../exit-code.ts";
-import { readPort } from "../shared/read-option.ts";
+import { readPort } from "../shared/option-parsers.ts";
 
 /**
  * An internal command that `dev` starts in a child process with an IPC channel. The child exits when `dev` exits, even if
@@ -30,7 +30,7 @@ export const devServices: Command = defineCommand({
       await sendToParent({ kind: "ready", url: endpoint.url, port: endpoint.port });
       await endpoint.close({ drainTimeout: `${await stopped}ms` });
     } catch (error) {
-      await sendToParent({ kind: "failed", error: toFileError(error, environment.directory) });
+      await sendToParent({ kind: "failed", error: toLoadError(error, environment.directory) });
       process.exit(ExitCode.failed);
     }
     // Exit explicitly, because the services file may have open connections and timers.

@@ -14,9 +14,9 @@ import { ExitCode } from "../exit-code.ts";
 import { shouldUseColor } from "../output/colors.ts";
 import type { Output } from "../output/output.ts";
 import { loadServerConfig, serverOptions } from "../server/server-options.ts";
-import { failureExitCode, startFailure } from "../server/start-failure.ts";
+import { failureExitCode, toStartupError } from "../server/start-failure.ts";
 import { stopSignal } from "../server/stop-signal.ts";
-import { readPort } from "../shared/read-option.ts";
+import { readPort } from "../shared/option-parsers.ts";
 
 /** The file extensions of the languages other than TypeScript and JavaScript that have a Restate SDK. */
 const OTHER_LANGUAGE = /\.(go|py|java|kt|rs)$/;
@@ -61,7 +61,7 @@ export const dev: Command = defineCommand({
       onFailed: (reason) => process.exit(failureExitCode(reason)),
       onLog: (line) => reporter.log(line),
     }).catch((error: unknown) => {
-      throw startFailure(error, data);
+      throw toStartupError(error, data);
     });
     reporter.server({ ingressUrl: server.ingressUrl, adminUrl: server.adminUrl, data });
     const session = new DevSession({

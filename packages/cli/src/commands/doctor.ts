@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { formatBytes, formatLine } from "@holdfast/protocol";
+import { formatBytes, escapeLine } from "@holdfast/protocol";
 import { inspectDataDirectory, type DataDirectoryReport } from "@holdfast/server";
 import { isS3Address, restoreBackup } from "@holdfast/server/backup";
 
@@ -11,8 +11,8 @@ import { defineCommand, type Command } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { backupFailure } from "../server/backup-failure.ts";
-import { startFailure } from "../server/start-failure.ts";
+import { toBackupError } from "../server/backup-failure.ts";
+import { toStartupError } from "../server/start-failure.ts";
 import { openBackup } from "../shared/open-backup.ts";
 
 const PROBLEMS_SHOWN = 20;
@@ -49,7 +49,7 @@ async function inspect(path: string, environment: Environment): Promise<DataDire
     await restoreBackup(contents, temporary, { keepPositions: true });
     return { ...(await inspectDataDirectory(temporary)), directory: path };
   } catch (error) {
-    throw backupFailure(error, temporary);
+    throw toBackupError(error, temporary);
   } finally {
     rmSync(temporary, { recursive: true, force: true });
   }
@@ -61,7 +61,7 @@ function toExitCode({ inUseBy, problems }: DataDirectoryReport): ExitCode {
 }
 
 function noReport(error: unknown, directory: string): unknown {
-  const failure = startFailure(error, directory);
+  const failure = toStartupError(error, directory);
   if (failure !== error || error instanceof CliError || !(error instanceof Error) || "syscall" in error)
     return failure;
   return new CliError("data-directory-not-found", error.message, {
@@ -73,7 +73,7 @@ function noReport(error: unknown, directory: string): unknown {
 
 function show(report: DataDirectoryReport, out: Output): void {
   const { directory, tables, inUseBy, problems } = report;
-  out.print(`${out.paint("bold", "Data directory")} ${formatLine(directory)}`);
+  out.print(`${out.paint("bold", "Data directory")} ${escapeLine(directory)}`);
   out.print();
   out.fields([
     ...(report.partitions?.flatMap((each, partition) => fileFields(each, ` ${partition}`)) ??
@@ -112,7 +112,7 @@ function showProblems({ problems, inUseBy, partitions }: DataDirectoryReport, ou
   const count = problems.length === 1 ? "1 problem" : `${problems.length} problems`;
   out.print(out.paint("red", `${count}:`));
   for (const [index, problem] of problems.slice(0, PROBLEMS_SHOWN).entries()) {
-    out.print(`  ${index + 1}. ${formatLine(problem)}`);
+    out.print(`  ${index + 1}. ${escapeLine(problem)}`);
   }
   if (problems.length > PROBLEMS_SHOWN)
     out.print(`  … and ${problems.length - PROBLEMS_SHOWN} more (use --json to list all)`);

@@ -11,7 +11,7 @@ import {
 
 import { usageError } from "../cli-error.ts";
 import {
-  changeOptions,
+  mutationOptions,
   type Command,
   confirmOption,
   connectionOptions,
@@ -26,9 +26,9 @@ import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn } from "../output/output.ts";
 import { previewText } from "../output/print-value.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { JSON_HELP, readJson } from "../shared/json-input.ts";
-import { checkLargeIntegers } from "../shared/large-numbers.ts";
-import { limitOptions, showRows } from "../shared/show-rows.ts";
+import { JSON_INPUT_HELP, readJson } from "../shared/json-input.ts";
+import { pagingOptions, showRows } from "../shared/paged-output.ts";
+import { checkLargeIntegers } from "../shared/unsafe-integer-check.ts";
 
 const eventSelectionOptions = {
   key: stringOption("KEY", "only events with this key"),
@@ -56,7 +56,7 @@ export const send: Command = defineCommand({
   description: "Prints the event ID as soon as the event is durably stored.",
   args: [
     { name: "name", help: "name of the event" },
-    { name: "payload", help: JSON_HELP, optional: true },
+    { name: "payload", help: JSON_INPUT_HELP, optional: true },
   ],
   options: {
     key: stringOption("KEY", "key of the event; the CLI cannot derive it from the payload"),
@@ -89,7 +89,7 @@ export const send: Command = defineCommand({
 export const list: Command = defineCommand({
   description: "Lists the retained events, ordered by scope, name, key and time.",
   args: [{ name: "name", help: "name of the events; default all names", optional: true }],
-  options: { ...eventFilterOptions, ...limitOptions, ...connectionOptions },
+  options: { ...eventFilterOptions, ...pagingOptions, ...connectionOptions },
   examples: [
     { line: "holdfast events list --key 4711", help: "list the events of all names that have this key" },
     { line: "holdfast events list order/paid --missed", help: "list the events that found no subscriber" },
@@ -145,7 +145,7 @@ export const redeliver: Command = defineCommand({
     },
     "dry-run": { type: "boolean", help: "count the events without delivering them" },
     ...confirmOption,
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     {
@@ -194,7 +194,7 @@ const remove: Command = defineCommand({
     ...eventSelectionOptions,
     "dry-run": { type: "boolean", help: "count the events without deleting them" },
     ...confirmOption,
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     { line: "holdfast events delete --key ada", help: "delete the events of all names that have this key" },

@@ -4,7 +4,7 @@ import {
   acknowledgementText,
   errorCatalogue,
   formatIncidentPeriod,
-  formatLine,
+  escapeLine,
   type Incident,
   incidentClosureReason,
   localizeTimes,
@@ -14,7 +14,7 @@ import {
 import { CliError } from "../cli-error.ts";
 import {
   type ArgumentSpec,
-  changeOptions,
+  mutationOptions,
   type Command,
   connectionOptions,
   defineCommand,
@@ -23,12 +23,12 @@ import {
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { readCount } from "../shared/read-option.ts";
+import { readCount } from "../shared/option-parsers.ts";
 
 const ID_ARGUMENT: ArgumentSpec = { name: "id", help: "incident ID (inc_…)" };
 
 function formatSentence(text: string, out: Output): string {
-  return formatLine(localizeTimes(text, out.now));
+  return escapeLine(localizeTimes(text, out.now));
 }
 
 /** Prints an incident. If `isComplete` is true, also lists the invocations that need manual repair. */
@@ -66,10 +66,10 @@ function showIncident(incident: Incident, out: Output, isComplete = false): void
     ],
   ];
   for (const [name, text] of lines)
-    if (text !== undefined) out.print(`  ${out.paint("dim", formatLine(`${name}:`))} ${formatLine(text)}`);
+    if (text !== undefined) out.print(`  ${out.paint("dim", escapeLine(`${name}:`))} ${escapeLine(text)}`);
   if (!isComplete || invocations.length === 0) return;
   out.heading(invocations.length < calls ? `First ${invocations.length} of ${calls} calls` : "Calls");
-  for (const invocation of invocations) out.print(`  ${formatLine(invocation)}`);
+  for (const invocation of invocations) out.print(`  ${escapeLine(invocation)}`);
 }
 
 const RESOLVED_SHOWN = 5;
@@ -99,7 +99,7 @@ export const list: Command = defineCommand({
       if (small.length > 0) out.heading("Low priority");
       for (const { title, impact, cause } of small)
         out.print(
-          `  ${[formatSentence(title, out), impact, cause].flatMap((part) => (part ? [formatLine(part)] : [])).join(" · ")}`,
+          `  ${[formatSentence(title, out), impact, cause].flatMap((part) => (part ? [escapeLine(part)] : [])).join(" · ")}`,
         );
       if (healed.length > 0) out.heading("Resolved");
       for (const incident of isAll ? healed : healed.slice(0, RESOLVED_SHOWN)) {
@@ -143,7 +143,7 @@ export const acknowledge: Command = defineCommand({
   options: {
     note: stringOption("TEXT", "note to show with the incident and record in the audit log"),
     calls: stringOption("N", "do not close the incident if it now has more than N calls"),
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     {
@@ -165,7 +165,7 @@ export const unacknowledge: Command = defineCommand({
   description:
     "Marks the incident as needing attention again. If the acknowledgement closed the incident, it is reopened.",
   args: [ID_ARGUMENT],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [
     { line: "holdfast incidents unacknowledge inc_1bcde", help: "hand the incident back to the team" },
   ],

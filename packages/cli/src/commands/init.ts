@@ -1,14 +1,19 @@
 import { createRequire } from "node:module";
 import { join, relative, resolve } from "node:path";
 
-import { formatLine } from "@holdfast/protocol";
+import { escapeLine } from "@holdfast/protocol";
 
 import { defineCommand, type Command } from "../command.ts";
 import { formatSources } from "../init/format-sources.ts";
 import { compilerWarning, inspectProject } from "../init/inspect-project.ts";
-import { installPackages, planInstallations, nodeUpgradeHint, nodePackage } from "../init/install-tools.ts";
+import {
+  installPackages,
+  planInstallations,
+  nodeUpgradeHint,
+  nodePackage,
+} from "../init/install-packages.ts";
 import { addPackagesCommand, findPackageManager, runScriptCommand } from "../init/package-commands.ts";
-import { planSample } from "../init/plan-sample.ts";
+import { planScaffold } from "../init/scaffold-plan.ts";
 import { writeProject } from "../init/write-project.ts";
 
 export const init: Command = defineCommand({
@@ -28,7 +33,7 @@ export const init: Command = defineCommand({
     const directory = resolve(environment.directory, args[0] ?? "");
     const project = inspectProject(directory);
     const manager = findPackageManager(directory, environment.variables["npm_config_user_agent"]);
-    const sample = planSample(project);
+    const sample = planScaffold(project);
     const { services } = sample;
     const { written, scripts } = writeProject(project, sample);
     formatSources(
@@ -55,7 +60,7 @@ export const init: Command = defineCommand({
     const warning = compilerWarning(project);
     const path = relative(environment.directory, directory);
     const next = [
-      ...(path === "" ? [] : [[`cd ${formatLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]]),
+      ...(path === "" ? [] : [[`cd ${escapeLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]]),
       ...(canImportHoldfast(directory)
         ? []
         : [[addPackagesCommand(manager, ["…"]), "use the file or Git URL from which you got Holdfast"]]),

@@ -2,7 +2,7 @@
 
 import type { BulkProgress } from "@holdfast/protocol";
 
-import { changeOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
+import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
 import { showBulkDetails } from "../invocations/bulk-run.ts";
 import { fullTime, relativeTime } from "../output/format-time.ts";
 import { connectClient } from "../shared/connect-client.ts";
@@ -56,7 +56,7 @@ export const stop: Command = defineCommand({
   description:
     "Actions that were already applied are not undone. The remaining invocations are left unchanged.",
   args: [{ name: "job", help: "job ID (bulk_…)" }],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [{ line: "holdfast jobs stop bulk_1cPQ", help: "stop a running job" }],
   async run({ args, options, out, environment }) {
     const job = await connectClient(options, environment).admin.invocations.stopBulk(args[0] ?? "");

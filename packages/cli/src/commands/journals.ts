@@ -5,22 +5,22 @@ import { pipeline } from "node:stream/promises";
 
 import {
   JOURNAL_EXPORT_END,
-  formatLine,
+  escapeLine,
   type ReplayBaseline,
   type JournalExportLine,
 } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
-import { changeOptions, defineCommand, type Command } from "../command.ts";
+import { mutationOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readFilter, filterOptions } from "../invocations/filter-options.ts";
 import {
-  EXPORT_HEADER,
-  toExportLine,
+  JOURNAL_EXPORT_HEADER,
+  toJournalLine,
   fetchJournals,
   journalMessages,
 } from "../replay-check/journal-source.ts";
-import { FieldOmission } from "../replay-check/omitted-fields.ts";
+import { FieldRedactor } from "../replay-check/redacted-fields.ts";
 import { connectClient } from "../shared/connect-client.ts";
 
 export const exportJournals: Command = defineCommand({
@@ -37,7 +37,7 @@ export const exportJournals: Command = defineCommand({
       help: "omit fields, headers and tags with these comma-separated names, at any depth",
     },
     ...filterOptions,
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     {
@@ -49,7 +49,7 @@ export const exportJournals: Command = defineCommand({
     const file = resolve(environment.directory, args[0] ?? "");
     await requireReplaceable(file);
     const names = options.omit.flatMap((list) => list.split(",").map((name) => name.trim())).filter(Boolean);
-    const omission = new FieldOmission(names);
+    const omission = new FieldRedactor(names);
     const journals = fetchJournals(
       connectClient(options, environment),
       readFilter(options, environment.now()),
@@ -59,10 +59,10 @@ export const exportJournals: Command = defineCommand({
     );
     let count = 0;
     async function* lines(): AsyncGenerator<string, void, void> {
-      yield `${JSON.stringify({ ...EXPORT_HEADER, time: new Date(environment.now()), omitted: names })}\n`;
+      yield `${JSON.stringify({ ...JOURNAL_EXPORT_HEADER, time: new Date(environment.now()), omitted: names })}\n`;
       for await (const line of journals) {
         if (line.schedule === undefined) count += 1;
-        yield `${names.length === 0 ? toExportLine(line, journalMessages(line)) : lineWithout(omission, line)}\n`;
+        yield `${names.length === 0 ? toJournalLine(line, journalMessages(line)) : lineWithout(omission, line)}\n`;
       }
       yield `${JOURNAL_EXPORT_END}\n`;
     }
@@ -75,18 +75,18 @@ export const exportJournals: Command = defineCommand({
     }
     const notFound = names.filter((name) => !omission.found.has(name));
     out.result({ file, invocations: count, omitted: [...omission.found], notFound }, () =>
-      out.print(`${formatLine(file)}: ${count} in-flight ${count === 1 ? "invocation" : "invocations"}`),
+      out.print(`${escapeLine(file)}: ${count} in-flight ${count === 1 ? "invocation" : "invocations"}`),
     );
     for (const name of notFound)
-      out.note(`No journal has a field "${formatLine(name)}". Specify only the field name, not a path.`);
+      out.note(`No journal has a field "${escapeLine(name)}". Specify only the field name, not a path.`);
   },
 });
 
-function lineWithout(omission: FieldOmission, line: JournalExportLine): string {
+function lineWithout(omission: FieldRedactor, line: JournalExportLine): string {
   const tags = Object.entries(line.tags ?? {}).filter(([name]) => !omission.has(name));
   const messages = journalMessages(line).map((message) => omission.from(message));
   const { baseline } = line;
-  return toExportLine(
+  return toJournalLine(
     {
       ...line,
       ...(line.tags && { tags: Object.fromEntries(tags) }),
@@ -127,5 +127,5 @@ async function isExport(file: string): Promise<boolean> {
   await using handle = await open(file);
   if (!(await handle.stat()).isFile()) return false;
   const { buffer, bytesRead } = await handle.read(Buffer.alloc(64));
-  return bytesRead === 0 || buffer.includes(EXPORT_HEADER.format);
+  return bytesRead === 0 || buffer.includes(JOURNAL_EXPORT_HEADER.format);
 }

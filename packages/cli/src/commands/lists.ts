@@ -9,7 +9,7 @@ import {
 } from "@holdfast/protocol";
 
 import {
-  changeOptions,
+  mutationOptions,
   type Command,
   confirmOption,
   connectionOptions,
@@ -20,9 +20,9 @@ import { ExitCode } from "../exit-code.ts";
 import type { ItemColumn } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../shared/object-address.ts";
-import { readIndex } from "../shared/read-option.ts";
-import { limitOptions, showRows } from "../shared/show-rows.ts";
-import { expectedVersion, reportStateChange, versionOption } from "../shared/state-change.ts";
+import { readNonNegative } from "../shared/option-parsers.ts";
+import { pagingOptions, showRows } from "../shared/paged-output.ts";
+import { expectedVersion, reportStateChange, stateVersionOption } from "../shared/state-change.ts";
 
 const LIST_COLUMNS: ReadonlyArray<ItemColumn<ListInfo>> = [
   ["KEY", ({ service, key }) => `${service}/${key}`, "shrinks"],
@@ -37,7 +37,7 @@ export const list: Command = defineCommand({
   options: {
     prefix: stringOption("TEXT", "only keys with this prefix"),
     scope: stringOption("SCOPE", "only keys in this scope; default all scopes"),
-    ...limitOptions,
+    ...pagingOptions,
     ...connectionOptions,
   },
   examples: [{ line: "holdfast lists list chat --prefix ada", help: "find the lists of a key" }],
@@ -62,7 +62,7 @@ export const read: Command = defineCommand({
   options: {
     from: stringOption("N", "start at this index; default 0"),
     scope: stringOption("SCOPE", "scope of the key"),
-    ...limitOptions,
+    ...pagingOptions,
     ...connectionOptions,
   },
   examples: [{ line: "holdfast lists read chat/ada messages --all --json", help: "print every item" }],
@@ -70,7 +70,7 @@ export const read: Command = defineCommand({
     const address = { ...parseObjectAddress(object), name, scope: options.scope };
     const { lists } = connectClient(options, environment).admin;
     async function* items(): AsyncGenerator<ListItem> {
-      let cursor: string | undefined = String(readIndex(options.from, "--from") ?? 0);
+      let cursor: string | undefined = String(readNonNegative(options.from, "--from") ?? 0);
       while (cursor !== undefined) {
         const page = await lists.items(address, { cursor });
         yield* page.items;
@@ -96,9 +96,9 @@ const remove: Command = defineCommand({
   ],
   options: {
     scope: stringOption("SCOPE", "scope of the key"),
-    ...versionOption,
+    ...stateVersionOption,
     ...confirmOption,
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [{ line: "holdfast lists delete chat/ada messages -y", help: "delete a list" }],
   async run({ args: [object = "", name = ""], options, out, environment }) {

@@ -1,12 +1,12 @@
 import { resolve } from "node:path";
 
-import { redactAddress, formatLine } from "@holdfast/protocol";
+import { redactAddress, escapeLine } from "@holdfast/protocol";
 import { copyToDirectory, copyToShared } from "@holdfast/server";
 
 import { usageError } from "../cli-error.ts";
 import { type Command, defineCommand, stringOption } from "../command.ts";
 import { shellQuote } from "../handler-calls/curl-command.ts";
-import { startFailure } from "../server/start-failure.ts";
+import { toStartupError } from "../server/start-failure.ts";
 
 const URL_FORM = /^[a-z]+:\/\//i;
 
@@ -58,7 +58,7 @@ export const copy: Command = defineCommand({
       force: force === true,
       checkpoints:
         checkpoints === undefined ? undefined : { address: checkpoints, environment: environment.variables },
-      onNotice: (message: string) => out.note(formatLine(message)),
+      onNotice: (message: string) => out.note(escapeLine(message)),
     };
     try {
       const { position, partitions } = await (isToShared ? copyToShared(options) : copyToDirectory(options));
@@ -66,10 +66,10 @@ export const copy: Command = defineCommand({
         out.print("Copy complete.");
         const location = isToShared ? `--log ${shellQuote(redactAddress(to))}` : `--data ${to}`;
         const count = isToShared && partitions !== undefined ? ` --partitions ${partitions}` : "";
-        out.print(`To start the server: holdfast serve ${formatLine(location)}${count}`);
+        out.print(`To start the server: holdfast serve ${escapeLine(location)}${count}`);
       });
     } catch (error) {
-      throw startFailure(error, directory);
+      throw toStartupError(error, directory);
     }
   },
 });

@@ -4,8 +4,8 @@ import { runPartitionProcess } from "@holdfast/server/supervisor";
 
 import { defineCommand, type Command } from "../command.ts";
 import { toErrorReport } from "../error-report.ts";
-import { tuneGarbageCollector } from "../server/garbage-collector.ts";
-import { startFailure } from "../server/start-failure.ts";
+import { tuneGarbageCollector } from "../server/gc-tuning.ts";
+import { toStartupError } from "../server/start-failure.ts";
 
 export const partitionProcess: Command = defineCommand({
   options: {},
@@ -13,7 +13,7 @@ export const partitionProcess: Command = defineCommand({
   run() {
     flushCompileCache(); // Flush now, so that a replacement starts quickly after this process is killed.
     tuneGarbageCollector();
-    runPartitionProcess((error, data) => toErrorReport(startFailure(error, data)));
+    runPartitionProcess((error, data) => toErrorReport(toStartupError(error, data)));
     return new Promise<never>(() => undefined);
   },
 });

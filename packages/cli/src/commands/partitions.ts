@@ -1,12 +1,12 @@
 import { resolve } from "node:path";
 
-import { formatDuration, formatBytes, formatLine } from "@holdfast/protocol";
+import { formatDuration, formatBytes, escapeLine } from "@holdfast/protocol";
 import { growPartitionCount, GrowthError } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../cli-error.ts";
 import { type Command, defineCommand, stringOption } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { startFailure } from "../server/start-failure.ts";
+import { toStartupError } from "../server/start-failure.ts";
 
 export const grow: Command = defineCommand({
   description:
@@ -29,15 +29,15 @@ export const grow: Command = defineCommand({
           out.note(
             `Copying ${formatBytes(bytes)} into ${count} partitions. This takes about ${formatDuration(ms, 1)}, and needs as much free disk space.`,
           ),
-        onNotice: (message) => out.note(formatLine(message)),
+        onNotice: (message) => out.note(escapeLine(message)),
       });
       out.result({ directory, previous, count }, () =>
         out.print(
-          `${formatLine(directory)} ${previous === count ? "already" : "now"} has ${count} partitions.`,
+          `${escapeLine(directory)} ${previous === count ? "already" : "now"} has ${count} partitions.`,
         ),
       );
     } catch (error) {
-      if (!(error instanceof GrowthError)) throw startFailure(error, directory);
+      if (!(error instanceof GrowthError)) throw toStartupError(error, directory);
       throw new CliError("growth-rejected", error.message, {
         exitCode: ExitCode.conflict,
         hint: error.hint,

@@ -4,14 +4,13 @@ import type { AdminClient } from "@holdfast/client";
 import { isUnlimitedTime, type OpenDecision, parseAwakeableId, type PromiseInfo } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { changeOptions, type Command, defineCommand } from "../command.ts";
+import { mutationOptions, type Command, defineCommand } from "../command.ts";
 import { readFlowControl } from "../handler-calls/call-options.ts";
-import { fullTime, relativeTime, retentionEnd } from "../output/format-time.ts";
+import { fullTime, relativeTime, formatRetentionEnd } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { previewText } from "../output/print-value.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { JSON_HELP, readJson } from "../shared/json-input.ts";
-import { checkLargeIntegers } from "../shared/large-numbers.ts";
+import { JSON_INPUT_HELP, readJson } from "../shared/json-input.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../shared/object-address.ts";
 import {
   parsePromiseAddress,
@@ -20,10 +19,11 @@ import {
   promiseStatusCell,
   readAwakeableArgs,
   reportAwakeable,
-  reportSettled,
-  settleArgs,
-  warnIfNotStarted,
-} from "../shared/promise-address.ts";
+  reportPromiseSettled,
+  settlePromiseArgs,
+  warnIfNoWorkflowRun,
+} from "../shared/promise-arguments.ts";
+import { checkLargeIntegers } from "../shared/unsafe-integer-check.ts";
 
 export const list: Command = defineCommand({
   args: [
@@ -116,7 +116,7 @@ export const peek: Command = defineCommand({
         ["Value", promise.value === undefined ? undefined : previewText(promise.value)],
         ["Failure", promise.failure?.message],
         ["Completed", fullTime(promise.completedAt, out.now)],
-        ["Retained until", retentionEnd(promise.unclaimedUntil, out.now)],
+        ["Retained until", formatRetentionEnd(promise.unclaimedUntil, out.now)],
         ["Awaited by", promise.waiting.length > 0 ? promise.waiting.join(", ") : undefined],
       ]),
     );
@@ -126,8 +126,8 @@ export const peek: Command = defineCommand({
 export const resolve: Command = defineCommand({
   description:
     "A promise can be completed only once. If it already has a different outcome, the exit code is 4.",
-  args: settleArgs({ name: "value", help: JSON_HELP }),
-  options: { ...promiseOptions, ...changeOptions },
+  args: settlePromiseArgs({ name: "value", help: JSON_INPUT_HELP }),
+  options: { ...promiseOptions, ...mutationOptions },
   examples: [
     {
       line: `holdfast promises resolve deploy/shop@42 approval '{"ok":true}'`,
@@ -151,8 +151,8 @@ export const resolve: Command = defineCommand({
     const settled = await admin
       .settlePromise(address.service, address.key, address.name, readFlowControl(options))
       .resolve(value);
-    const exitCode = reportSettled(address, settled, { ok: true, value }, out);
-    await warnIfNotStarted(admin, address, readFlowControl(options), out);
+    const exitCode = reportPromiseSettled(address, settled, { ok: true, value }, out);
+    await warnIfNoWorkflowRun(admin, address, readFlowControl(options), out);
     return exitCode;
   },
 });
@@ -163,8 +163,8 @@ const REJECTION_CODE = 500;
 export const reject: Command = defineCommand({
   description:
     "A promise can be completed only once. If it already has a different outcome, the exit code is 4.",
-  args: settleArgs({ name: "reason", help: "the error message" }),
-  options: { ...promiseOptions, ...changeOptions },
+  args: settlePromiseArgs({ name: "reason", help: "the error message" }),
+  options: { ...promiseOptions, ...mutationOptions },
   examples: [
     {
       line: `holdfast promises reject deploy/shop@42 approval "not before Monday"`,
@@ -182,13 +182,13 @@ export const reject: Command = defineCommand({
     const settled = await admin
       .settlePromise(address.service, address.key, address.name, readFlowControl(options))
       .reject(message);
-    const exitCode = reportSettled(
+    const exitCode = reportPromiseSettled(
       address,
       settled,
       { ok: false, reason: "rejected", code: REJECTION_CODE, message },
       out,
     );
-    await warnIfNotStarted(admin, address, readFlowControl(options), out);
+    await warnIfNoWorkflowRun(admin, address, readFlowControl(options), out);
     return exitCode;
   },
 });

@@ -1,10 +1,10 @@
 import { resolve } from "node:path";
 
-import { formatBytes, formatLine } from "@holdfast/protocol";
+import { formatBytes, escapeLine } from "@holdfast/protocol";
 import { restoreBackup } from "@holdfast/server/backup";
 
 import { defineCommand, type Command } from "../command.ts";
-import { backupFailure } from "../server/backup-failure.ts";
+import { toBackupError } from "../server/backup-failure.ts";
 import { openBackup, requireOneInstallation } from "../shared/open-backup.ts";
 
 export const restore: Command = defineCommand({
@@ -37,15 +37,15 @@ export const restore: Command = defineCommand({
       const { name, contents } = await openBackup(source, environment, requireOneInstallation);
       const { time, position, version, bytes } = await restoreBackup(contents, directory, {
         onManifest: (manifest) =>
-          out.note(`Restoring ${formatBytes(manifest.bytes)} from ${formatLine(name)}`),
-        onNotice: (message) => out.note(formatLine(message)),
+          out.note(`Restoring ${formatBytes(manifest.bytes)} from ${escapeLine(name)}`),
+        onNotice: (message) => out.note(escapeLine(message)),
       });
       out.result({ directory, backup: name, time, position, version, bytes }, () => {
-        out.print(`${formatLine(directory)} contains everything acknowledged up to ${formatLine(time)}.`);
+        out.print(`${escapeLine(directory)} contains everything acknowledged up to ${escapeLine(time)}.`);
         out.note("Steps recorded after that time will run again when a server starts on this directory.");
       });
     } catch (error) {
-      throw backupFailure(error, directory);
+      throw toBackupError(error, directory);
     }
   },
 });

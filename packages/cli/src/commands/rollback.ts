@@ -4,14 +4,14 @@ import {
   rollbackWarnings,
   describeRollbackFailures,
   describeRollback,
-  formatLine,
+  escapeLine,
   countUncheckable,
   type RestartChoices,
   type RollBack,
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { changeOptions, type Command, confirmOption, defineCommand, stringOption } from "../command.ts";
+import { mutationOptions, type Command, confirmOption, defineCommand, stringOption } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { actionOptions, readActionFields } from "../invocations/action-options.ts";
 import { showBulkDetails, runBulk, type BulkReport } from "../invocations/bulk-run.ts";
@@ -19,7 +19,7 @@ import type { CommandLine } from "../invocations/restart-questions.ts";
 import type { Output } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
 import { printCheckGroups } from "../shared/replay-check-view.ts";
-import { showTriggers } from "../shared/trigger-view.ts";
+import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
 const CHOICES = new Set(["keep", "rerun", "repeat-step", "others", "reread-state"]);
 
@@ -52,7 +52,7 @@ export const rollBack: Command = defineCommand({
     ...choiceOptions,
     "dry-run": { type: "boolean", help: "show the plan without applying it" },
     ...confirmOption,
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     {
@@ -131,11 +131,11 @@ function headingText(rollBack: RollBack): string {
 
 function show(rollBack: RollBack, out: Output): void {
   out.print(out.paint("bold", headingText(rollBack)));
-  for (const sentence of describeRollback(rollBack, out.now)) out.print(formatLine(sentence));
-  showTriggers(rollBack.triggers, out);
-  for (const caution of rollbackWarnings(rollBack)) out.print(out.paint("yellow", formatLine(caution)));
+  for (const sentence of describeRollback(rollBack, out.now)) out.print(escapeLine(sentence));
+  showTriggerChanges(rollBack.triggers, out);
+  for (const caution of rollbackWarnings(rollBack)) out.print(out.paint("yellow", escapeLine(caution)));
   const failures = describeRollbackFailures(rollBack);
-  if (failures !== undefined) out.print(formatLine(failures));
+  if (failures !== undefined) out.print(escapeLine(failures));
   if ((rollBack.failed.errors?.length ?? 0) > 1)
     out.print("To restart only one kind of failure, see: holdfast invocations failures");
   printCheckGroups(out, rollBack.staying);

@@ -4,7 +4,7 @@ import type { LimitRuleOptions, LimitRuleUse } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import {
-  changeOptions,
+  mutationOptions,
   type Command,
   connectionOptions,
   defineCommand,
@@ -16,12 +16,12 @@ import { connectClient } from "../shared/connect-client.ts";
 import {
   formatLimit,
   formatRuleName,
-  handlerOption,
-  patternArg,
+  ruleHandlerOption,
+  rulePatternArg,
   readRulePattern,
 } from "../shared/limit-rule.ts";
+import { readCount, readNonNegative } from "../shared/option-parsers.ts";
 import { queueOptions, toQueueOptions } from "../shared/queue-options.ts";
-import { readCount, readIndex } from "../shared/read-option.ts";
 import { expectedVersion } from "../shared/state-change.ts";
 
 export const list: Command = defineCommand({
@@ -73,9 +73,9 @@ export const set: Command = defineCommand({
     "Replaces any existing rule with the same pattern. The rule also applies to waiting invocations, but does not interrupt running attempts. A scope rule " +
     "limits each scope separately, and the most specific rule that sets a limit takes precedence. A handler rule is shared by all " +
     "callers, and their scopes are served round-robin.",
-  args: [patternArg],
+  args: [rulePatternArg],
   options: {
-    ...handlerOption,
+    ...ruleHandlerOption,
     ...limitOptions,
     description: stringOption("TEXT", "purpose of the rule"),
     disabled: { type: "boolean", help: "keep the rule without applying it" },
@@ -83,7 +83,7 @@ export const set: Command = defineCommand({
       "N",
       "fail with exit code 4 unless the rule has this version (see list --json); 0 means that the rule must not exist",
     ),
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     {
@@ -122,7 +122,7 @@ export const set: Command = defineCommand({
 
 function readLimits(options: OptionValues<typeof limitOptions>): LimitRuleOptions {
   const { rate, burst, weight, unlimited, refuse } = options;
-  const concurrency = readIndex(options.concurrency, "--concurrency");
+  const concurrency = readNonNegative(options.concurrency, "--concurrency");
   const limits = {
     ...(concurrency === undefined ? {} : { concurrency }),
     ...(rate === undefined ? {} : { rate }),
@@ -146,8 +146,8 @@ function readLimits(options: OptionValues<typeof limitOptions>): LimitRuleOption
 const remove: Command = defineCommand({
   description:
     "Invocations that the rule was holding back start immediately, unless a less specific rule limits them.",
-  args: [patternArg],
-  options: { ...handlerOption, ...changeOptions },
+  args: [rulePatternArg],
+  options: { ...ruleHandlerOption, ...mutationOptions },
   examples: [
     { line: "holdfast rules delete tenant-1", help: "make the rule for all scopes apply to tenant-1 again" },
   ],

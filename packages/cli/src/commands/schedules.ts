@@ -2,7 +2,7 @@
 
 import {
   countNoun,
-  formatLine,
+  escapeLine,
   type Overlap,
   OVERLAP_POLICIES,
   SCHEDULE_STATUSES,
@@ -17,7 +17,7 @@ import {
 import { CliError, usageError } from "../cli-error.ts";
 import {
   type ArgumentSpec,
-  changeOptions,
+  mutationOptions,
   type Command,
   connectionOptions,
   defineCommand,
@@ -32,10 +32,10 @@ import { readInstant } from "../invocations/filter-options.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { JSON_HELP, readJson } from "../shared/json-input.ts";
-import { readChoice, readCount } from "../shared/read-option.ts";
+import { JSON_INPUT_HELP, readJson } from "../shared/json-input.ts";
+import { readChoice, readCount } from "../shared/option-parsers.ts";
+import { fetchPages } from "../shared/paged-output.ts";
 import { showSchedule, showScheduleChange, showSchedulePlan } from "../shared/schedule-view.ts";
-import { fetchPages } from "../shared/show-rows.ts";
 
 const NAME_ARGUMENT: ArgumentSpec = {
   name: "name",
@@ -173,7 +173,7 @@ export const create: Command = defineCommand({
     paused: { type: "boolean", help: "create the schedule paused, or pause it if it exists" },
     replace: { type: "boolean", help: "replace an existing schedule with this name, keeping its history" },
     "dry-run": { type: "boolean", help: "show the next occurrences without creating the schedule" },
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     {
@@ -212,14 +212,14 @@ export const update: Command = defineCommand({
   args: [NAME_ARGUMENT],
   options: {
     ...scheduleOptions,
-    input: { type: "string", value: "JSON", help: JSON_HELP },
+    input: { type: "string", value: "JSON", help: JSON_INPUT_HELP },
     unset: {
       type: "string",
       value: "OPTION",
       multiple: true,
       help: "reset an option to its value in the code, or to the default",
     },
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     {
@@ -251,7 +251,7 @@ export const pause: Command = defineCommand({
   description:
     "Occurrences are skipped until the schedule is resumed, including those already waiting. Runs in progress continue. The schedule's status shows the --reason text.",
   args: [NAME_ARGUMENT],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [
     { line: 'holdfast schedules pause nightly --reason "warehouse migration"', help: "pause with a reason" },
   ],
@@ -264,7 +264,7 @@ export const resume: Command = defineCommand({
   description:
     "The schedule continues with its next occurrence. To run the occurrences that were skipped during the pause, use schedules backfill.",
   args: [NAME_ARGUMENT],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [{ line: "holdfast schedules resume nightly", help: "resume a paused schedule" }],
   async run({ args, options, out, environment }) {
     showScheduleChange(out, await connectClient(options, environment).admin.schedules.resume(args[0] ?? ""));
@@ -276,7 +276,7 @@ export const run: Command = defineCommand({
   args: [NAME_ARGUMENT],
   options: {
     overlap: { ...scheduleOptions.overlap, help: "override the schedule's overlap policy" },
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     { line: "holdfast schedules run nightly", help: "run immediately" },
@@ -301,11 +301,11 @@ export const run: Command = defineCommand({
 const remove: Command = defineCommand({
   description: "Also deletes the schedule's history. Runs in progress continue.",
   args: [NAME_ARGUMENT],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [{ line: "holdfast schedules delete sync.acme", help: "delete a customer's schedule" }],
   async run({ args, options, out, environment }) {
     const info = await connectClient(options, environment).admin.schedules.delete(args[0] ?? "");
-    out.result({ ...info, removed: true }, () => out.print(formatLine(`${info.name} removed`)));
+    out.result({ ...info, removed: true }, () => out.print(escapeLine(`${info.name} removed`)));
   },
 });
 export { remove as delete };
@@ -328,7 +328,7 @@ export const backfill: Command = defineCommand({
       help: "overlap policy; default queue; allow runs them all concurrently",
     },
     "dry-run": { type: "boolean", help: "list the occurrences without running them" },
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     {

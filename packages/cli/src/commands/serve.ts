@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { connect, type RegisterDeploymentRequest } from "@holdfast/client";
-import { formatLine } from "@holdfast/protocol";
+import { escapeLine } from "@holdfast/protocol";
 import { startServer, type ClusterPart, type LoadedConfig, type ServerOptions } from "@holdfast/server";
 import { hasPartitions } from "@holdfast/server/partitions";
 import type { RunningSupervisor } from "@holdfast/server/supervisor";
@@ -11,14 +11,14 @@ import { type Command, defineCommand, stringOption } from "../command.ts";
 import { errorReportLines, toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { tuneGarbageCollector } from "../server/garbage-collector.ts";
+import { tuneGarbageCollector } from "../server/gc-tuning.ts";
 import { logSink } from "../server/log-sink.ts";
 import { registerWhenReachable } from "../server/register-when-reachable.ts";
 import { reportRehearsal } from "../server/rehearsal-report.ts";
 import { loadServerConfig, serverOptions } from "../server/server-options.ts";
-import { failureExitCode, startFailure } from "../server/start-failure.ts";
+import { failureExitCode, toStartupError } from "../server/start-failure.ts";
 import { stopSignal, untilAborted } from "../server/stop-signal.ts";
-import { selfCommand } from "../shared/self-command.ts";
+import { cliSpawnCommand } from "../shared/self-command.ts";
 
 export const serve: Command = defineCommand({
   description:
@@ -72,7 +72,7 @@ export const serve: Command = defineCommand({
       onLog: log.write,
     }).catch((error: unknown) => {
       log.release();
-      throw startFailure(error, config.values.data);
+      throw toStartupError(error, config.values.data);
     });
     announce(server, config, isNew, out);
     log.release();
@@ -104,7 +104,7 @@ async function start(options: ServerOptions): Promise<StartedServer> {
     return Object.assign(server, { recovery: server.engine.recovery });
   }
   const { startSupervisor } = await import("@holdfast/server/supervisor");
-  const { file, args } = selfCommand();
+  const { file, args } = cliSpawnCommand();
   return await startSupervisor({ ...options, program: { file, args: [...args, "partition-process"] } });
 }
 
@@ -180,7 +180,7 @@ async function register(
       signal: stop,
       onWaiting: ({ code, message }) => {
         if (out.isJson) out.jsonLine({ event: "waiting", url, error: code, message });
-        else out.print(`Waiting for ${formatLine(url)}: ${formatLine(message)}`);
+        else out.print(`Waiting for ${escapeLine(url)}: ${escapeLine(message)}`);
       },
     });
     if (response === undefined) return;
@@ -193,8 +193,8 @@ async function register(
       const event = { event: "registered", url, deployment, services, created: response.created };
       out.jsonLine(warnings.length === 0 ? event : { ...event, warnings });
     } else {
-      out.print(`Registered ${formatLine(url)}: ${services.join(", ")}`);
-      for (const warning of warnings) out.print(formatLine(warning));
+      out.print(`Registered ${escapeLine(url)}: ${services.join(", ")}`);
+      for (const warning of warnings) out.print(escapeLine(warning));
     }
   } catch (error) {
     const failure = toErrorReport(error);

@@ -2,9 +2,9 @@
 
 import {
   formatDuration,
-  formatDurations,
+  formatHandlerDurations,
   formatLimitRule,
-  formatLine,
+  escapeLine,
   formatPattern,
   formatPause,
   type HandlerInfo,
@@ -18,7 +18,7 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { changeOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
+import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
 import { curlCommand } from "../handler-calls/curl-command.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
@@ -43,7 +43,7 @@ export const list: Command = defineCommand({
     ];
     out.listResult(services, columns, none);
     if (out.isJson) return;
-    for (const rule of (await admin.health()).pauses ?? []) out.note(formatLine(formatPause(rule)));
+    for (const rule of (await admin.health()).pauses ?? []) out.note(escapeLine(formatPause(rule)));
   },
 });
 
@@ -103,7 +103,7 @@ function showService(
     ...Object.entries(metadata ?? {}).map(([key, value]) => [`Metadata ${key}`, value] as const),
   ]);
   out.heading("Handlers");
-  const titles = ["NAME", "KIND", "RETRY", ...formatDurations(handlers[0] ?? {}).keys()];
+  const titles = ["NAME", "KIND", "RETRY", ...formatHandlerDurations(handlers[0] ?? {}).keys()];
   out.table(
     titles.map((title) => ({ title })),
     handlers.map(handlerRow),
@@ -123,7 +123,7 @@ function handlerRow(handler: HandlerInfo): readonly Cell[] {
     handler.public ? handler.name : { text: `${handler.name} (private)`, style: "dim" },
     handler.kind,
     `${formatDuration(initialIntervalMs)}${growth}, ${end}`,
-    ...[...formatDurations(handler).values()].map(({ text }) => text),
+    ...[...formatHandlerDurations(handler).values()].map(({ text }) => text),
   ];
 }
 
@@ -173,9 +173,9 @@ export const pause: Command = defineCommand({
       type: "boolean",
       help: "reject external calls with 503 and the reason instead of queuing them",
     },
-    ...changeOptions,
+    ...mutationOptions,
     because: {
-      ...changeOptions.because,
+      ...mutationOptions.because,
       help: "the reason for the pause, shown on waiting invocations and recorded in the audit log",
     },
   },
@@ -214,7 +214,7 @@ export const resume: Command = defineCommand({
     "Restores the rule that applied before the pause. If there was none, all waiting invocations start immediately. To start them " +
     "gradually, first set a rate with rules set, which does not end the pause.",
   args: [pauseTargetArg],
-  options: { ...pauseScopeOption, ...changeOptions },
+  options: { ...pauseScopeOption, ...mutationOptions },
   examples: [
     { line: "holdfast services resume billing", help: "resume a service and start its queued calls" },
   ],

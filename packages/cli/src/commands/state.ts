@@ -2,7 +2,7 @@
 
 import {
   countNoun,
-  formatLine,
+  escapeLine,
   isJsonObject,
   type ObjectInfo,
   type ObjectList,
@@ -14,7 +14,7 @@ import {
 
 import { CliError, usageError } from "../cli-error.ts";
 import {
-  changeOptions,
+  mutationOptions,
   type Command,
   confirmOption,
   connectionOptions,
@@ -26,10 +26,10 @@ import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { showBlockers } from "../shared/blocker-view.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { JSON_HELP, parseJson, readJson } from "../shared/json-input.ts";
+import { JSON_INPUT_HELP, parseJson, readJson } from "../shared/json-input.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../shared/object-address.ts";
-import { readCount } from "../shared/read-option.ts";
-import { expectedVersion, reportStateChange, versionOption } from "../shared/state-change.ts";
+import { readCount } from "../shared/option-parsers.ts";
+import { expectedVersion, reportStateChange, stateVersionOption } from "../shared/state-change.ts";
 
 const LIMIT_DEFAULT = 100;
 const PAGE_MAX = 1_000;
@@ -131,7 +131,7 @@ export const queue: Command = defineCommand({
     out.result(found, () => {
       const { blockedBy, queued, queue: first } = found;
       const name = `\`${service}/${key}\``;
-      out.print(formatLine(blockedBy?.text ?? `${name} is not locked`));
+      out.print(escapeLine(blockedBy?.text ?? `${name} is not locked`));
       if (blockedBy !== undefined) showBlockers(blockedBy, out);
       if (queued === 0) return;
       out.heading(`Queue (${queued})`);
@@ -177,7 +177,7 @@ export const get: Command = defineCommand({
       const { version, lockedBy, queued, entries, lists = [] } = state;
       const waiting = queued > 0 ? `, ${queued} queued` : "";
       const lock = lockedBy === undefined ? "not locked" : `locked by ${lockedBy}${waiting}`;
-      out.print(`${out.paint("bold", formatLine(`${service}/${key}`))}  version ${version}, ${lock}`);
+      out.print(`${out.paint("bold", escapeLine(`${service}/${key}`))}  version ${version}, ${lock}`);
       if (Object.keys(entries).length > 0) showStateEntries(entries, out);
       else if (lists.length === 0) out.note("No state found.");
       if (lists.length === 0) return;
@@ -224,7 +224,7 @@ export const set: Command = defineCommand({
     { name: "object", help: OBJECT_HELP },
     { name: "name=json", help: "entries to set; strings must include their JSON quotes", many: true },
   ],
-  options: { ...versionOption, ...changeOptions },
+  options: { ...stateVersionOption, ...mutationOptions },
   examples: [
     { line: "holdfast state set counter/visits count=0", help: "set a number" },
     { line: `holdfast state set profile/ada 'name="Ada"' tags='["vip"]'`, help: "set a string and an array" },
@@ -265,13 +265,13 @@ export const patch: Command = defineCommand({
     "Sets the entries in the JSON object and removes those named by --remove. Other entries are unchanged.",
   args: [
     { name: "object", help: OBJECT_HELP },
-    { name: "entries", help: `a JSON object: ${JSON_HELP}`, optional: true },
+    { name: "entries", help: `a JSON object: ${JSON_INPUT_HELP}`, optional: true },
   ],
   options: {
     remove: { type: "string", value: "NAME", multiple: true, help: "remove this entry" },
     replace: { type: "boolean", help: "remove all entries that the JSON object does not contain" },
-    ...versionOption,
-    ...changeOptions,
+    ...stateVersionOption,
+    ...mutationOptions,
   },
   examples: [
     {
@@ -322,7 +322,7 @@ export const clear: Command = defineCommand({
       many: true,
     },
   ],
-  options: { ...versionOption, ...confirmOption, ...changeOptions },
+  options: { ...stateVersionOption, ...confirmOption, ...mutationOptions },
   examples: [
     { line: "holdfast state clear counter/visits draft", help: "remove one entry" },
     { line: "holdfast state clear counter/visits -y", help: "remove all entries and lists" },

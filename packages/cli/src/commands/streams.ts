@@ -13,7 +13,7 @@ import {
 
 import { CliError, usageError } from "../cli-error.ts";
 import {
-  changeOptions,
+  mutationOptions,
   type Command,
   confirmOption,
   connectionOptions,
@@ -26,13 +26,13 @@ import { resolveInvocationId } from "../invocations/selection.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { limitOptions, showRows } from "../shared/show-rows.ts";
+import { pagingOptions, showRows } from "../shared/paged-output.ts";
 
 export const list: Command = defineCommand({
   options: {
     prefix: stringOption("TEXT", "only streams whose name has this prefix"),
     scope: stringOption("SCOPE", "only streams in this scope; default all scopes"),
-    ...limitOptions,
+    ...pagingOptions,
     ...connectionOptions,
   },
   examples: [{ line: "holdfast streams list --prefix build/", help: "list the build logs and their sizes" }],
@@ -129,7 +129,7 @@ const remove: Command = defineCommand({
     scope: stringOption("SCOPE", "scope of the streams; default no scope"),
     "all-scopes": { type: "boolean", help: "with --prefix, delete the matching streams of every scope" },
     ...confirmOption,
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     { line: "holdfast streams delete build/42", help: "delete one stream" },

@@ -1,6 +1,6 @@
 /** The commands for tag definitions. */
 
-import { changeOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
+import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
 import { connectClient } from "../shared/connect-client.ts";
 import { parseTagTarget, readTags, showTagInfos, TAG_TARGET_HELP } from "../shared/tags.ts";
 
@@ -25,7 +25,7 @@ export const set: Command = defineCommand({
       many: true,
     },
   ],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [
     {
       line: "holdfast tags set billing customer=customer.id",
@@ -51,7 +51,7 @@ const remove: Command = defineCommand({
     { name: "address", help: `${TAG_TARGET_HELP}, as passed to tags set` },
     { name: "name", help: "name of the tag" },
   ],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [
     {
       line: "holdfast tags delete billing customer",

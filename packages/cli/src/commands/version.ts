@@ -1,6 +1,6 @@
 import type { VersionInfo } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command, type ConnectionValues } from "../command.ts";
+import { connectionOptions, defineCommand, type Command, type ConnectionOptionValues } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { programVersion } from "../program-version.ts";
 
@@ -31,7 +31,10 @@ export const version: Command = defineCommand({
   },
 });
 
-async function serverVersion(options: ConnectionValues, environment: Environment): Promise<VersionInfo> {
+async function serverVersion(
+  options: ConnectionOptionValues,
+  environment: Environment,
+): Promise<VersionInfo> {
   const { connectClient } = await import("../shared/connect-client.ts");
   return connectClient(options, environment).admin.version();
 }

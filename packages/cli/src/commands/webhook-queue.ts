@@ -8,7 +8,7 @@ import {
 
 import { usageError } from "../cli-error.ts";
 import {
-  changeOptions,
+  mutationOptions,
   type Command,
   confirmOption,
   connectionOptions,
@@ -19,7 +19,7 @@ import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { limitOptions, showRows } from "../shared/show-rows.ts";
+import { pagingOptions, showRows } from "../shared/paged-output.ts";
 
 const TARGET = { name: "target", help: "SERVICE or SERVICE/HANDLER; default all", optional: true } as const;
 
@@ -50,7 +50,7 @@ function deliveries(count: number): string {
 
 export const list: Command = defineCommand({
   args: [TARGET],
-  options: { ...filterOptions, ...statusOption, ...limitOptions, ...connectionOptions },
+  options: { ...filterOptions, ...statusOption, ...pagingOptions, ...connectionOptions },
   examples: [
     { line: "holdfast webhook-queue list hooks/github", help: "list the deliveries to one handler" },
   ],
@@ -71,7 +71,7 @@ export const list: Command = defineCommand({
 
 export const retry: Command = defineCommand({
   args: [TARGET],
-  options: { ...filterOptions, ...changeOptions },
+  options: { ...filterOptions, ...mutationOptions },
   examples: [
     { line: "holdfast webhook-queue retry hooks/github", help: "retry after you correct the secret" },
   ],
@@ -86,7 +86,7 @@ export const retry: Command = defineCommand({
 const remove: Command = defineCommand({
   description: "The sender has received a response for these deliveries, and may not send them again.",
   args: [TARGET],
-  options: { ...filterOptions, ...statusOption, ...confirmOption, ...changeOptions },
+  options: { ...filterOptions, ...statusOption, ...confirmOption, ...mutationOptions },
   examples: [
     { line: "holdfast webhook-queue delete --status rejected", help: "delete all rejected deliveries" },
   ],

@@ -5,17 +5,17 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { lastPort, rememberPort, wipeDevDirectory } from "./dev-directory.ts";
+import { readLastDevPort, saveDevPort, wipeDevDirectory } from "./dev-directory.ts";
 
 const directory = new TemporaryDirectory().path;
 
 test("the port is remembered, and a damaged notes file is ignored", () => {
   const data = join(directory, "a", "dev");
-  assert.equal(lastPort(data), undefined);
-  rememberPort(data, 4711);
-  assert.equal(lastPort(data), 4711);
+  assert.equal(readLastDevPort(data), undefined);
+  saveDevPort(data, 4711);
+  assert.equal(readLastDevPort(data), 4711);
   writeFileSync(join(data, "dev.json"), "{");
-  assert.equal(lastPort(data), undefined);
+  assert.equal(readLastDevPort(data), undefined);
 });
 
 test("only the engine's own files are wiped", async () => {

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from "node:path";
 
 import { inspectDataDirectory } from "@holdfast/server";
-import { isSystemEntry } from "@holdfast/server/backup";
+import { isOsCreatedFile } from "@holdfast/server/backup";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -16,7 +16,7 @@ const OWN_ENTRY = /^(log|log-position|checkpoint\.db.*|lock\..*|running|identity
 /** Deletes the data in the directory. Throws if a server is using the directory or if it contains other files. */
 export async function wipeDevDirectory(directory: string): Promise<void> {
   if (!existsSync(directory)) return;
-  const foreign = readdirSync(directory).find((entry) => !OWN_ENTRY.test(entry) && !isSystemEntry(entry));
+  const foreign = readdirSync(directory).find((entry) => !OWN_ENTRY.test(entry) && !isOsCreatedFile(entry));
   if (foreign !== undefined) {
     throw new CliError(
       "directory-not-wiped",
@@ -52,7 +52,7 @@ async function findLockHolder(directory: string): Promise<string | undefined> {
  * Returns the port on which the services were last served. The port must stay the same, because invocations resume at the
  * address where they started.
  */
-export function lastPort(directory: string): number | undefined {
+export function readLastDevPort(directory: string): number | undefined {
   try {
     const notes = JSON.parse(readFileSync(join(directory, NOTES_FILE), "utf8")) as {
       readonly port?: unknown;
@@ -63,7 +63,7 @@ export function lastPort(directory: string): number | undefined {
   }
 }
 
-export function rememberPort(directory: string, port: number): void {
+export function saveDevPort(directory: string, port: number): void {
   mkdirSync(directory, { recursive: true });
   writeFileSync(join(directory, NOTES_FILE), `${JSON.stringify({ port })}\n`);
 }

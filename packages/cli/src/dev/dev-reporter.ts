@@ -2,10 +2,10 @@
 import { relative } from "node:path";
 
 import {
-  formatLine,
-  formatLines,
+  escapeLine,
+  escapeLines,
   unservedHeadline,
-  type CheckReport,
+  type CompatibilityReport,
   type ServiceInfo,
 } from "@holdfast/protocol";
 import type { LogLine } from "@holdfast/server";
@@ -15,7 +15,7 @@ import { curlCommand } from "../handler-calls/curl-command.ts";
 import type { TextStyle } from "../output/colors.ts";
 import type { Output } from "../output/output.ts";
 import { printCheckGroups } from "../shared/replay-check-view.ts";
-import type { FileError } from "./ipc-messages.ts";
+import type { ServicesLoadError } from "./ipc-messages.ts";
 
 export type DevServerInfo = { readonly ingressUrl: string; readonly adminUrl: string; readonly data: string };
 
@@ -51,7 +51,7 @@ export class DevReporter {
     this.#print(`  ingress  ${ingressUrl}`);
     this.#print(`  admin    ${adminUrl}`);
     this.#print("  console  open the admin URL in a browser");
-    this.#print(`  data     ${formatLine(this.#short(data))}`);
+    this.#print(`  data     ${escapeLine(this.#short(data))}`);
   }
 
   ready(info: ServicesReadyInfo): void {
@@ -76,11 +76,11 @@ export class DevReporter {
     if (formatted === this.#shownCalls) return;
     this.#shownCalls = formatted;
     this.#print("Try:");
-    for (const { curl } of calls) this.#print(`  ${formatLine(curl)}`, "cyan");
+    for (const { curl } of calls) this.#print(`  ${escapeLine(curl)}`, "cyan");
   }
 
   /** Reports the invocations that are incompatible with the current code. */
-  unserved(report: CheckReport): void {
+  unserved(report: CompatibilityReport): void {
     if (report.total === 0) return;
     if (this.#out.isJson) {
       this.#out.jsonLine({ event: "unserved", ...report });
@@ -96,10 +96,10 @@ export class DevReporter {
 
   changed(files: readonly string[]): void {
     if (this.#out.isJson) this.#out.jsonLine({ event: "changed", files });
-    else this.#print(`Changed: ${files.map((file) => formatLine(this.#short(file))).join(", ")}`, "dim");
+    else this.#print(`Changed: ${files.map((file) => escapeLine(this.#short(file))).join(", ")}`, "dim");
   }
 
-  fileFailed({ message, places, hint }: FileError): void {
+  fileFailed({ message, places, hint }: ServicesLoadError): void {
     if (this.#out.isJson) {
       this.#out.jsonLine({
         event: "failed",
@@ -108,9 +108,9 @@ export class DevReporter {
       return;
     }
     this.#print("The services file has an error:", "red");
-    for (const line of formatLines(message).split("\n")) this.#print(`  ${line}`);
-    for (const location of places) this.#print(`    ${formatLine(location)}`, "dim");
-    if (hint !== undefined) this.#print(`  ${formatLine(hint)}`, "yellow");
+    for (const line of escapeLines(message).split("\n")) this.#print(`  ${line}`);
+    for (const location of places) this.#print(`    ${escapeLine(location)}`, "dim");
+    if (hint !== undefined) this.#print(`  ${escapeLine(hint)}`, "yellow");
     this.#print("The server is still running. Save the file to retry.");
   }
 
@@ -149,7 +149,7 @@ export class DevReporter {
 
   warning(message: string): void {
     if (this.#out.isJson) this.#out.jsonLine({ event: "warning", message });
-    else this.#print(formatLine(message), "yellow");
+    else this.#print(escapeLine(message), "yellow");
   }
 
   line(stream: "stdout" | "stderr", line: string): void {

@@ -8,10 +8,14 @@ import type { AdminClient } from "@holdfast/client";
 
 import { toErrorReport } from "../error-report.ts";
 import { untilAborted } from "../server/stop-signal.ts";
-import { lastPort, rememberPort } from "./dev-directory.ts";
+import { readLastDevPort, saveDevPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
 import { DRAIN_MS } from "./ipc-messages.ts";
-import { ServicesProcess, type ServicesProcessOptions, type StartOutcome } from "./services-process.ts";
+import {
+  ServicesProcess,
+  type ServicesProcessOptions,
+  type ServicesStartResult,
+} from "./services-process.ts";
 import { WatchedFiles } from "./watched-files.ts";
 
 export type DevSessionOptions = {
@@ -50,7 +54,7 @@ export class DevSession {
   constructor(options: DevSessionOptions) {
     this.#options = options;
     this.#files = new WatchedFiles((message) => options.reporter.warning(message));
-    this.#port = options.servicePort ?? lastPort(options.data) ?? 0;
+    this.#port = options.servicePort ?? readLastDevPort(options.data) ?? 0;
   }
 
   /** Runs until `stop` aborts. */
@@ -104,7 +108,7 @@ export class DevSession {
     return { why: "changed" };
   }
 
-  async #report(outcome: StartOutcome, life: ProcessRun): Promise<void> {
+  async #report(outcome: ServicesStartResult, life: ProcessRun): Promise<void> {
     const { reporter, stop } = this.#options;
     if (outcome.kind === "failed") {
       reporter.fileFailed(outcome.error);
@@ -117,12 +121,15 @@ export class DevSession {
     }
   }
 
-  async #register(outcome: StartOutcome & { readonly kind: "ready" }, life: ProcessRun): Promise<void> {
+  async #register(
+    outcome: ServicesStartResult & { readonly kind: "ready" },
+    life: ProcessRun,
+  ): Promise<void> {
     const { admin, reporter, data, ingressUrl } = this.#options;
     const { url, port } = outcome;
     if (port !== this.#port && this.#port !== 0) reporter.moved(this.#port, port);
     this.#port = port;
-    rememberPort(data, port);
+    saveDevPort(data, port);
     const { deployment, changes } = await admin.deployments.register({ url, force: true, breaking: true });
     for (const warning of changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings))
       reporter.warning(warning);

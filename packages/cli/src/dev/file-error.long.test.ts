@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { loadProject, writeFiles, type Files } from "../testing/load-project.ts";
-import { toFileError } from "./file-error.ts";
-import type { FileError } from "./ipc-messages.ts";
+import { toLoadError } from "./file-error.ts";
+import type { ServicesLoadError } from "./ipc-messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
-async function errorOf(text: string, others: Files = {}): Promise<FileError> {
+async function errorOf(text: string, others: Files = {}): Promise<ServicesLoadError> {
   const { error } = await loadProject({ "services.ts": text, ...others });
   assert.ok(error !== undefined, "the file was loaded");
   return error;
@@ -107,7 +107,7 @@ test("the error for a file without services lists its exports", async () => {
 });
 
 test("a thrown value that is not an Error is shown as is", () => {
-  assert.deepEqual(toFileError("a text", "/"), { message: "The file threw a text", places: [] });
+  assert.deepEqual(toLoadError("a text", "/"), { message: "The file threw a text", places: [] });
 });
 
 test("definitions are found in exports and exported arrays, without duplicates", async () => {

@@ -5,14 +5,14 @@ import { fileURLToPath } from "node:url";
 
 import { withCauses } from "@holdfast/protocol";
 
-import { GENERATED_SOURCE } from "../loader/generated-modules.ts";
+import { FACADE_FILE_NAME } from "../loader/module-facades.ts";
 import { findFailedImport } from "../loader/module-hooks.ts";
-import type { FileError } from "./ipc-messages.ts";
+import type { ServicesLoadError } from "./ipc-messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
 const FRAMES_SHOWN = 8;
 
-export function toFileError(error: unknown, directory: string): FileError {
+export function toLoadError(error: unknown, directory: string): ServicesLoadError {
   if (!(error instanceof Error)) return { message: `The file threw ${String(error)}`, places: [] };
   const lines = (error.stack ?? `${error.name}: ${error.message}`).split("\n");
   const firstFrame = lines.findIndex((line) => /^\s+at /.test(line));
@@ -23,7 +23,7 @@ export function toFileError(error: unknown, directory: string): FileError {
     message: withoutUrls(withCauses(head.join("\n").trim(), error), directory),
     places: frames
       .filter(
-        (line) => !/\(?node:/.test(line) && !line.includes(OWN_SOURCES) && !line.includes(GENERATED_SOURCE),
+        (line) => !/\(?node:/.test(line) && !line.includes(OWN_SOURCES) && !line.includes(FACADE_FILE_NAME),
       )
       .slice(0, FRAMES_SHOWN)
       .map((line) => withoutUrls(line, directory).trim()),

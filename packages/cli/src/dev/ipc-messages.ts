@@ -1,7 +1,7 @@
 /** Defines the messages between `dev` and the services process. */
 
 /** An error in the services file, ready to be shown. */
-export type FileError = {
+export type ServicesLoadError = {
   /** One line, or a few lines of compiler output that show the location in the code. */
   readonly message: string;
   /** Locations in the user's code, innermost first. */
@@ -13,7 +13,7 @@ export type FromServicesMessage =
   /** A file was read. `stamp` identifies its version. */
   | { readonly kind: "imported"; readonly file: string; readonly stamp: string }
   | { readonly kind: "ready"; readonly url: string; readonly port: number }
-  | { readonly kind: "failed"; readonly error: FileError };
+  | { readonly kind: "failed"; readonly error: ServicesLoadError };
 
 export type ToServicesMessage = { readonly kind: "stop"; readonly drainMs: number };
 

@@ -6,8 +6,8 @@ import { pathToFileURL } from "node:url";
 import { ENDPOINT_FACTORY, type Servable } from "@holdfast/protocol";
 import type * as Sdk from "@holdfast/sdk";
 
-import { registerProject } from "../loader/module-hooks.ts";
-import type { FileListener } from "../loader/project-configs.ts";
+import { registerModuleHooks } from "../loader/module-hooks.ts";
+import type { FileReadListener } from "../loader/tsconfig-cache.ts";
 
 /** The SDK's package name when installed, and its name in a checkout. */
 const SDK_NAMES: readonly string[] = ["holdfast", "@holdfast/sdk"];
@@ -48,9 +48,9 @@ export class ImportedSdk {
  */
 export async function loadServices(
   file: string,
-  onFile: FileListener = () => {},
+  onFile: FileReadListener = () => {},
 ): Promise<readonly Servable[]> {
-  await registerProject(file, onFile);
+  await registerModuleHooks(file, onFile);
   const exports = await importExports(file);
   const candidates: unknown[] = Object.values(exports).flatMap((value: unknown) => value);
   const services = new Set(candidates.filter(isServable));

@@ -6,8 +6,8 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 
-import { selfCommand } from "../shared/self-command.ts";
-import type { FileError, FromServicesMessage, ToServicesMessage } from "./ipc-messages.ts";
+import { cliSpawnCommand } from "../shared/self-command.ts";
+import type { ServicesLoadError, FromServicesMessage, ToServicesMessage } from "./ipc-messages.ts";
 
 /** The time that the process has to exit after the drain timeout, in milliseconds. */
 const EXIT_MS_MAX = 2_000;
@@ -21,19 +21,19 @@ export type ServicesProcessOptions = {
   readonly onLine: (stream: "stdout" | "stderr", line: string) => void;
 };
 
-export type StartOutcome =
+export type ServicesStartResult =
   | { readonly kind: "ready"; readonly url: string; readonly port: number }
-  | { readonly kind: "failed"; readonly error: FileError };
+  | { readonly kind: "failed"; readonly error: ServicesLoadError };
 
 export class ServicesProcess {
   /** The result of importing and serving the file. */
-  readonly started: Promise<StartOutcome>;
+  readonly started: Promise<ServicesStartResult>;
   /** Resolves with a description of how the process exited, which is shown if the exit was unexpected. */
   readonly exited: Promise<string>;
   readonly #child: ChildProcess;
 
   constructor(options: ServicesProcessOptions) {
-    const { file: program, args } = selfCommand();
+    const { file: program, args } = cliSpawnCommand();
     const argv = ["dev-services", options.file, "--port", String(options.port)];
     this.#child = spawn(program, [...args, ...argv], {
       cwd: options.directory,
@@ -60,14 +60,14 @@ export class ServicesProcess {
     clearTimeout(timer);
   }
 
-  async #untilStarted({ onImported }: ServicesProcessOptions): Promise<StartOutcome> {
-    const outcome = new Promise<StartOutcome>((resolve) => {
+  async #untilStarted({ onImported }: ServicesProcessOptions): Promise<ServicesStartResult> {
+    const outcome = new Promise<ServicesStartResult>((resolve) => {
       this.#child.on("message", (message: FromServicesMessage) => {
         if (message.kind === "imported") onImported(message.file, message.stamp);
         else resolve(message);
       });
     });
-    const died = this.exited.then((how): StartOutcome => ({
+    const died = this.exited.then((how): ServicesStartResult => ({
       kind: "failed",
       error: { message: `The services process ${how} before it was ready`, places: [] },
     }));

@@ -9,15 +9,15 @@ import {
 
 import { usageError } from "../cli-error.ts";
 import { type ArgumentSpec, type CommandContext, type OptionSpecs, stringOption } from "../command.ts";
-import { JSON_HELP, readBytes, readJson } from "../shared/json-input.ts";
-import { checkLargeIntegers } from "../shared/large-numbers.ts";
+import { JSON_INPUT_HELP, readInputBytes, readJson } from "../shared/json-input.ts";
+import { readHeaders } from "../shared/option-parsers.ts";
 import { queueOptions, toQueueOptions } from "../shared/queue-options.ts";
-import { readHeaders } from "../shared/read-option.ts";
+import { checkLargeIntegers } from "../shared/unsafe-integer-check.ts";
 import { parseCallTarget, TARGET_HELP } from "./call-target.ts";
 
 export const callArgs: readonly ArgumentSpec[] = [
   { name: "target", help: TARGET_HELP },
-  { name: "input", help: JSON_HELP, optional: true },
+  { name: "input", help: JSON_INPUT_HELP, optional: true },
 ];
 
 export function callOptions(verb: "call" | "send") {
@@ -36,14 +36,14 @@ export function callOptions(verb: "call" | "send") {
 }
 
 /** Parses the target, input and options of a call. `provided` holds the options for the client's `call` or `send`. */
-export async function readCall(
+export async function parseCallArgs(
   { args, options, environment, out }: CommandContext<ReturnType<typeof callOptions>>,
   { admin }: Client,
 ) {
   const isRaw = options.raw === true;
   const named = parseCallTarget(args[0] ?? "", options.key);
   const target = { ...named, ref: { ...named.ref, isRaw } };
-  const input = await (isRaw ? readBytes : readJson)(args[1], "input", environment);
+  const input = await (isRaw ? readInputBytes : readJson)(args[1], "input", environment);
   const idempotencyKey = options["idempotency-key"];
   const provided = {
     headers: readHeaders(options.header),

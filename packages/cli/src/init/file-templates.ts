@@ -1,10 +1,10 @@
 /** The contents of the files that `init` writes. The code passes the recommended rules of typescript-eslint. */
-import type { SamplePlan } from "./plan-sample.ts";
+import type { ScaffoldPlan } from "./scaffold-plan.ts";
 
 /** The .gitignore entries: installed packages, and the default data directories of `holdfast dev` and `holdfast serve`. */
 export const GITIGNORE_ENTRIES = ["node_modules/", ".holdfast/", "holdfast-data/"] as const;
 
-export function servicesSource(sample: SamplePlan): string {
+export function servicesTemplate(sample: ScaffoldPlan): string {
   const type = sample.isTypeScript ? ": string" : "";
   const doc = (name: string): string => (sample.isTypeScript ? "" : `/** @param {string} ${name} */\n`);
   return `${importLine(sample, "workflow", "holdfast")}
@@ -37,7 +37,7 @@ ${doc("image")}function switchTraffic(image${type}) {
 `;
 }
 
-export function testSource(sample: SamplePlan): string {
+export function testTemplate(sample: ScaffoldPlan): string {
   const { framework, specifier } = sample.test;
   const assertion =
     framework === "node:test"
@@ -62,7 +62,7 @@ ${framework === "node:test" && sample.test.path.endsWith("ts") ? "void " : ""}te
 }
 
 /** The test selects the Node environment, because the project's default may be a simulated browser. */
-function testImports(sample: SamplePlan): string {
+function testImports(sample: ScaffoldPlan): string {
   const { framework } = sample.test;
   const engine = importLine(sample, "createTestEngine", "holdfast/testing");
   if (framework === "node:test")
@@ -72,13 +72,13 @@ function testImports(sample: SamplePlan): string {
   return `${framework === "bun:test" ? "" : "/** @jest-environment node */\n"}${runner}${engine}`;
 }
 
-function importLine({ usesRequire }: SamplePlan, names: string, specifier: string): string {
+function importLine({ usesRequire }: ScaffoldPlan, names: string, specifier: string): string {
   return usesRequire
     ? `const { ${names} } = require("${specifier}");\n`
     : `import { ${names} } from "${specifier}";\n`;
 }
 
-export const TSCONFIG = `{
+export const TSCONFIG_TEMPLATE = `{
   "compilerOptions": {
     "target": "es2024",
     "module": "nodenext",

@@ -6,7 +6,7 @@ import { before, describe, it } from "node:test";
 
 import { Child, runProgram, TemporaryDirectory } from "@holdfast/testkit";
 
-import { nodePackage } from "./install-tools.ts";
+import { nodePackage } from "./install-packages.ts";
 import {
   AI_SDK,
   documentedRuntimes,

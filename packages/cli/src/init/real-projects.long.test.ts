@@ -6,7 +6,7 @@ import { before, describe, it } from "node:test";
 
 import { Child, freePort, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { planInstallations } from "./install-tools.ts";
+import { planInstallations } from "./install-packages.ts";
 import { findPackageManager } from "./package-commands.ts";
 import { packTarball } from "./testing/runtimes.ts";
 

@@ -10,7 +10,7 @@ import { after, before, describe, it } from "node:test";
 
 import { Child, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { nodePackage } from "./install-tools.ts";
+import { nodePackage } from "./install-packages.ts";
 import { findUnsupportedUses } from "./testing/newer-built-ins.ts";
 import { AI_SDK, documentedRuntimes, packTarball, testEntryPoints } from "./testing/runtimes.ts";
 

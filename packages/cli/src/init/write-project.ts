@@ -3,13 +3,13 @@ import { dirname, join } from "node:path";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
-import { GITIGNORE_ENTRIES, servicesSource, testSource, TSCONFIG } from "./file-templates.ts";
+import { GITIGNORE_ENTRIES, servicesTemplate, testTemplate, TSCONFIG_TEMPLATE } from "./file-templates.ts";
 import type { ProjectInfo } from "./inspect-project.ts";
 import { formatPackageJson } from "./package-json.ts";
-import type { SamplePlan } from "./plan-sample.ts";
 import { readText } from "./project-directory.ts";
+import type { ScaffoldPlan } from "./scaffold-plan.ts";
 
-export type WrittenProject = {
+export type ScaffoldResult = {
   /** The project-relative paths of the files that were created or changed. */
   readonly written: readonly string[];
   /** The names of the scripts that run the services and their test. */
@@ -17,7 +17,7 @@ export type WrittenProject = {
 };
 
 /** Adds the missing files and scripts to a project. Nothing is replaced, so it is safe to call this again. */
-export function writeProject(project: ProjectInfo, sample: SamplePlan): WrittenProject {
+export function writeProject(project: ProjectInfo, sample: ScaffoldPlan): ScaffoldResult {
   const { directory, manifest } = project;
   const exists = (path: string): boolean => existsSync(join(directory, path));
   const added: Record<string, string> = {};
@@ -42,9 +42,9 @@ export function writeProject(project: ProjectInfo, sample: SamplePlan): WrittenP
   const addition = missingLines(ignored.toString(), GITIGNORE_ENTRIES);
   // The existing bytes are kept, because they may not be UTF-8.
   if (addition !== "") files.set(".gitignore", Buffer.concat([ignored, Buffer.from(addition)]));
-  if (isFirstRun) files.set(sample.services, servicesSource(sample));
-  if (isFirstRun && !exists(sample.test.path)) files.set(sample.test.path, testSource(sample));
-  if (project.isEmpty) files.set("tsconfig.json", TSCONFIG);
+  if (isFirstRun) files.set(sample.services, servicesTemplate(sample));
+  if (isFirstRun && !exists(sample.test.path)) files.set(sample.test.path, testTemplate(sample));
+  if (project.isEmpty) files.set("tsconfig.json", TSCONFIG_TEMPLATE);
 
   for (const [path, contents] of files) write(join(directory, path), contents);
   return { written: [...files.keys()], scripts: { dev, test } };

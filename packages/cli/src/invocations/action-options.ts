@@ -1,17 +1,17 @@
 /** Maps the fields of an action to command-line options. */
 import {
   actionInfo,
-  KNOWN_OUTCOMES,
+  MANUAL_STEP_OUTCOMES,
   parseInstant,
   type ActionField,
-  type ActionValues,
+  type ActionValueTypes,
   type InvocationAction,
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { CommandContext, OptionSpec, OptionSpecs } from "../command.ts";
 import { parseJson, readJson } from "../shared/json-input.ts";
-import { readDuration, readIndex } from "../shared/read-option.ts";
+import { readDuration, readNonNegative } from "../shared/option-parsers.ts";
 
 type ActionInput = Pick<CommandContext, "args" | "environment"> & {
   readonly options: Readonly<Record<string, unknown>>;
@@ -23,19 +23,20 @@ type Reader = {
   readonly read: (text: string, option: string, provided: ActionInput) => unknown;
 };
 
-const READERS: Readonly<Record<Exclude<keyof ActionValues, "flag">, Reader>> = {
+const READERS: Readonly<Record<Exclude<keyof ActionValueTypes, "flag">, Reader>> = {
   text: { placeholder: "TEXT", read: (text) => text },
-  count: { placeholder: "N", read: readIndex },
+  count: { placeholder: "N", read: readNonNegative },
   time: { placeholder: "TIME", read: readTime },
   duration: { placeholder: "DURATION", read: readDuration },
   value: { placeholder: "JSON", read: (text, _, { environment }) => readJson(text, "value", environment) },
   deployment: { placeholder: "DEPLOYMENT", read: (text) => text },
   restartPoint: {
     placeholder: "N|failed|all-failed",
-    read: (text, option) => (text === "failed" || text === "all-failed" ? text : readIndex(text, option)),
+    read: (text, option) =>
+      text === "failed" || text === "all-failed" ? text : readNonNegative(text, option),
   },
   step: { placeholder: "STEP", read: readStep },
-  outcome: { placeholder: KNOWN_OUTCOMES.join("|"), read: readOutcome },
+  outcome: { placeholder: MANUAL_STEP_OUTCOMES.join("|"), read: readOutcome },
   steps: { placeholder: "STEP", read: readStep },
   stepChoice: { placeholder: "keep|rerun", read: readStepChoice },
   editedResult: { placeholder: "N|STEP=JSON", read: readEdit },
@@ -105,7 +106,7 @@ function readTime(text: string, option: string): string {
   });
 }
 
-function readEdit(edit: string, _: string, { args, options }: ActionInput): ActionValues["editedResult"] {
+function readEdit(edit: string, _: string, { args, options }: ActionInput): ActionValueTypes["editedResult"] {
   const [, which, text = ""] = /^([^=]+)=(.*)$/s.exec(edit) ?? [];
   if (which === undefined) {
     throw usageError(`--edit "${edit}" is not in the form N=JSON`, {
@@ -126,7 +127,7 @@ function readEdit(edit: string, _: string, { args, options }: ActionInput): Acti
 /** Digits are a command number. A name that consists of digits, or starts with a double quote, is written as a JSON string. */
 function readStep(text: string, option: string, { args }: ActionInput): unknown {
   if (!/^\d+$/.test(text)) return readStepName(text);
-  if (isOneId(args)) return readIndex(text, option);
+  if (isOneId(args)) return readNonNegative(text, option);
   throw usageError(`${option} with a command number requires exactly one invocation ID`, {
     hint: `Use the name of the step. If its name is ${text}, pass ${option} '"${text}"'.`,
   });
@@ -137,7 +138,7 @@ export function readStepName(text: string): string {
 }
 
 /** Returns the value of `--keep` or `--rerun` for a step name. An argument cannot be empty or contain every character. */
-export function stepArgument(name: string): string {
+export function formatStepArgument(name: string): string {
   return /^\d*$|^"|[\p{Cc}\p{Cs}]/u.test(name) ? JSON.stringify(name) : name;
 }
 
@@ -147,7 +148,7 @@ function readStepChoice(text: string, option: string): string {
 }
 
 function readOutcome(text: string): string {
-  if (KNOWN_OUTCOMES.some((outcome) => outcome === text)) return text;
+  if (MANUAL_STEP_OUTCOMES.some((outcome) => outcome === text)) return text;
   throw usageError(`The outcome must be no-effect, done or undone, but is "${text}"`);
 }
 

@@ -4,9 +4,9 @@ import {
   actionFields,
   actionInfo,
   capitalize,
-  groupQuestions,
+  groupRestartQuestions,
   readRestartQuestions,
-  formatLine,
+  escapeLine,
   type BulkRequest,
   type InvocationAction,
   type InvocationActionRequest,
@@ -14,25 +14,25 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { confirmOption, changeOptions, type OptionSpecs, type OptionValues } from "../command.ts";
+import { confirmOption, mutationOptions, type OptionSpecs, type OptionValues } from "../command.ts";
 import { errorReportLines, toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
 import { fullTime } from "../output/format-time.ts";
 import type { Output } from "../output/output.ts";
-import { readCount } from "../shared/read-option.ts";
+import { readCount } from "../shared/option-parsers.ts";
 import { showBulkDetails, runBulk, showRestartSteps, type BulkReport } from "./bulk-run.ts";
 import { filterOptions } from "./filter-options.ts";
 import { formatRestartPlan } from "./restart-plan.ts";
 import { restartQuestionLines, type CommandLine } from "./restart-questions.ts";
 import { selectInvocations, type InvocationSelection } from "./selection.ts";
-import { showSummaries } from "./summary-table.ts";
+import { printInvocations } from "./summary-table.ts";
 
 export const selectionOptions = {
   ...filterOptions,
   limit: { type: "string", short: "n", value: "N", help: "apply the action to at most N invocations" },
   "dry-run": { type: "boolean", help: "show what would be done without doing it" },
   ...confirmOption,
-  ...changeOptions,
+  ...mutationOptions,
 } as const satisfies OptionSpecs;
 
 type SelectionValues = OptionValues<typeof selectionOptions>;
@@ -93,7 +93,7 @@ function showQuestions({ command, out }: Action, error: unknown): ExitCode {
   const view = { command, id: String(invocationId), hasMore: Number(questionCount) > questions.length };
   out.error([
     ...errorReportLines(failure, out.paintNote),
-    ...restartQuestionLines(groupQuestions(questions), view),
+    ...restartQuestionLines(groupRestartQuestions(questions), view),
   ]);
   return failure.exitCode;
 }
@@ -116,7 +116,7 @@ async function runSingle(action: Action, id: string, options: SelectionValues): 
       ? await invocations.restart(id, { ...requestFields(action, "one"), dryRun: true })
       : undefined;
   const warnings = planned === undefined ? [] : formatRestartPlan(planned, isDryRun, isFromFailure(action));
-  for (const warning of warnings) out.note(formatLine(warning));
+  for (const warning of warnings) out.note(escapeLine(warning));
   // A bulk request cannot carry an input or command numbers, so with those fields the dry run uses the single-invocation plan.
   const isSingle = ["input", "result", "keep", "rerun", "repeatSteps"].some(
     (field) => field in action.fields,
@@ -162,7 +162,7 @@ function resultText(action: Action, response: InvocationActionResponse): string 
   const { unchanged } = actionInfo(name);
   const { id, outcome, newInvocationId, reason, dryRun: isDryRun } = response;
   const as = newInvocationId === undefined ? "" : ` as ${newInvocationId}`;
-  const done = `${pastTense(action)}${as}${reason === undefined ? "" : `: ${formatLine(reason)}`}`;
+  const done = `${pastTense(action)}${as}${reason === undefined ? "" : `: ${escapeLine(reason)}`}`;
   if (isDryRun === true) return `${id} would be ${done}`;
   if (response.onlyResumed === true) return `${id} ${unchanged} and was resumed`;
   switch (outcome) {
@@ -309,7 +309,7 @@ async function showMatches({ client, out }: Action, { requests }: Job): Promise<
     ...(ids === undefined ? {} : { ids: ids.slice(0, MATCHES_SHOWN) }),
     limit: MATCHES_SHOWN,
   });
-  showSummaries(items, out);
+  printInvocations(items, out);
   if (items.length === MATCHES_SHOWN) out.print("…");
 }
 

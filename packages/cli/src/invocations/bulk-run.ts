@@ -2,8 +2,8 @@
 import type { Client } from "@holdfast/client";
 import {
   countNoun,
-  groupQuestions,
-  formatLine,
+  groupRestartQuestions,
+  escapeLine,
   type BulkProgress,
   type BulkRequest,
 } from "@holdfast/protocol";
@@ -35,7 +35,7 @@ export async function runBulk(
   const restarted = done.flatMap((progress) => progress.restarted ?? []);
   const reasons = done.flatMap((progress) => progress.reasons ?? []);
   const steps = done.flatMap((progress) => progress.steps ?? []);
-  const questions = groupQuestions(done.flatMap((progress) => progress.questions ?? []));
+  const questions = groupRestartQuestions(done.flatMap((progress) => progress.questions ?? []));
   const waitingForLock = sum((progress) => progress.waitingForLock ?? 0);
   const skippedCallees = sum((progress) => progress.skippedCallees ?? 0);
   const stopped = done.find((progress) => progress.stopped !== undefined)?.stopped;
@@ -102,7 +102,7 @@ export function showBulkDetails(report: BulkReport, out: Output, command?: Comma
     reasons.map(({ reason, count }) => `${count}  ${reason}`),
     out,
   );
-  if (stopped !== undefined) out.note(`Stopped early: ${formatLine(stopped)}`);
+  if (stopped !== undefined) out.note(`Stopped early: ${escapeLine(stopped)}`);
   if (leftOutCount > 0) {
     out.note(
       action === "move"
@@ -136,6 +136,6 @@ export function showBulkDetails(report: BulkReport, out: Output, command?: Comma
 }
 
 function noteEach(lines: readonly string[], out: Output): void {
-  for (const line of lines.slice(0, SHOWN_MAX)) out.note(`  ${formatLine(line)}`);
+  for (const line of lines.slice(0, SHOWN_MAX)) out.note(`  ${escapeLine(line)}`);
   if (lines.length > SHOWN_MAX) out.note(`  … use --json to list ${lines.length} of them`);
 }

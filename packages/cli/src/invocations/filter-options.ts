@@ -12,7 +12,7 @@ import {
 
 import { usageError } from "../cli-error.ts";
 import type { OptionSpecs, OptionValues } from "../command.ts";
-import { readDuration } from "../shared/read-option.ts";
+import { readDuration } from "../shared/option-parsers.ts";
 import { readTags } from "../shared/tags.ts";
 
 type Filters = typeof INVOCATION_FILTERS;

@@ -11,7 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { ParsedCommandLine } from "../command.ts";
-import { readStepName, stepArgument } from "./action-options.ts";
+import { readStepName, formatStepArgument } from "./action-options.ts";
 
 const SHOWN_MAX = 10;
 
@@ -99,7 +99,7 @@ function answeredCommand(
 }
 
 function answerOption(answer: RestartAnswer, name: string): string {
-  return answer === "reread-state" ? "--reread-state" : optionText(answer, stepArgument(name));
+  return answer === "reread-state" ? "--reread-state" : optionText(answer, formatStepArgument(name));
 }
 
 function optionText(option: string, value: string): string {

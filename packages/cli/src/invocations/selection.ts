@@ -13,7 +13,7 @@ export type InvocationSelection =
 
 const ID_PREFIX = "inv_";
 
-export const ADDRESS_HELP =
+export const CALL_ADDRESS_HELP =
   "invocation ID or ID prefix (inv_1…), or service, service/handler, service/key or service/key/handler";
 
 export async function selectInvocations(
@@ -39,7 +39,7 @@ export async function selectInvocations(
   return { kind: "filter", filter: mergeFilters(await addressFilter(address, scope.client), filter) };
 }
 
-export const INVOCATION_HELP = `${ADDRESS_HELP}; if several match, the newest is used`;
+export const INVOCATION_HELP = `${CALL_ADDRESS_HELP}; if several match, the newest is used`;
 
 /** Returns the given id, or the id of the newest invocation at the given address. */
 export async function resolveInvocationId(
@@ -57,7 +57,7 @@ export async function resolveInvocationId(
   if (newest === undefined) {
     throw new CliError("invocation-not-found", `No invocation found for "${provided}"`, {
       exitCode: ExitCode.notFound,
-      hint: `Specify an ${ADDRESS_HELP}. Run holdfast invocations list to see the retained invocations.`,
+      hint: `Specify an ${CALL_ADDRESS_HELP}. Run holdfast invocations list to see the retained invocations.`,
     });
   }
   if (other !== undefined)
@@ -124,5 +124,5 @@ function mixedArgsError(what: string): Error {
 }
 
 function badAddress(address: string): Error {
-  return usageError(`"${address}" is not a valid address`, { hint: `Specify an ${ADDRESS_HELP}.` });
+  return usageError(`"${address}" is not a valid address`, { hint: `Specify an ${CALL_ADDRESS_HELP}.` });
 }

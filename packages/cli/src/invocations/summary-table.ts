@@ -13,11 +13,11 @@ import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import type { Cell } from "../output/table.ts";
 
-export type ExtraColumn = "duration" | "reason" | "deployment";
+export type InvocationColumn = "duration" | "reason" | "deployment";
 type Column = ItemColumn<InvocationSummary>;
 
 /** Optional columns. Each is shown only if the list is sorted or filtered by that column. */
-const EXTRAS: Readonly<Record<ExtraColumn, Column>> = {
+const EXTRAS: Readonly<Record<InvocationColumn, Column>> = {
   duration: [
     "DURATION",
     ({ createdAt, completedAt }) =>
@@ -28,10 +28,10 @@ const EXTRAS: Readonly<Record<ExtraColumn, Column>> = {
   deployment: ["DEPLOYMENT", ({ deployment }) => deployment],
 };
 
-export function showSummaries(
+export function printInvocations(
   summaries: readonly InvocationSummary[],
   out: Output,
-  extras: readonly ExtraColumn[] = [],
+  extras: readonly InvocationColumn[] = [],
 ): void {
   const tagColumn = (name: string): Column => [
     name.toUpperCase(),

@@ -8,10 +8,10 @@ import { pathToFileURL } from "node:url";
 
 import type TypeScript from "typescript";
 
-import { getOrCompute, type Project, type ProjectConfigs } from "./project-configs.ts";
 import type { ImportResolver } from "./resolver.ts";
-import { assertValidScript, sourceError } from "./source-error.ts";
+import { assertValidScript, toSyntaxError } from "./source-error.ts";
 import { isCompilable, isSdk, type SourceFiles } from "./source-files.ts";
+import { getOrCompute, type TsProject, type TsconfigCache } from "./tsconfig-cache.ts";
 import { loadTypeScript } from "./typescript.ts";
 
 /** The options of a tsconfig that change the behavior of the emitted code, apart from those that `emitOptions` computes. */
@@ -34,12 +34,12 @@ export type ExportedNames = {
 };
 
 export class Compiler {
-  readonly #projects: ProjectConfigs;
+  readonly #projects: TsconfigCache;
   readonly #resolver: ImportResolver;
   readonly #sources: SourceFiles;
-  readonly #programs = new Map<Project, TypeScript.Program[]>();
+  readonly #programs = new Map<TsProject, TypeScript.Program[]>();
 
-  constructor(projects: ProjectConfigs, resolver: ImportResolver, sources: SourceFiles) {
+  constructor(projects: TsconfigCache, resolver: ImportResolver, sources: SourceFiles) {
     this.#projects = projects;
     this.#resolver = resolver;
     this.#sources = sources;
@@ -50,7 +50,7 @@ export class Compiler {
     const source = this.#sources.parsed(path);
     const program = this.#getProgram(path);
     const [error] = program.getSyntacticDiagnostics(source);
-    if (error !== undefined) throw sourceError(error, path);
+    if (error !== undefined) throw toSyntaxError(error, path);
     let code = "";
     program.emit(source, (_name, text) => (code = text));
     if (this.#sources.format(path) === "commonjs") assertValidScript(code, source);
@@ -152,7 +152,7 @@ function isReexported({ parent }: TypeScript.Node, { statements }: TypeScript.So
   return bindings.elements.some(({ name }) => exported.includes(name.text));
 }
 
-function emitOptions({ path, options }: Project): TypeScript.CompilerOptions {
+function emitOptions({ path, options }: TsProject): TypeScript.CompilerOptions {
   const { JsxEmit, ModuleKind, ScriptTarget } = loadTypeScript();
   const { jsx = JsxEmit.Preserve, module = ModuleKind.None, target } = options;
   // Before version 6, TypeScript used different defaults unless `module` was one of the Node modes.

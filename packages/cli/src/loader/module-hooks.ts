@@ -7,12 +7,12 @@ import module, { type LoadHookSync, type ModuleHooks, type ResolveHookSync } fro
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 import { Compiler } from "./compiler.ts";
-import { commonJsFacade, jsonFacade } from "./generated-modules.ts";
-import { nativeFiles, nativeFilesSync } from "./native-files.ts";
-import { isInNodeModules, ProjectConfigs, type FileListener } from "./project-configs.ts";
+import { commonJsFacade, jsonFacade } from "./module-facades.ts";
+import { nativeImports, nativeImportsSync } from "./native-import-graph.ts";
 import { firstMissingPath, ImportResolver, type ModuleFormat } from "./resolver.ts";
 import { isCompilable, isSdk, SourceFiles } from "./source-files.ts";
-import { COMPILER_IMPORTER } from "./typescript.ts";
+import { isInNodeModules, TsconfigCache, type FileReadListener } from "./tsconfig-cache.ts";
+import { TS_LOADER_URL } from "./typescript.ts";
 
 export type FailedImport = { readonly specifier: string; readonly importer: string };
 
@@ -27,9 +27,9 @@ export function findFailedImport(error: Error): FailedImport | undefined {
  * Registers the module hooks for a project. `onFile` is not called for installed packages. The hooks also apply to later
  * dynamic imports until they are deregistered.
  */
-export async function registerProject(entry: string, onFile: FileListener): Promise<ModuleHooks> {
+export async function registerModuleHooks(entry: string, onFile: FileReadListener): Promise<ModuleHooks> {
   const path = realpathSync(entry);
-  const hooks = new Hooks(path, await nativeFiles(pathToFileURL(path).href), (file) => {
+  const hooks = new Hooks(path, await nativeImports(pathToFileURL(path).href), (file) => {
     if (!isInNodeModules(file)) onFile(file);
   });
   return module.registerHooks({ resolve: hooks.resolve, load: hooks.load });
@@ -39,14 +39,14 @@ class Hooks {
   readonly #native: Set<string>;
   readonly #probed = new Set<string>();
   /** Holdfast's own modules. */
-  readonly #ownUrls = new Set([COMPILER_IMPORTER]);
-  readonly #onFile: FileListener;
+  readonly #ownUrls = new Set([TS_LOADER_URL]);
+  readonly #onFile: FileReadListener;
   readonly #resolver: ImportResolver;
   readonly #sources: SourceFiles;
   readonly #compiler: Compiler;
 
-  constructor(entry: string, native: readonly string[], onFile: FileListener) {
-    const projects = new ProjectConfigs(onFile);
+  constructor(entry: string, native: readonly string[], onFile: FileReadListener) {
+    const projects = new TsconfigCache(onFile);
     this.#native = new Set(native);
     this.#onFile = onFile;
     this.#resolver = new ImportResolver(projects, entry);
@@ -64,7 +64,7 @@ class Hooks {
     const isFromNative = this.#native.has(context.parentURL ?? "");
     if (isFromNative && url.startsWith("file:") && this.#isCompiled(url) && !this.#probed.has(url)) {
       this.#probed.add(url);
-      for (const native of nativeFilesSync(url)) this.#native.add(native);
+      for (const native of nativeImportsSync(url)) this.#native.add(native);
     }
     return resolved;
   };

@@ -7,7 +7,7 @@ import { dirname, resolve } from "node:path";
 
 import type TypeScript from "typescript";
 
-import { getOrCompute, type Project, type ProjectConfigs } from "./project-configs.ts";
+import { getOrCompute, type TsProject, type TsconfigCache } from "./tsconfig-cache.ts";
 import { loadTypeScript } from "./typescript.ts";
 
 export type ModuleFormat = "module" | "commonjs";
@@ -26,14 +26,14 @@ type Lookup = TypeScript.ResolvedModuleWithFailedLookupLocations & {
 };
 
 export class ImportResolver {
-  readonly #projects: ProjectConfigs;
+  readonly #projects: TsconfigCache;
   readonly #entry: string;
   readonly #settings = new Map<
     string,
     readonly [TypeScript.CompilerOptions, TypeScript.ModuleResolutionCache]
   >();
 
-  constructor(projects: ProjectConfigs, entry: string) {
+  constructor(projects: TsconfigCache, entry: string) {
     this.#projects = projects;
     this.#entry = entry;
   }
@@ -75,7 +75,7 @@ export class ImportResolver {
     return { file: undefined, isPackage: false, candidates };
   }
 
-  #settingsOf({ path, options }: Project, requested: "code" | "types") {
+  #settingsOf({ path, options }: TsProject, requested: "code" | "types") {
     return getOrCompute(this.#settings, `${requested} ${path}`, () => {
       const ts = loadTypeScript();
       const settings: TypeScript.CompilerOptions = {

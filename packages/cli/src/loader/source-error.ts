@@ -9,7 +9,7 @@ import { loadTypeScript } from "./typescript.ts";
 type Problem = Pick<TypeScript.Diagnostic, "file" | "start" | "messageText">;
 
 /** Converts a diagnostic to a SyntaxError. `path` is shown if the diagnostic has no position. */
-export function sourceError({ file, start, messageText }: Problem, path: string): SyntaxError {
+export function toSyntaxError({ file, start, messageText }: Problem, path: string): SyntaxError {
   const error = new SyntaxError(loadTypeScript().flattenDiagnosticMessageText(messageText, "\n"));
   let location = path;
   if (file !== undefined && start !== undefined) {
@@ -41,6 +41,6 @@ export function assertValidScript(code: string, file: TypeScript.SourceFile): vo
       "originalLine" in entry
         ? file.getPositionOfLineAndCharacter(entry.originalLine, entry.originalColumn)
         : undefined;
-    throw sourceError({ file, start, messageText: message }, file.fileName);
+    throw toSyntaxError({ file, start, messageText: message }, file.fileName);
   }
 }

@@ -3,8 +3,8 @@ import { dirname } from "node:path";
 
 import type TypeScript from "typescript";
 
-import { getOrCompute, type FileListener, type ProjectConfigs } from "./project-configs.ts";
 import type { ModuleFormat, ImportResolver } from "./resolver.ts";
+import { getOrCompute, type FileReadListener, type TsconfigCache } from "./tsconfig-cache.ts";
 import { loadTypeScript } from "./typescript.ts";
 
 /** Returns true for files that might need a compiler before Node can run them. */
@@ -13,14 +13,14 @@ export function isCompilable(path: string): boolean {
 }
 
 export class SourceFiles {
-  readonly #projects: ProjectConfigs;
+  readonly #projects: TsconfigCache;
   readonly #resolver: ImportResolver;
-  readonly #onFile: FileListener;
+  readonly #onFile: FileReadListener;
   readonly #parsed = new Map<string, TypeScript.SourceFile>();
   readonly #formats = new Map<string, ModuleFormat>();
   readonly #async = new Map<string, boolean>();
 
-  constructor(projects: ProjectConfigs, resolver: ImportResolver, onFile: FileListener) {
+  constructor(projects: TsconfigCache, resolver: ImportResolver, onFile: FileReadListener) {
     this.#projects = projects;
     this.#resolver = resolver;
     this.#onFile = onFile;

@@ -12,7 +12,7 @@ import type TypeScript from "typescript";
  * The URL of this module. The module hooks must resolve its imports without the compiler, because this module loads the
  * compiler.
  */
-export const COMPILER_IMPORTER: string = import.meta.url;
+export const TS_LOADER_URL: string = import.meta.url;
 
 const FILE = "typescript.cjs";
 

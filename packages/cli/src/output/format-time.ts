@@ -23,6 +23,6 @@ export function fullTime(iso: string | undefined, now: number): string | undefin
 }
 
 /** Formats the end of a retention period. */
-export function retentionEnd(iso: string | undefined, now: number): string | undefined {
+export function formatRetentionEnd(iso: string | undefined, now: number): string | undefined {
   return isUnlimitedTime(iso) ? "no expiry" : fullTime(iso, now);
 }

@@ -8,7 +8,7 @@
 import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
 
-import { toCsv, formatLine, formatLines, stringifyExactJson, type QueryResponse } from "@holdfast/protocol";
+import { toCsv, escapeLine, escapeLines, stringifyExactJson, type QueryResponse } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
@@ -40,7 +40,7 @@ const painted: Paint = (style, text) => colorize(style, text, OWN_ESCAPE);
  */
 function safeLine(line: string): string {
   const text = line.replace(/^\n+/, "");
-  return (line.slice(0, line.length - text.length) + formatLine(text)).replaceAll(OWN_ESCAPE, "\u001b");
+  return (line.slice(0, line.length - text.length) + escapeLine(text)).replaceAll(OWN_ESCAPE, "\u001b");
 }
 
 export class Output {
@@ -76,14 +76,14 @@ export class Output {
 
   /** Prints a string that is the whole result, preserving its line breaks. */
   printText(text: string): void {
-    this.#environment.stdout.write(`${formatLines(text)}\n`);
+    this.#environment.stdout.write(`${escapeLines(text)}\n`);
   }
 
   /** Prints `prefix` followed by a line of output from the user's program. Tabs and colors are preserved. */
   printProgramLine(prefix: string, line: string): void {
     // oxlint-disable-next-line no-control-regex
     const parts = line.split(/(\t|\u001b\[[\d;]*m)/);
-    const text = parts.map((part, index) => (index % 2 === 0 ? formatLine(part) : part)).join("");
+    const text = parts.map((part, index) => (index % 2 === 0 ? escapeLine(part) : part)).join("");
     const reset = text.includes("\u001b") ? "\u001b[0m" : "";
     this.#environment.stdout.write(`${safeLine(prefix)}${text}${reset}\n`);
   }
@@ -91,7 +91,7 @@ export class Output {
   /** Prints a query result as CSV. On a terminal, each row is one line. */
   csv(response: QueryResponse): void {
     const { stdout } = this.#environment;
-    for (const row of toCsv(response)) stdout.write(`${stdout.isTTY === true ? formatLine(row) : row}\n`);
+    for (const row of toCsv(response)) stdout.write(`${stdout.isTTY === true ? escapeLine(row) : row}\n`);
   }
 
   /** Prints the error that terminates a command. Unlike a note, it is also printed with --json. */

@@ -1,5 +1,5 @@
 /** Prints handler results in their stored form, which is JSON. */
-import { formatLine, stringifyExactJson, type ValuePreview } from "@holdfast/protocol";
+import { escapeLine, stringifyExactJson, type ValuePreview } from "@holdfast/protocol";
 
 import type { Output } from "./output.ts";
 
@@ -11,9 +11,9 @@ export function printValue(out: Output, value: unknown): void {
 
 /** Formats a value preview on one line. */
 export function previewText({ bytes, json, text, base64, truncated }: ValuePreview): string {
-  if (json !== undefined) return formatLine(stringifyExactJson(json));
+  if (json !== undefined) return escapeLine(stringifyExactJson(json));
   if (bytes === 0) return "nothing";
   const beginning = text ?? base64;
   if (beginning === undefined) return `${bytes} bytes`;
-  return formatLine(beginning) + (truncated === true ? `… (${bytes} bytes)` : "");
+  return escapeLine(beginning) + (truncated === true ? `… (${bytes} bytes)` : "");
 }

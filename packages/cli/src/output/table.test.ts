@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { toSingleLine, formatLine, formatLines } from "@holdfast/protocol";
+import { toSingleLine, escapeLine, escapeLines } from "@holdfast/protocol";
 import { displayWidth } from "@holdfast/ui/text";
 
 import { colorize } from "./colors.ts";
@@ -58,11 +58,11 @@ test("fields are aligned, empty fields are omitted, and continuation lines are i
 });
 
 test("untrusted text cannot control the terminal", () => {
-  assert.equal(formatLine("a\u001b[2Jb\nc\u202ed\u0007"), "a\\u001b[2Jb\\nc\\u202ed\\u0007");
+  assert.equal(escapeLine("a\u001b[2Jb\nc\u202ed\u0007"), "a\\u001b[2Jb\\nc\\u202ed\\u0007");
   assert.equal(toSingleLine("no match.\n  now: \u001b[2J\n"), "no match. now: \\u001b[2J");
-  assert.equal(formatLines("a\nb\r\u009bc"), "a\nb\\r\\u009bc");
+  assert.equal(escapeLines("a\nb\r\u009bc"), "a\nb\\r\\u009bc");
   assert.deepEqual(formatTable([{ title: "K" }], [["x\u001b[31m"]]), ["K", "x\\u001b[31m"]);
-  assert.equal(formatLine("Grüße, 日本 👩‍👩‍👧"), "Grüße, 日本 👩‍👩‍👧");
+  assert.equal(escapeLine("Grüße, 日本 👩‍👩‍👧"), "Grüße, 日本 👩‍👩‍👧");
 });
 
 test("text is truncated at grapheme boundaries", () => {

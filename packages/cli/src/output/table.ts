@@ -1,4 +1,4 @@
-import { formatLine } from "@holdfast/protocol";
+import { escapeLine } from "@holdfast/protocol";
 import { COLUMN_GAP, tableLines, displayWidth, type TableCell } from "@holdfast/ui/text";
 
 import { noColor, type Paint, type TextStyle } from "./colors.ts";
@@ -41,7 +41,7 @@ export function formatFields(
   return visible.flatMap(([name, value]) => {
     const [first = "", ...rest] = (typeof value === "string" ? value : value.text)
       .split("\n")
-      .map(formatLine);
+      .map(escapeLine);
     const lines = [first, ...rest].map((line) =>
       typeof value === "string" ? line : paint(value.style, line),
     );

@@ -1,21 +1,21 @@
 /** Runs replay checks of journals against a services file. */
 import {
-  CheckReportBuilder,
+  VerdictAggregator,
   finalVerdict,
   EVENT_LOOKUP_ROUNDS_MAX,
   isReplacedSchedule,
   MISSING_EVENTS_FINDING,
-  needsBaseline,
+  needsReplayBaseline,
   verdictOfManifest,
-  type CheckReport,
+  type CompatibilityReport,
   type EndpointManifest,
   type JournalExportLine,
   type Verdict,
 } from "@holdfast/protocol";
 
 import type { Environment } from "../environment.ts";
-import { CheckerProcess } from "./checker-process.ts";
-import type { DeferredCheck, JournalSource } from "./journal-source.ts";
+import { ReplayCheckerProcess } from "./checker-process.ts";
+import type { DeferredReplayCheck, JournalSource } from "./journal-source.ts";
 
 /**
  * The maximum number and total length of journals that await a verdict. The limits are high because the SDK waits briefly
@@ -27,7 +27,7 @@ const OPEN_LENGTH_MAX: number = 64 * 1024 * 1024;
 export class FileReplayCheck {
   readonly #file: string;
   readonly #environment: Environment;
-  readonly #tally = new CheckReportBuilder();
+  readonly #tally = new VerdictAggregator();
   readonly #open = new Map<string, JournalExportLine>();
   #openLength = 0;
   /**
@@ -35,16 +35,16 @@ export class FileReplayCheck {
    * would require a new process.
    */
   readonly #fatal = new Set<string>();
-  #process: CheckerProcess;
+  #process: ReplayCheckerProcess;
   /**
    * The invocations that were still waiting for a verdict when the child process crashed or hung. They are sent to the next
    * process.
    */
   #orphans: JournalExportLine[] | undefined;
   /** The lines that need a baseline or events. Defined only while these can still be requested from the source. */
-  #deferred: DeferredCheck[] | undefined;
+  #deferred: DeferredReplayCheck[] | undefined;
   /** The lines that were deferred in the previous pass, by ID. */
-  #repeated: ReadonlyMap<string, DeferredCheck> = new Map();
+  #repeated: ReadonlyMap<string, DeferredReplayCheck> = new Map();
   #seen = 0;
   #wake: () => void = () => {};
 
@@ -61,10 +61,10 @@ export class FileReplayCheck {
   async run(
     { lines, withBaselines }: JournalSource,
     onProgress: (count: number) => void,
-  ): Promise<CheckReport> {
+  ): Promise<CompatibilityReport> {
     try {
       for (let round = 0, next = lines; ; round++) {
-        const deferred: DeferredCheck[] = [];
+        const deferred: DeferredReplayCheck[] = [];
         this.#deferred = round < EVENT_LOOKUP_ROUNDS_MAX ? withBaselines && deferred : undefined;
         await this.#checkAll(next, onProgress);
         if (withBaselines === undefined || deferred.length === 0) return this.#tally.report();
@@ -98,7 +98,7 @@ export class FileReplayCheck {
     const { id, schedule, baseline } = line;
     const previous = this.#repeated.get(id);
     const queries = verdict.outlook?.eventQueries ?? [];
-    if (this.#deferred !== undefined && (queries.length > 0 || (!previous && needsBaseline(verdict)))) {
+    if (this.#deferred !== undefined && (queries.length > 0 || (!previous && needsReplayBaseline(verdict)))) {
       this.#deferred.push({
         id,
         ...(schedule && { schedule }),
@@ -122,8 +122,8 @@ export class FileReplayCheck {
     return this.#fatal.size > 0;
   }
 
-  #start(): CheckerProcess {
-    return new CheckerProcess(this.#file, this.#environment, {
+  #start(): ReplayCheckerProcess {
+    return new ReplayCheckerProcess(this.#file, this.#environment, {
       onVerdict: (id, verdict) => {
         const line = this.#open.get(id);
         this.#open.delete(id);

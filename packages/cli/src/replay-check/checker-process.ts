@@ -7,14 +7,14 @@ import { spawn, type ChildProcess } from "node:child_process";
 import type { EndpointManifest, JournalExportLine, Verdict } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
-import type { FileError } from "../dev/ipc-messages.ts";
+import type { ServicesLoadError } from "../dev/ipc-messages.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
-import { selfCommand } from "../shared/self-command.ts";
+import { cliSpawnCommand } from "../shared/self-command.ts";
 
-export type CheckerMessage =
+export type ReplayCheckerMessage =
   | { readonly kind: "ready"; readonly manifest: EndpointManifest }
-  | { readonly kind: "failed"; readonly error: FileError }
+  | { readonly kind: "failed"; readonly error: ServicesLoadError }
   /** Sent before the handler is called. */
   | { readonly kind: "begins"; readonly id: string }
   | { readonly kind: "verdict"; readonly id: string; readonly verdict: Verdict };
@@ -27,13 +27,13 @@ const IDLE_MS_MAX = 10_000;
 /** The timeout for loading the file, in milliseconds. */
 const LOAD_MS_MAX = 60_000;
 
-export type CheckerListener = {
+export type ReplayCheckerListener = {
   readonly onVerdict: (id: string, verdict: Verdict) => void;
   /** Called when the process exits or is killed. `id` is the last invocation whose replay the process started. */
   readonly onLost: (id: string | undefined, how: string) => void;
 };
 
-export class CheckerProcess {
+export class ReplayCheckerProcess {
   /** Rejects with a CliError if the file cannot be loaded. */
   readonly manifest: Promise<EndpointManifest>;
   readonly #child: ChildProcess;
@@ -43,8 +43,8 @@ export class CheckerProcess {
   #isStopped = false;
   #isSilent = false;
 
-  constructor(file: string, environment: Environment, { onVerdict, onLost }: CheckerListener) {
-    const { file: program, args } = selfCommand();
+  constructor(file: string, environment: Environment, { onVerdict, onLost }: ReplayCheckerListener) {
+    const { file: program, args } = cliSpawnCommand();
     const child = spawn(program, [...args, "check-services", file], {
       cwd: environment.directory,
       env: environment.variables,
@@ -55,7 +55,7 @@ export class CheckerProcess {
     this.#timer = setTimeout(() => this.#endIfIdle(), LOAD_MS_MAX);
     let started: string | undefined;
     this.manifest = new Promise((resolve, reject) => {
-      child.on("message", (message: CheckerMessage) => {
+      child.on("message", (message: ReplayCheckerMessage) => {
         this.#timer.refresh();
         if (message.kind === "begins") started = message.id;
         else if (message.kind === "failed") reject(loadError(message.error));
@@ -106,7 +106,7 @@ export class CheckerProcess {
   }
 }
 
-function loadError({ message, places, hint }: FileError): CliError {
+function loadError({ message, places, hint }: ServicesLoadError): CliError {
   return new CliError("services-file-failed", [message, ...places.map((place) => `  ${place}`)].join("\n"), {
     exitCode: ExitCode.failed,
     hint:

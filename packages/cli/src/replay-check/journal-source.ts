@@ -12,7 +12,7 @@ import {
   decodeMessage,
   FrameDecoder,
   FrameWriter,
-  type EventQuery,
+  type EventWaitQuery,
   type InvocationFilter,
   type JournalExportLine,
   type JournalExportOptions,
@@ -22,11 +22,11 @@ import {
 import { CliError, usageError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 
-export const EXPORT_HEADER = { format: "holdfast-journals", version: 1 } as const;
+export const JOURNAL_EXPORT_HEADER = { format: "holdfast-journals", version: 1 } as const;
 
 /** An invocation or a schedule whose verdict needs a baseline or retained events. */
-export type DeferredCheck = Pick<JournalExportLine, "id" | "schedule"> & {
-  readonly events: readonly EventQuery[];
+export type DeferredReplayCheck = Pick<JournalExportLine, "id" | "schedule"> & {
+  readonly events: readonly EventWaitQuery[];
 };
 
 export type JournalSource = {
@@ -34,7 +34,7 @@ export type JournalSource = {
   readonly client?: Client;
   readonly lines: AsyncIterable<JournalExportLine>;
   /** Reads the given lines again with their baselines. Absent if the lines already include baselines. */
-  readonly withBaselines?: (requested: readonly DeferredCheck[]) => AsyncIterable<JournalExportLine>;
+  readonly withBaselines?: (requested: readonly DeferredReplayCheck[]) => AsyncIterable<JournalExportLine>;
 };
 
 const ANY_SIZE = { maxBodyBytes: 2 ** 31 - 1 };
@@ -80,7 +80,7 @@ const NAMED_MAX = 1_000;
  */
 export async function* fetchBaselines(
   client: Client,
-  requested: readonly DeferredCheck[],
+  requested: readonly DeferredReplayCheck[],
 ): AsyncGenerator<JournalExportLine, void, void> {
   for (let at = 0; at < requested.length; at += NAMED_MAX) {
     const some = requested.slice(at, at + NAMED_MAX);
@@ -116,7 +116,7 @@ async function* readExport(path: string): AsyncGenerator<JournalExportLine, void
       exitCode: ExitCode.dataDamaged,
       hint: "Export the journals again with holdfast journals export.",
     });
-  const head = JSON.stringify(EXPORT_HEADER).slice(0, -1);
+  const head = JSON.stringify(JOURNAL_EXPORT_HEADER).slice(0, -1);
   let number = 0;
   for await (const text of createInterface({ input: createReadStream(path), crlfDelay: Infinity })) {
     number += 1;
@@ -146,7 +146,7 @@ export function journalMessages({ frames }: JournalExportLine): Message[] {
   return new FrameDecoder(ANY_SIZE).push(bytes).map(({ type, body }) => decodeMessage(type, body));
 }
 
-export function toExportLine(
+export function toJournalLine(
   { frames: _frames, ...invocation }: JournalExportLine,
   messages: readonly Message[],
 ): string {

@@ -7,7 +7,7 @@ import {
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
-import { startFailure } from "./start-failure.ts";
+import { toStartupError } from "./start-failure.ts";
 
 const FAILURES = [
   [BackupDamagedError, "backup-damaged", ExitCode.dataDamaged, "Nothing was changed. Use another backup."],
@@ -30,8 +30,8 @@ const FAILURES = [
  * Converts an error from creating or reading a backup to a `CliError`. Returns other errors unchanged. `directory` is where
  * the files are written.
  */
-export function backupFailure(error: unknown, directory: string): unknown {
+export function toBackupError(error: unknown, directory: string): unknown {
   for (const [kind, code, exitCode, hint] of FAILURES)
     if (error instanceof kind) return new CliError(code, error.message, { exitCode, hint, cause: error });
-  return startFailure(error, directory);
+  return toStartupError(error, directory);
 }

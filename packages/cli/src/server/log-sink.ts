@@ -1,5 +1,5 @@
 /** Routes the log output of a server that runs inside the CLI. */
-import { formatLine } from "@holdfast/protocol";
+import { escapeLine } from "@holdfast/protocol";
 import { logTo, type LogLine } from "@holdfast/server";
 
 import type { Environment } from "../environment.ts";
@@ -34,7 +34,7 @@ export function logSink(
       if (line.kind === "cluster" && isWatched && format !== "json") {
         // During startup, the command prints the leader itself.
         if (!isStarting)
-          out.note(`${out.paintNote("dim", clockTime(line.time))}  ${formatLine(line.message)}`);
+          out.note(`${out.paintNote("dim", clockTime(line.time))}  ${escapeLine(line.message)}`);
       } else if (held === undefined) print(line);
       else held.push(line);
     },

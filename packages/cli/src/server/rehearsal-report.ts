@@ -1,14 +1,14 @@
 /** Runs `holdfast serve --rehearse` and prints its report. */
-import { formatLine } from "@holdfast/protocol";
+import { escapeLine } from "@holdfast/protocol";
 import { rehearse, type LoadedConfig, type Rehearsal } from "@holdfast/server";
 
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { startFailure } from "./start-failure.ts";
+import { toStartupError } from "./start-failure.ts";
 
 export async function reportRehearsal(config: LoadedConfig, out: Output): Promise<ExitCode> {
   const report = await rehearse(config).catch((error: unknown) => {
-    throw startFailure(error, config.values.data);
+    throw toStartupError(error, config.values.data);
   });
   out.result(report, () => show(report, out));
   return report.problems.length === 0 ? ExitCode.ok : ExitCode.dataDamaged;
@@ -41,6 +41,6 @@ function show(report: Rehearsal, out: Output): void {
   };
   for (const [heading, lines] of Object.entries(sections)) {
     if (lines.length > 0) out.heading(heading);
-    for (const line of lines) out.print(`  ${formatLine(line)}`);
+    for (const line of lines) out.print(`  ${escapeLine(line)}`);
   }
 }

@@ -3,7 +3,7 @@ import { loadConfig, settings, type LoadedConfig } from "@holdfast/server";
 
 import { type OptionSpecs, type OptionValues, stringOption } from "../command.ts";
 import type { Environment } from "../environment.ts";
-import { readPairs, readPort } from "../shared/read-option.ts";
+import { readKeyValues, readPort } from "../shared/option-parsers.ts";
 
 export const serverOptions = {
   data: stringOption("DIR", "data directory; created if it does not exist"),
@@ -46,7 +46,7 @@ export function loadServerConfig(
       "partitions.count": options.partitions,
       "ingress.port": readPort(options["ingress-port"], "--ingress-port"),
       "admin.port": readPort(options["admin-port"], "--admin-port"),
-      ...readPairs(options.set, "--set"),
+      ...readKeyValues(options.set, "--set"),
     },
   });
 }

@@ -18,7 +18,7 @@ import {
 import { needsLinks, temporaryDirectory } from "@holdfast/testkit";
 
 import { toErrorReport } from "../error-report.ts";
-import { failureExitCode, startFailure } from "./start-failure.ts";
+import { failureExitCode, toStartupError } from "./start-failure.ts";
 
 const error = (message: string, fields: object): Error => Object.assign(new Error(message), fields);
 const report = { file: "1.segment", offset: 100, position: 7, witness: "a later frame" };
@@ -54,7 +54,7 @@ for (const [cause, code, exitCode, said] of [
   [error("too many open files", { code: "EMFILE" }), "EMFILE", 1, /^too many open files\n$/],
 ] as const) {
   test(`a start that fails with "${cause.message}" is reported as ${code}`, () => {
-    const failure = toErrorReport(startFailure(cause, "/data"));
+    const failure = toErrorReport(toStartupError(cause, "/data"));
     assert.deepEqual([failure.error, failure.exitCode], [code, exitCode]);
     assert.match(`${failure.message}\n${failure.hint ?? ""}`, said);
     assert.ok(!failure.message.includes("    at "), "no stack");
@@ -88,7 +88,7 @@ for (const [name, make, said, data = ".", skip = false] of [
     await assert.rejects(
       Holdfast.open({ dir: join(directory, data), services: [service("any", { go: async () => 1 })] }),
       (cause) => {
-        const failure = toErrorReport(startFailure(cause, directory));
+        const failure = toErrorReport(toStartupError(cause, directory));
         assert.equal(failure.error, "data-not-accessible");
         assert.match(failure.message, said);
         return true;

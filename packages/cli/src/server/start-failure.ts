@@ -32,7 +32,7 @@ const SQLITE_CANNOT_OPEN = 14;
 const SQLITE_NOT_A_DATABASE = 26;
 
 /** Converts a known startup error to a `CliError` and returns other errors unchanged. `directory` is the data directory. */
-export function startFailure(cause: unknown, directory: string): unknown {
+export function toStartupError(cause: unknown, directory: string): unknown {
   if (!(cause instanceof Error)) return cause;
   if (cause instanceof PartitionStartError) return partitionFailure(cause);
   if (cause instanceof DirectoryLockedError) return lockedError(cause);

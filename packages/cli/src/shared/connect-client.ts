@@ -1,12 +1,12 @@
 import { connect, type Client } from "@holdfast/client";
 
 import { usageError } from "../cli-error.ts";
-import type { ConnectionValues } from "../command.ts";
+import type { ConnectionOptionValues } from "../command.ts";
 import { isConfiguredServer, type Environment } from "../environment.ts";
 
 /** Returns a client for the server given by the options, the environment variables or the defaults. */
 export function connectClient(
-  options: ConnectionValues & { readonly because?: string | undefined },
+  options: ConnectionOptionValues & { readonly because?: string | undefined },
   environment: Environment,
 ): Client {
   const { HOLDFAST_ADMIN_URL, HOLDFAST_INGRESS_URL, HOLDFAST_CALLER_TOKEN } = environment.variables;

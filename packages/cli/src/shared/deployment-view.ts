@@ -1,5 +1,5 @@
 import {
-  formatLine,
+  escapeLine,
   triggerWarnings,
   type DeploymentInfo,
   type RegisterDeploymentResponse,
@@ -9,7 +9,7 @@ import {
 import { fullTime } from "../output/format-time.ts";
 import type { Output } from "../output/output.ts";
 import type { Cell } from "../output/table.ts";
-import { showTriggers } from "./trigger-view.ts";
+import { showTriggerChanges } from "./trigger-changes-view.ts";
 
 export function deploymentStatusCell({ status, reachability }: DeploymentInfo): Cell {
   if (reachability.status === "unreachable") return { text: `${status}, unreachable`, style: "red" };
@@ -61,8 +61,8 @@ export function showServiceChanges({ changes, triggers }: RegisterDeploymentResp
         changeDetails({ ...change, warnings: change.warnings.filter((each) => !warnings.includes(each)) }),
     ],
   ]);
-  showTriggers(triggers, out);
-  for (const warning of warnings) out.print(out.paint("yellow", formatLine(warning)));
+  showTriggerChanges(triggers, out);
+  for (const warning of warnings) out.print(out.paint("yellow", escapeLine(warning)));
   out.warnings(changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings));
 }
 

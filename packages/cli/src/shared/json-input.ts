@@ -8,7 +8,7 @@ import { decodeTextFile, errorMessage, parseExactJson } from "@holdfast/protocol
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
 
-export const JSON_HELP = "JSON, @FILE to read it from a file, or - for stdin";
+export const JSON_INPUT_HELP = "JSON, @FILE to read it from a file, or - for stdin";
 
 /** Reads a value in its stored form. Returns undefined if the input is missing or blank. */
 export async function readJson(
@@ -47,12 +47,12 @@ async function readText(
 ): Promise<string | undefined> {
   if (provided === undefined) return undefined;
   const isInline = provided !== "-" && !provided.startsWith("@");
-  const text = isInline ? provided : requireText(await readBytes(provided, what, environment), what);
+  const text = isInline ? provided : requireText(await readInputBytes(provided, what, environment), what);
   return text.trim() === "" ? undefined : text;
 }
 
 /** Returns the bytes of the argument itself, of the file for "@FILE", or of stdin for "-". */
-export async function readBytes(
+export async function readInputBytes(
   provided: string | undefined,
   what: string,
   environment: Environment,

@@ -4,13 +4,13 @@ import { HANDLER_RULE_PREFIX, formatLimitRule, type LimitRuleInfo } from "@holdf
 import { usageError } from "../cli-error.ts";
 import { type ArgumentSpec, type OptionSpecs, stringOption } from "../command.ts";
 
-export const patternArg: ArgumentSpec = {
+export const rulePatternArg: ArgumentSpec = {
   name: "pattern",
   help: 'a scope, optionally followed by a limit key (scope/a/b); "*" matches any segment',
   optional: true,
 };
 
-export const handlerOption = {
+export const ruleHandlerOption = {
   handler: stringOption(
     "NAME",
     "limit a service (mail/*), handler (mail/send) or key (cart/ada/*) across all callers, instead of a scope",

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { BackupDirectory, backupName, packBackup, readManifest } from "@holdfast/server/backup";
+import { BackupDirectory, backupName, packBackup, readBackupManifest } from "@holdfast/server/backup";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { openBackup, requireOneInstallation } from "./open-backup.ts";
@@ -12,7 +12,7 @@ test("no backup is selected from a location with several installations", async (
   const directory = temporaryDirectory(t);
   const open = async (source: string) => {
     const { contents } = await openBackup(source, { directory }, requireOneInstallation);
-    return (await readManifest(contents)).position;
+    return (await readBackupManifest(contents)).position;
   };
   const write = (position: number, installation?: string) =>
     new BackupDirectory(directory).write(

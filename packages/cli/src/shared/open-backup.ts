@@ -6,7 +6,7 @@ import {
   type BackupLocation,
   isS3Address,
   openBackupBucket,
-  readManifest,
+  readBackupManifest,
 } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../cli-error.ts";
@@ -69,7 +69,7 @@ export async function requireOneInstallation(
       batch.map((name) =>
         location
           .read(name)
-          .then(readManifest)
+          .then(readBackupManifest)
           .catch(() => undefined),
       ),
     );

@@ -3,10 +3,10 @@ import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest }
 import {
   hasVerdicts,
   mayAffectInFlight,
-  formatLine,
-  describeTakeover,
+  escapeLine,
+  describeInFlightImpact,
   withoutOtherServices,
-  type CheckReport,
+  type CompatibilityReport,
   type RegisterDeploymentResponse,
 } from "@holdfast/protocol";
 
@@ -21,7 +21,7 @@ export async function checkAndRegister(
   { deployments }: AdminClient,
   request: RegisterDeploymentRequest,
   out: Output,
-): Promise<RegisterDeploymentResponse & { readonly check?: CheckReport }> {
+): Promise<RegisterDeploymentResponse & { readonly check?: CompatibilityReport }> {
   const planned = await deployments.register({ ...request, dryRun: true });
   const check = mayAffectInFlight(planned, request.force === true)
     ? await checked(deployments, request, out)
@@ -29,7 +29,7 @@ export async function checkAndRegister(
   if (check !== undefined && hasVerdicts(check) && !out.isJson) {
     out.print("Replay check of in-flight invocations against this code:");
     printCheckReport(out, withoutOtherServices(check));
-    for (const sentence of describeTakeover(planned, check)) out.print(formatLine(sentence));
+    for (const sentence of describeInFlightImpact(planned, check)) out.print(escapeLine(sentence));
     out.print();
   }
   const response = request.dryRun === true ? planned : await registerWithCallChecks(deployments, request);
@@ -53,7 +53,7 @@ async function checked(
   deployments: AdminClient["deployments"],
   { url, additionalHeaders }: RegisterDeploymentRequest,
   out: Output,
-): Promise<CheckReport | undefined> {
+): Promise<CompatibilityReport | undefined> {
   out.progress("Replaying in-flight invocations…");
   try {
     return await deployments.check({
@@ -62,7 +62,7 @@ async function checked(
     });
   } catch (error) {
     if (!(error instanceof HoldfastClientError)) throw error;
-    out.note(`In-flight invocations were not checked: ${formatLine(error.message)}`);
+    out.note(`In-flight invocations were not checked: ${escapeLine(error.message)}`);
     return undefined;
   } finally {
     out.endProgress();

@@ -1,13 +1,13 @@
 /** Prints a check report in human-readable form. */
 import {
-  formatCheckHeadline,
-  formatCheckCaveats,
-  formatCheckGroup,
+  compatibilityHeadline,
+  compatibilityCaveats,
+  formatFindingGroup,
   countNoun,
   formatScheduleFinding,
-  formatLine,
-  type CheckGroup,
-  type CheckReport,
+  escapeLine,
+  type IncompatibleGroup,
+  type CompatibilityReport,
 } from "@holdfast/protocol";
 
 import type { Output } from "../output/output.ts";
@@ -18,13 +18,13 @@ const IDS_SHOWN = 3;
 
 type Lines = Pick<Output, "print" | "paint">;
 
-export function printCheckReport(out: Output, report: CheckReport): void {
+export function printCheckReport(out: Output, report: CompatibilityReport): void {
   // Reports from older servers do not include schedules.
   const { total, groups, otherServices, schedules, alreadyFailing } = report as Omit<
-    CheckReport,
+    CompatibilityReport,
     "schedules" | "alreadyFailing"
   > &
-    Partial<CheckReport>;
+    Partial<CompatibilityReport>;
   const unchecked = [
     ...Object.entries(otherServices).map(([name, count]) => `${name} (${countNoun(count, "invocation")})`),
     ...Object.entries(schedules?.otherServices ?? {}).map(
@@ -34,13 +34,13 @@ export function printCheckReport(out: Output, report: CheckReport): void {
   const findings = schedules?.findings ?? [];
   const failing = (alreadyFailing?.count ?? 0) + (schedules?.alreadyFailing.count ?? 0);
   const isClean = report.goOn === total && unchecked.length + findings.length + failing === 0;
-  out.print(out.paint(isClean ? "green" : "bold", formatCheckHeadline(report)));
+  out.print(out.paint(isClean ? "green" : "bold", compatibilityHeadline(report)));
   if (unchecked.length > 0) {
     out.print();
     out.print(
       out.paint(
         "yellow",
-        formatLine(
+        escapeLine(
           `Not checked, because the new code does not include the service: ${unchecked.join(", ")}.`,
         ),
       ),
@@ -51,18 +51,18 @@ export function printCheckReport(out: Output, report: CheckReport): void {
   }
   printCheckGroups(out, groups);
   printSchedules(out, findings);
-  const notes = formatCheckCaveats(report).map((note) => formatLine(note));
+  const notes = compatibilityCaveats(report).map((note) => escapeLine(note));
   if (report.stop > 0)
     notes.push("A replay stops at the first difference, so run the check again after each edit.");
   if (notes.length > 0) out.print();
   for (const note of notes) out.print(note);
 }
 
-function printSchedules(out: Lines, findings: CheckReport["schedules"]["findings"]): void {
+function printSchedules(out: Lines, findings: CompatibilityReport["schedules"]["findings"]): void {
   for (const finding of findings.slice(0, GROUPS_SHOWN)) {
     const { kind, service, handler, detail, edit } = finding;
     out.print();
-    out.print(out.paint(kind === "stops" ? "red" : "yellow", formatLine(formatScheduleFinding(finding))));
+    out.print(out.paint(kind === "stops" ? "red" : "yellow", escapeLine(formatScheduleFinding(finding))));
     printFields(out, [
       ["handler", `${service}/${handler}`],
       ["detail", detail],
@@ -73,16 +73,16 @@ function printSchedules(out: Lines, findings: CheckReport["schedules"]["findings
     out.print(`\nUse --json to see ${findings.length - GROUPS_SHOWN} more schedules.`);
 }
 
-export function printCheckGroups(out: Lines, groups: readonly CheckGroup[]): void {
+export function printCheckGroups(out: Lines, groups: readonly IncompatibleGroup[]): void {
   for (const group of groups.slice(0, GROUPS_SHOWN)) printGroup(out, group);
   if (groups.length > GROUPS_SHOWN)
     out.print(`\nUse --json to see ${groups.length - GROUPS_SHOWN} more causes.`);
 }
 
-function printGroup(out: Lines, group: CheckGroup): void {
+function printGroup(out: Lines, group: IncompatibleGroup): void {
   const { kind, service, handler, count, invocations, tags, detail, edit } = group;
   out.print();
-  out.print(out.paint(kind === "stops" ? "red" : "yellow", formatLine(formatCheckGroup(group))));
+  out.print(out.paint(kind === "stops" ? "red" : "yellow", escapeLine(formatFindingGroup(group))));
   const ids = invocations
     .slice(0, IDS_SHOWN)
     .map(({ id, key }) => (key === undefined ? id : `${id} (${key})`));
@@ -104,7 +104,7 @@ function printFields(out: Lines, fields: ReadonlyArray<readonly [string, string 
   const width = Math.max(...fields.map(([name]) => name.length));
   for (const [name, text] of fields)
     if (text !== undefined)
-      out.print(`  ${out.paint("dim", formatLine(name).padEnd(width))}  ${formatLine(text)}`);
+      out.print(`  ${out.paint("dim", escapeLine(name).padEnd(width))}  ${escapeLine(text)}`);
 }
 
 function formatList(formatted: readonly string[], total: number): string {

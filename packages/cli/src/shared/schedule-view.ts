@@ -5,7 +5,7 @@ import {
   scheduleStatusText,
   scheduleTargetText,
   scheduleTimingText,
-  formatLine,
+  escapeLine,
   type ScheduleInfo,
   type ScheduleTime,
 } from "@holdfast/protocol";
@@ -20,7 +20,7 @@ function changedLine(out: Output, info: ScheduleInfo): string {
     info.status === "active"
       ? `next ${fullTime(info.next[0], out.now) ?? "never"}`
       : scheduleStatusText(info);
-  return formatLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`);
+  return escapeLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`);
 }
 
 /** Prints a one-line summary after a change. */
@@ -36,7 +36,7 @@ export function showScheduleChange(out: Output, info: ScheduleInfo): void {
 export function showSchedulePlan(out: Output, info: ScheduleInfo): void {
   out.result(info, () => {
     out.print(changedLine(out, info));
-    if (info.meaning !== undefined) out.print(formatLine(info.meaning));
+    if (info.meaning !== undefined) out.print(escapeLine(info.meaning));
     showNext(out, info, NEXT_AFTER_CHANGE);
   });
   out.warnings(info.warnings);

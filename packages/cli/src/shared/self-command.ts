@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
  * Returns the command that starts another instance of the CLI. The single executable includes Node, so it needs no script
  * argument.
  */
-export function selfCommand(): { readonly file: string; readonly args: readonly string[] } {
+export function cliSpawnCommand(): { readonly file: string; readonly args: readonly string[] } {
   if (isSea()) return { file: process.execPath, args: [] };
   const program = fileURLToPath(import.meta.resolve("#command"));
   return {

@@ -1,13 +1,13 @@
 /** Helpers shared by the commands that change state. */
-import { formatLine, type StateChangeRequest, type StateChangeResponse } from "@holdfast/protocol";
+import { escapeLine, type StateChangeRequest, type StateChangeResponse } from "@holdfast/protocol";
 
 import { type OptionSpecs, stringOption } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import type { ObjectAddress } from "./object-address.ts";
-import { readIndex } from "./read-option.ts";
+import { readNonNegative } from "./option-parsers.ts";
 
-export const versionOption = {
+export const stateVersionOption = {
   "expect-version": stringOption(
     "N",
     "fail with exit code 4 unless the state has this version (see state get)",
@@ -15,7 +15,7 @@ export const versionOption = {
 } as const satisfies OptionSpecs;
 
 export function expectedVersion(text: string | undefined): Pick<StateChangeRequest, "expectedVersion"> {
-  const version = readIndex(text, "--expect-version");
+  const version = readNonNegative(text, "--expect-version");
   return version === undefined ? {} : { expectedVersion: version };
 }
 
@@ -26,7 +26,7 @@ export function reportStateChange(
 ): ExitCode {
   const { service, key } = address;
   out.result({ service, key, ...response }, () =>
-    out.print(`${formatLine(`${service}/${key}`)} is now at version ${response.version}`),
+    out.print(`${escapeLine(`${service}/${key}`)} is now at version ${response.version}`),
   );
   return ExitCode.ok;
 }

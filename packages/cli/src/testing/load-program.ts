@@ -1,7 +1,7 @@
 /** Loads the services file given as the first argument, the way `dev` and `check` do, and prints a `Loaded` as JSON. */
 import { relative } from "node:path";
 
-import { toFileError } from "../dev/file-error.ts";
+import { toLoadError } from "../dev/file-error.ts";
 import { importExports, loadServices } from "../dev/load-services.ts";
 
 const [file = ""] = process.argv.slice(2);
@@ -11,6 +11,6 @@ try {
   const services = await loadServices(file, (path) => watched.add(relative(process.cwd(), path)));
   outcome = { services: services.length, result: await (await importExports(file))["result"] };
 } catch (error) {
-  outcome = { error: toFileError(error, process.cwd()) };
+  outcome = { error: toLoadError(error, process.cwd()) };
 }
 console.log(JSON.stringify({ ...outcome, watched: [...watched] }));

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 
 import { runProgram, TemporaryDirectory } from "@holdfast/testkit";
 
-import type { FileError } from "../dev/ipc-messages.ts";
+import type { ServicesLoadError } from "../dev/ipc-messages.ts";
 
 /** File contents by path. An object is written as JSON, and "-> TARGET" creates a link to a directory in the project. */
 export type Files = Readonly<Record<string, string | object>>;
@@ -13,7 +13,7 @@ export type Loaded = {
   readonly services?: number;
   /** The `result` export of the services file. */
   readonly result?: unknown;
-  readonly error?: FileError;
+  readonly error?: ServicesLoadError;
   readonly watched: readonly string[];
 };
 

@@ -5,8 +5,8 @@ import {
   type AlertTestRequest,
   type AuditEntry,
   type AuditFilter,
-  type CheckReport,
-  type CheckRequest,
+  type CompatibilityReport,
+  type CompatibilityRequest,
   type CheckTriggersRequest,
   type CheckTriggersResponse,
   type ClusterInfo,
@@ -16,7 +16,7 @@ import {
   type Duration,
   type FlowControl,
   type HealthInfo,
-  type HistoryFilter,
+  type MetricsFilter,
   type HistoryInfo,
   type Identity,
   type Incident,
@@ -29,7 +29,7 @@ import {
   type QueryRequest,
   type QueryResponse,
   type QueueOptions,
-  REASON_HEADER,
+  AUDIT_REASON_HEADER,
   reasonText,
   type RegisterDeploymentRequest,
   type RegisterDeploymentResponse,
@@ -121,7 +121,7 @@ export class AdminClient {
    */
   because(reason: string): AdminClient {
     const line = reason.replace(/[\s\p{Cc}]+/gu, " ").trim();
-    return new AdminClient(this.#transport.with({ [REASON_HEADER]: utf8Header(line) }));
+    return new AdminClient(this.#transport.with({ [AUDIT_REASON_HEADER]: utf8Header(line) }));
   }
 
   /** Returns one page of the audit log, newest first. */
@@ -256,7 +256,7 @@ export class AdminClient {
    *
    * @example const { series } = await admin.history({ service: "billing", last: "7d" });
    */
-  history(filter: HistoryFilter = {}): Promise<HistoryInfo> {
+  history(filter: MetricsFilter = {}): Promise<HistoryInfo> {
     const parameters = Object.entries(filter).filter(([, value]) => value !== undefined);
     // `String` joins a list with commas.
     const query = Object.fromEntries(parameters.map(([name, value]) => [name, String(value)]));
@@ -390,7 +390,7 @@ class DeploymentAdmin {
    *
    * @example const { stop, groups } = await admin.deployments.check({ url: "http://localhost:9081" });
    */
-  check(request: CheckRequest): Promise<CheckReport> {
+  check(request: CompatibilityRequest): Promise<CompatibilityReport> {
     return this.#transport.exchange("POST", ["check"], request);
   }
 
@@ -400,7 +400,7 @@ class DeploymentAdmin {
   }
 
   /** Returns the in-flight invocations that are waiting for a version that no deployment serves, grouped by cause. */
-  unserved(): Promise<CheckReport> {
+  unserved(): Promise<CompatibilityReport> {
     return this.#transport.json(["deployments", "unserved"]);
   }
 

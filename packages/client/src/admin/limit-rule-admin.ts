@@ -1,5 +1,5 @@
 import {
-  normalizeRule,
+  normalizeLimitRule,
   type LimitRuleInfo,
   type LimitRuleRequest,
   type LimitRuleUse,
@@ -31,7 +31,7 @@ export class LimitRuleAdmin {
    * @example await admin.limitRules.set({ handler: "mail/*", rate: "100/1s", burst: 20, concurrency: 20 });
    */
   set(rule: LimitRuleRequest): Promise<LimitRuleInfo> {
-    return this.#transport.exchange("PUT", ["limits", "rules"], normalizeRule(rule));
+    return this.#transport.exchange("PUT", ["limits", "rules"], normalizeLimitRule(rule));
   }
 
   /**

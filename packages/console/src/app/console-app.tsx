@@ -30,7 +30,7 @@ import {
   useToken,
 } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { PAGES } from "./page-table.tsx";
+import { PAGES } from "./page-routes.tsx";
 import { ServerProblems, ServerStatus } from "./server-status.tsx";
 
 const HEALTH_MS = 5_000;

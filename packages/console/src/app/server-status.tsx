@@ -1,6 +1,6 @@
 /** The server's status in the header, and its problems above every page. */
 import type { HealthInfo } from "@holdfast/client";
-import { countNoun, incidentCountsText, OPEN_STATUSES, formatPause, formatLine } from "@holdfast/protocol";
+import { countNoun, incidentCountsText, OPEN_STATUSES, formatPause, escapeLine } from "@holdfast/protocol";
 import { Badge, errorText, linkTo, MessageText, formatTime, StatusIcon, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -52,7 +52,7 @@ export function ServerProblems({ health }: HealthProps): JSX.Element {
       {value?.pauses?.map((rule) => (
         <p key={rule.pattern} class="notice retry">
           <StatusIcon mark="pause" />
-          <span>{formatLine(formatPause(rule))}</span>
+          <span>{escapeLine(formatPause(rule))}</span>
           <a href={linkTo(["limits"])}>View limits</a>
           <ResumeButton rule={rule} onDone={refetch} />
         </p>

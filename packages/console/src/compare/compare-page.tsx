@@ -2,9 +2,9 @@
 import type { InvocationDetail, InvocationSummary } from "@holdfast/client";
 import {
   compareRuns,
-  differenceText,
-  formatLine,
-  type ComparedSide,
+  stepDifferenceText,
+  escapeLine,
+  type ComparedStepOutcome,
   type ComparedStep,
 } from "@holdfast/protocol";
 import {
@@ -23,7 +23,7 @@ import { useState } from "preact/hooks";
 import { DeploymentName } from "../components/deployment-name.tsx";
 import { FailureText } from "../components/failure-text.tsx";
 import { InvocationLink, TargetLabel, Timestamp } from "../components/inline-labels.tsx";
-import { invocationState, statusText } from "../components/invocation-state.ts";
+import { invocationBadge, statusText } from "../components/invocation-badges.ts";
 import { Page, placeholderPage } from "../components/page.tsx";
 import { StoredValue } from "../components/stored-value.tsx";
 import { entryTypeLabel } from "../invocations/journal-rows.ts";
@@ -78,7 +78,7 @@ function RunPicker({ id }: { readonly id: string }): JSX.Element {
       <ul class="lines">
         {offered.map((run) => (
           <li key={run.id}>
-            <Badge {...invocationState(run)} />{" "}
+            <Badge {...invocationBadge(run)} />{" "}
             <a href={linkTo(["invocations", own.id, "compare", run.id])}>
               {relationText(own, run)} <Timestamp at={run.createdAt} now={at} />
             </a>{" "}
@@ -179,11 +179,11 @@ function summarize(different: readonly ComparedStep[]): string {
     different.find(({ differences }) => differences.some((each) => each !== "duration")) ?? different[0];
   if (step === undefined) return "No differences found";
   if (step.type === "Input") return "The runs had different inputs";
-  return `First difference: ${stepName(step)} (${differenceText(step)})`;
+  return `First difference: ${stepName(step)} (${stepDifferenceText(step)})`;
 }
 
 function stepName({ type, name }: ComparedStep): string {
-  return formatLine(name === "" ? entryTypeLabel(type) : `${entryTypeLabel(type)} ${name}`);
+  return escapeLine(name === "" ? entryTypeLabel(type) : `${entryTypeLabel(type)} ${name}`);
 }
 
 type RunProps = { readonly title: string; readonly run: InvocationDetail; readonly now: number };
@@ -193,7 +193,7 @@ function Run({ title, run, now }: RunProps): JSX.Element {
   return (
     <section aria-label={title}>
       <h2>
-        {title} <Badge {...invocationState(run)} />
+        {title} <Badge {...invocationBadge(run)} />
       </h2>
       <Title of={run} />
       <p class="more">
@@ -223,7 +223,7 @@ function Step({ step }: { readonly step: ComparedStep }): JSX.Element {
         <UserText>{stepName(step)}</UserText>
         <StepSummary side={one} />
         <StepSummary side={other} />
-        <b>{differenceText(step)}</b>
+        <b>{stepDifferenceText(step)}</b>
       </summary>
       {isOpen && (
         <div class="runs">
@@ -235,7 +235,7 @@ function Step({ step }: { readonly step: ComparedStep }): JSX.Element {
   );
 }
 
-type SideProps = { readonly side: ComparedSide | undefined };
+type SideProps = { readonly side: ComparedStepOutcome | undefined };
 
 /** Shows a short summary of a step's outcome and duration. */
 function StepSummary({ side }: SideProps): JSX.Element {
@@ -245,14 +245,14 @@ function StepSummary({ side }: SideProps): JSX.Element {
   return (
     <span>
       {failure !== undefined && <StatusIcon mark="fail" />} {isOpen ? "no result" : took}{" "}
-      <bdi>{formatLine(failure?.message ?? valueText(side))}</bdi>
+      <bdi>{escapeLine(failure?.message ?? valueText(side))}</bdi>
     </span>
   );
 }
 
 const BRIEF_LENGTH = 200;
 
-function valueText({ value, entry }: ComparedSide): string {
+function valueText({ value, entry }: ComparedStepOutcome): string {
   const { json, text = "", base64 = text } = value ?? entry.value ?? {};
   return (json === undefined ? base64 : JSON.stringify(json)).slice(0, BRIEF_LENGTH);
 }

@@ -135,7 +135,7 @@ export function toBulkRequest({ request, statuses }: BulkActionSpec, filter: Inv
 }
 
 /** Narrows a filter to the invocations that existed at its dry run, so that a confirmed action skips those created since. */
-export function narrowToDryRun(
+export function limitToDryRunMatches(
   filter: InvocationFilter,
   dryRun: Pick<BulkProgress, "startedAt"> | undefined,
 ): InvocationFilter {

@@ -1,6 +1,6 @@
 /** Shows a failure with its code, hint and stack trace. */
 import type { FailureInfo } from "@holdfast/protocol";
-import { formatLines } from "@holdfast/protocol";
+import { escapeLines } from "@holdfast/protocol";
 import { StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -11,17 +11,17 @@ export function FailureText({ failure }: { readonly failure: FailureInfo }): JSX
       <p>
         <StatusIcon mark="fail" />
         <span>
-          <bdi>{formatLines(message)}</bdi> <code>{errorCode ?? String(code)}</code>
+          <bdi>{escapeLines(message)}</bdi> <code>{errorCode ?? String(code)}</code>
         </span>
       </p>
       {cancelReason && <p class="hint">Cancel reason: {cancelReason}</p>}
-      {abandonedSteps && <p class="hint">Abandoned steps: {formatLines(abandonedSteps.join(", "))}</p>}
-      {hint !== undefined && <p class="hint">{formatLines(hint)}</p>}
+      {abandonedSteps && <p class="hint">Abandoned steps: {escapeLines(abandonedSteps.join(", "))}</p>}
+      {hint !== undefined && <p class="hint">{escapeLines(hint)}</p>}
       {stacktrace !== undefined && (
         <details>
           <summary>Stack trace</summary>
           <pre tabIndex={0} aria-label="Stack trace" dir="ltr">
-            {formatLines(stacktrace)}
+            {escapeLines(stacktrace)}
           </pre>
         </details>
       )}

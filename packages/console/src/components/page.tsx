@@ -6,7 +6,7 @@ import {
   linkTo,
   MessageText,
   PageLayout,
-  type PageCommand,
+  type EquivalentCommand,
   type PageLayoutProps,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -17,7 +17,7 @@ import type { FetchState } from "../session/use-fetch.ts";
 /** The CLI's default admin URL. */
 const CLI_ADDRESS = "http://localhost:9070";
 
-export type Equivalents = {
+export type EquivalentCommands = {
   /** The arguments of the equivalent `holdfast` command. Undefined if there is none. */
   readonly cli: readonly string[] | undefined;
   /** The path and query of the equivalent admin API request. */
@@ -31,7 +31,7 @@ export type Equivalents = {
 type PageProps = Omit<PageLayoutProps, "heading" | "commands"> & {
   /** Defaults to the title. */
   readonly heading?: PageLayoutProps["heading"];
-  readonly commands?: Equivalents;
+  readonly commands?: EquivalentCommands;
 };
 
 export function Page({ title, heading = title, commands, ...rest }: PageProps): JSX.Element {
@@ -64,7 +64,10 @@ export function placeholderPage({ error, isSlow }: FetchState<unknown>, words: P
   );
 }
 
-function toCommands({ cli, path, body, sql }: Equivalents, hasToken: boolean): readonly PageCommand[] {
+function toCommands(
+  { cli, path, body, sql }: EquivalentCommands,
+  hasToken: boolean,
+): readonly EquivalentCommand[] {
   const address = BASE_URL === CLI_ADDRESS ? [] : ["--admin-url", BASE_URL];
   const holdfast = (words: readonly string[]): string =>
     ["holdfast", ...words, ...address].map(shellQuote).join(" ");

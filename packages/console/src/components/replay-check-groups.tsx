@@ -1,9 +1,9 @@
 /** Lists the invocations and schedules that a replay check did not find compatible. */
 import {
-  formatCheckGroup,
+  formatFindingGroup,
   formatScheduleFinding,
-  type CheckGroup,
-  type CheckReport,
+  type IncompatibleGroup,
+  type CompatibilityReport,
 } from "@holdfast/protocol";
 import { formatCount, linkTo, MessageText, StatusIcon, TextLink, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -12,7 +12,11 @@ const GROUPS_SHOWN = 20;
 const VALUES_SHOWN = 10;
 const IDS_SHOWN = 5;
 
-export function ReplayCheckGroups({ groups }: { readonly groups: readonly CheckGroup[] }): JSX.Element {
+export function ReplayCheckGroups({
+  groups,
+}: {
+  readonly groups: readonly IncompatibleGroup[];
+}): JSX.Element {
   return (
     <ul class="lines">
       {groups.slice(0, GROUPS_SHOWN).map((group) => (
@@ -23,9 +27,9 @@ export function ReplayCheckGroups({ groups }: { readonly groups: readonly CheckG
   );
 }
 
-export function ScheduleFindings({
+export function ScheduleCheckResults({
   findings,
-}: Pick<CheckReport["schedules"], "findings">): JSX.Element | null {
+}: Pick<CompatibilityReport["schedules"], "findings">): JSX.Element | null {
   if (findings.length === 0) return null;
   return (
     <ul class="lines">
@@ -47,12 +51,13 @@ export function ScheduleFindings({
   );
 }
 
-function Group({ group }: { readonly group: CheckGroup }): JSX.Element {
+function Group({ group }: { readonly group: IncompatibleGroup }): JSX.Element {
   const { kind, service, handler, count, invocations, tags, edit } = group;
   return (
     <li>
       <span>
-        {kind === "stops" && <StatusIcon mark="fail" />} <MessageText>{formatCheckGroup(group)}</MessageText>
+        {kind === "stops" && <StatusIcon mark="fail" />}{" "}
+        <MessageText>{formatFindingGroup(group)}</MessageText>
       </span>
       <span class="more">
         <UserText>{`${service}/${handler}`}</UserText>:{" "}

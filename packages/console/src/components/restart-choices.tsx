@@ -5,7 +5,7 @@ import {
   capitalize,
   countNoun,
   REREAD_STATE_HELP,
-  formatLine,
+  escapeLine,
   type RestartAnswer,
 } from "@holdfast/protocol";
 import { MessageText } from "@holdfast/ui";
@@ -112,7 +112,7 @@ type StepToggleProps = RestartChoiceProps & {
 };
 
 /** Reruns a kept step, or keeps a failed one. A checked box stays after the preview has moved its step, so it can be cleared. */
-export function StepToggle({ step, name, offered, choices, onChange }: StepToggleProps): JSX.Element {
+export function RerunStepToggle({ step, name, offered, choices, onChange }: StepToggleProps): JSX.Element {
   return (
     <>
       {(["rerun", "keep"] as const).map((answer) => {
@@ -124,7 +124,7 @@ export function StepToggle({ step, name, offered, choices, onChange }: StepToggl
             <label key={answer} class="step-toggle">
               <input
                 type="checkbox"
-                aria-label={`${label}: ${formatLine(name)}`}
+                aria-label={`${label}: ${escapeLine(name)}`}
                 checked={isChosen}
                 onChange={() => onChange(withChoice(choices, step, isChosen ? undefined : list))}
               />{" "}

@@ -1,6 +1,6 @@
 /** Shows the server's preview of an input or a result, which may be truncated or hidden. */
 import { countNoun, decodeBase64, type ValuePreview } from "@holdfast/protocol";
-import { formatLine, formatLines } from "@holdfast/protocol";
+import { escapeLine, escapeLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 type StoredValueProps = { readonly label: string; readonly value: ValuePreview };
@@ -12,7 +12,7 @@ export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
   return (
     <figure class="value">
       <figcaption>
-        <bdi>{formatLine(label)}</bdi>
+        <bdi>{escapeLine(label)}</bdi>
         <span>
           {countNoun(bytes, "byte")}
           {content !== undefined && ", bytes shown as UTF-8"}
@@ -23,8 +23,8 @@ export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
       {hidden === true && <p>Your role cannot view inputs and results.</p>}
       {/* `tabIndex` allows scrolling with the keyboard. */}
       {bytes > 0 && hidden !== true && (
-        <pre tabIndex={0} aria-label={formatLine(label)} dir="auto">
-          {formatLines(formatted)}
+        <pre tabIndex={0} aria-label={escapeLine(label)} dir="auto">
+          {escapeLines(formatted)}
         </pre>
       )}
     </figure>

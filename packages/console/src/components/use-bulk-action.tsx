@@ -18,12 +18,12 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession, withReason } from "../session/session.ts";
-import { type BulkActionSpec, narrowToDryRun, toBulkRequest } from "./bulk-actions.ts";
-import { RejectionList } from "./inline-labels.tsx";
-import { restartWarnings } from "./job-text.ts";
+import { useHasRole, useSession, withAuditReason } from "../session/session.ts";
+import { type BulkActionSpec, limitToDryRunMatches, toBulkRequest } from "./bulk-actions.ts";
+import { restartWarnings } from "./bulk-job-labels.ts";
+import { BulkRejectionList } from "./inline-labels.tsx";
 import { RestartQuestions, type RestartChoiceProps } from "./restart-choices.tsx";
-import { RestartEditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
+import { RestartEditForm, RestartStepTable, type RestartEdit } from "./restart-edit-form.tsx";
 import { ErrorMessage, useAsyncAction } from "./use-async-action.tsx";
 
 const REJECTIONS_SHOWN = 10;
@@ -60,14 +60,14 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkRunne
   const isAllowed = useHasRole("operator");
   const follow = async (request: BulkRequest, see: ProgressListener, reason = ""): Promise<void> => {
     try {
-      const started = await withReason(admin, reason || defaultReason).invocations.bulk(request);
+      const started = await withAuditReason(admin, reason || defaultReason).invocations.bulk(request);
       for await (const progress of admin.invocations.followBulk(started)) see(progress);
     } catch (error) {
       setJob((last) => last && { ...last, problem: errorText(error) });
     }
   };
   const run = async ({ offer, request: requested, plan }: Job, reason?: string): Promise<void> => {
-    const request = { ...requested, filter: narrowToDryRun(requested.filter, plan) };
+    const request = { ...requested, filter: limitToDryRunMatches(requested.filter, plan) };
     setIsOpen(false);
     setIsBusy(true);
     await follow(request, (progress) => setJob({ offer, request, progress }), reason);
@@ -184,7 +184,7 @@ function Confirmation({
       {offer.request.action === "move" && <MoveDetails plan={plan} />}
       <RestartQuestions questions={plan?.questions} canReread={isFromFailure} {...choice} />
       {plan?.steps !== undefined && (
-        <StepCounts steps={plan.steps} choice={isFromFailure ? choice : undefined} />
+        <RestartStepTable steps={plan.steps} choice={isFromFailure ? choice : undefined} />
       )}
       {plan?.finished === true && <UnchangedList progress={plan} />}
       <Form onSubmit={(event) => onYes(fieldValue(event, REASON_FIELD), delay)}>
@@ -296,7 +296,7 @@ function UnchangedList({ progress }: { readonly progress: BulkProgress }): JSX.E
       <summary>
         {formatCount(failedCount + leftOutCount)} {dryRun ? "would not be changed" : "not changed"}
       </summary>
-      <RejectionList items={items.slice(0, REJECTIONS_SHOWN)} />
+      <BulkRejectionList items={items.slice(0, REJECTIONS_SHOWN)} />
     </details>
   );
 }

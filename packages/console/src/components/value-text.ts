@@ -18,6 +18,6 @@ export function toValuePreview(text: string): ValuePreview {
   };
 }
 
-export function sqlString(text: string): string {
+export function sqlLiteral(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }

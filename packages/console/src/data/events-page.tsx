@@ -8,9 +8,14 @@ import { ScopeLabel, Timestamp } from "../components/inline-labels.tsx";
 import { StoredValue } from "../components/stored-value.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { DataPage, toCliOptions, type DataChange, type DataPageSpec } from "./data-page.tsx";
+import {
+  ResourcePage,
+  toCliOptions,
+  type ResourceAction,
+  type ResourcePageSpec,
+} from "./resource-list-page.tsx";
 
-const EVENTS: Omit<DataPageSpec<EventInfo>, "changesOf"> = {
+const EVENTS: Omit<ResourcePageSpec<EventInfo>, "changesOf"> = {
   title: "Events",
   noun: "event",
   section: "events",
@@ -53,11 +58,11 @@ const EVENTS: Omit<DataPageSpec<EventInfo>, "changesOf"> = {
 export function EventsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
   const { admin } = useSession();
   const { value: services = [] } = useFetch(() => admin.services.list(), []);
-  const changesOf = (event: EventInfo): readonly DataChange[] => [
+  const changesOf = (event: EventInfo): readonly ResourceAction[] => [
     ...deliveriesOf(event, services),
     deletionChange(event),
   ];
-  return <DataPage kind={{ ...EVENTS, changesOf }} query={query} />;
+  return <ResourcePage kind={{ ...EVENTS, changesOf }} query={query} />;
 }
 
 function deliveryText({ deliveredTo, missed }: EventInfo): string {
@@ -77,7 +82,7 @@ function toSelection({
 }
 
 /** Offers the event to each current subscriber that is known not to have received it. */
-function deliveriesOf(event: EventInfo, services: readonly ServiceInfo[]): readonly DataChange[] {
+function deliveriesOf(event: EventInfo, services: readonly ServiceInfo[]): readonly ResourceAction[] {
   const subscribers = services.flatMap(({ name: service, handlers }) =>
     handlers.filter(({ on }) => on?.includes(event.name)).map(({ name }) => ({ service, handler: name })),
   );
@@ -94,7 +99,7 @@ function deliveriesOf(event: EventInfo, services: readonly ServiceInfo[]): reado
     }));
 }
 
-function deletionChange(event: EventInfo): DataChange {
+function deletionChange(event: EventInfo): ResourceAction {
   return {
     button: "Delete",
     title: "Delete this event?",

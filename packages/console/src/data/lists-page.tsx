@@ -9,11 +9,11 @@ import { ScopeLabel } from "../components/inline-labels.tsx";
 import { StoredValue } from "../components/stored-value.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { DataPage, toCliOptions, type DataPageSpec } from "./data-page.tsx";
+import { ResourcePage, toCliOptions, type ResourcePageSpec } from "./resource-list-page.tsx";
 
 const ITEMS_SHOWN = 10;
 
-const LISTS: DataPageSpec<ListInfo> = {
+const LISTS: ResourcePageSpec<ListInfo> = {
   title: "Lists",
   noun: "list",
   section: "lists",
@@ -35,7 +35,7 @@ const LISTS: DataPageSpec<ListInfo> = {
 };
 
 export function ListsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
-  return <DataPage kind={LISTS} query={query} />;
+  return <ResourcePage kind={LISTS} query={query} />;
 }
 
 function List({ list }: { readonly list: ListInfo }): JSX.Element {

@@ -5,9 +5,9 @@ import { UserText, formatElapsed, type Route } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { ScopeLabel, Timestamp } from "../components/inline-labels.tsx";
-import { DataPage, toCliOptions, type DataPageSpec } from "./data-page.tsx";
+import { ResourcePage, toCliOptions, type ResourcePageSpec } from "./resource-list-page.tsx";
 
-const STREAMS: DataPageSpec<StreamInfo> = {
+const STREAMS: ResourcePageSpec<StreamInfo> = {
   title: "Streams",
   noun: "stream",
   section: "streams",
@@ -49,5 +49,5 @@ const STREAMS: DataPageSpec<StreamInfo> = {
 };
 
 export function StreamsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
-  return <DataPage kind={STREAMS} query={query} />;
+  return <ResourcePage kind={STREAMS} query={query} />;
 }

@@ -1,6 +1,6 @@
 /** Resolves a promise or awakeable with a value, or rejects it with a reason. Both actions ask for confirmation. */
 import type { AdminClient, DecisionInfo } from "@holdfast/client";
-import { formatLine } from "@holdfast/protocol";
+import { escapeLine } from "@holdfast/protocol";
 import { errorText, Form, ConfirmDialog, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -8,7 +8,7 @@ import { useState } from "preact/hooks";
 import { StoredValue } from "../components/stored-value.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { toValuePreview } from "../components/value-text.ts";
-import { requireSafeNumbers } from "../forms/large-numbers.ts";
+import { requireSafeNumbers } from "../forms/unsafe-number-check.ts";
 import { useValueForm } from "../forms/value-form.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
 
@@ -28,7 +28,7 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
   const { ask, dialog } = useConfirmation();
   const [isRejecting, setIsRejecting] = useState(false);
   const mayAct = useHasRole("operator");
-  const name = formatLine(promise ?? awakeable);
+  const name = escapeLine(promise ?? awakeable);
   const subject = promise === undefined ? "this awakeable" : name;
 
   const settle = (done: string, send: (settling: SettleActions) => Promise<boolean>): void =>

@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Timestamp, TargetLabel } from "../components/inline-labels.tsx";
-import { waitState } from "../components/invocation-state.ts";
+import { waitBadge } from "../components/invocation-badges.ts";
 import { InvocationInput } from "../components/invocation-values.tsx";
 import { Page, placeholderPage } from "../components/page.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
@@ -120,7 +120,7 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
         }}
       >
         <summary>
-          <StatusIcon {...waitState("decision")} />
+          <StatusIcon {...waitBadge("decision")} />
           <span class="asked">
             <DecisionTitle decision={decision} />
           </span>

@@ -5,7 +5,7 @@
 import type { AdminClient, BulkProgress, RestartChoices } from "@holdfast/client";
 import {
   countNoun,
-  formatLine,
+  escapeLine,
   bulkRetryActions,
   type BulkRequest,
   type InvocationFilter,
@@ -14,8 +14,8 @@ import { Dialog, DismissButton, errorText, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { narrowToDryRun } from "../components/bulk-actions.ts";
-import { restartWarnings } from "../components/job-text.ts";
+import { limitToDryRunMatches } from "../components/bulk-actions.ts";
+import { restartWarnings } from "../components/bulk-job-labels.ts";
 import { RestartQuestions } from "../components/restart-choices.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
@@ -59,7 +59,7 @@ export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Elemen
     setIsBusy(true);
     try {
       const onProgress = (done: number): void => setMessage(`${formatCount(done)} of ${formatCount(total)}…`);
-      const requests = bulkRetryActions(narrowToDryRun(filter, plan?.[0]), previewed);
+      const requests = bulkRetryActions(limitToDryRunMatches(filter, plan?.[0]), previewed);
       setMessage(outcomeText(await runEach(admin, requests, { onProgress })));
     } catch (error) {
       setMessage(errorText(error));
@@ -136,7 +136,7 @@ function Reasons({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Elem
     <ul class="lines">
       {reasons.slice(0, REASONS_MAX).map(({ reason, count }) => (
         <li key={reason}>
-          {formatCount(count)}: <bdi>{formatLine(reason)}</bdi>
+          {formatCount(count)}: <bdi>{escapeLine(reason)}</bdi>
         </li>
       ))}
       {reasons.length > REASONS_MAX && <li>and other reasons</li>}

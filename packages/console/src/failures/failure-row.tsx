@@ -5,7 +5,7 @@ import { Badge, linkTo, UserText, formatCount, formatTime, Sparkline, type Badge
 import type { JSX } from "preact";
 
 import { Timestamp } from "../components/inline-labels.tsx";
-import { CANCELLED, FAILED } from "../components/invocation-state.ts";
+import { CANCELLED_BADGE, FAILED_BADGE } from "../components/invocation-badges.ts";
 import { TagCounts } from "../components/tags.tsx";
 import { BulkRetry } from "./bulk-retry.tsx";
 
@@ -26,7 +26,7 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
   const left = count - repeated;
   return (
     <li>
-      <Badge {...(open === count ? IN_FLIGHT : group.byRequest === true ? CANCELLED : FAILED)} />
+      <Badge {...(open === count ? IN_FLIGHT : group.byRequest === true ? CANCELLED_BADGE : FAILED_BADGE)} />
       <div class="cause">
         <a class="name" href={linkTo(["invocations"], { failureGroup: id })} title={toSingleLine(message)}>
           <bdi>{message === "" ? "(no message)" : toSingleLine(message)}</bdi>

@@ -19,7 +19,7 @@ import {
 import type { JSX } from "preact";
 
 import { Page, placeholderPage } from "../components/page.tsx";
-import { sqlString } from "../components/value-text.ts";
+import { sqlLiteral } from "../components/value-text.ts";
 import type { ChartSubject } from "../history/traffic-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -95,7 +95,7 @@ function timeBounds(range: TimeRange): { readonly after: Date; readonly until?: 
 
 function toSql({ after, until }: FailureReport, subject: ChartSubject): string {
   const only = Object.entries(subject).map(
-    ([name, value]) => ` AND target_${name}_name = ${sqlString(value)}`,
+    ([name, value]) => ` AND target_${name}_name = ${sqlLiteral(value)}`,
   );
   return (
     "SELECT failure_group, target_service_name, target_handler_name, count(*) AS invocations FROM sys_invocation " +

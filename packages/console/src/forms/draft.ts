@@ -2,7 +2,7 @@
 import { isSameJson } from "@holdfast/protocol";
 
 import { parseJsonInput } from "../components/json-input.ts";
-import type { FormField, NamedField } from "./schema-fields.ts";
+import type { FormField, NamedFormField } from "./schema-fields.ts";
 
 export type FormDraft = {
   /** The entered text for strings, numbers and JSON, or the selected index for choices. "" if nothing was entered. */
@@ -68,7 +68,7 @@ function isNullable(variants: ReadonlyArray<{ readonly field: FormField }>): boo
   );
 }
 
-function fieldPreset(preset: unknown, { name }: NamedField): unknown {
+function fieldPreset(preset: unknown, { name }: NamedFormField): unknown {
   return typeof preset === "object" && preset !== null && Object.hasOwn(preset, name)
     ? (preset as Readonly<Record<string, unknown>>)[name]
     : undefined;
@@ -129,7 +129,7 @@ function read(
 }
 
 function readGroup(
-  fields: readonly NamedField[],
+  fields: readonly NamedFormField[],
   { parts }: FormDraft,
   isRequired: boolean,
   at: string,

@@ -10,7 +10,7 @@ export type FormField = { readonly hint: string } & (
   | { readonly kind: "text"; readonly limits: TextLimits; readonly isLong: boolean }
   | { readonly kind: "number"; readonly limits: NumberLimits; readonly isWhole: boolean }
   | { readonly kind: "choice"; readonly choices: readonly FieldChoice[] }
-  | { readonly kind: "group"; readonly fields: readonly NamedField[] }
+  | { readonly kind: "group"; readonly fields: readonly NamedFormField[] }
   | {
       readonly kind: "variants";
       readonly variants: ReadonlyArray<{ readonly label: string; readonly field: FormField }>;
@@ -18,7 +18,7 @@ export type FormField = { readonly hint: string } & (
   | { readonly kind: "json"; readonly example: string }
 );
 
-export type NamedField = {
+export type NamedFormField = {
   readonly name: string;
   readonly isRequired: boolean;
   readonly field: FormField;

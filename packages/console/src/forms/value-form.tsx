@@ -1,7 +1,7 @@
 /** A form for entering a value, either through the named fields of its schema or as JSON. */
 import { HoldfastClientError } from "@holdfast/client";
-import { formatLine } from "@holdfast/protocol";
-import { VERBATIM_TEXT } from "@holdfast/ui";
+import { escapeLine } from "@holdfast/protocol";
+import { VERBATIM_TEXT_PROPS } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
 
@@ -15,7 +15,7 @@ import {
   type FieldErrors,
 } from "./draft.ts";
 import { schemaExample } from "./schema-example.ts";
-import { schemaToField, type FormField, type NamedField } from "./schema-fields.ts";
+import { schemaToField, type FormField, type NamedFormField } from "./schema-fields.ts";
 
 /** The maximum number of choices that are shown as radio buttons. Longer lists use a dropdown. */
 const RADIOS_MAX = 4;
@@ -179,7 +179,7 @@ function FieldInput(props: InputProps): JSX.Element {
   }
 }
 
-function Group(props: InputProps & { readonly fields: readonly NamedField[] }): JSX.Element {
+function Group(props: InputProps & { readonly fields: readonly NamedFormField[] }): JSX.Element {
   const { fields, name, field, draft, at, problems, onChange } = props;
   const inside = (
     <>
@@ -203,7 +203,7 @@ function Group(props: InputProps & { readonly fields: readonly NamedField[] }): 
       <legend>
         <Label {...props} />
       </legend>
-      {field.hint !== "" && <p class="hint">{formatLine(field.hint)}</p>}
+      {field.hint !== "" && <p class="hint">{escapeLine(field.hint)}</p>}
       {inside}
     </fieldset>
   );
@@ -228,7 +228,7 @@ function Choices(props: InputProps & { readonly labels: readonly string[] }): JS
           <option value="">{isRequired ? "Select…" : "None"}</option>
           {labels.map((label, index) => (
             <option key={label} value={String(index)}>
-              {formatLine(label)}
+              {escapeLine(label)}
             </option>
           ))}
         </select>
@@ -247,7 +247,7 @@ function Choices(props: InputProps & { readonly labels: readonly string[] }): JS
       {options.map(({ label, text }) => (
         <label key={text}>
           <input type="radio" name={id} checked={draft.text === text} onChange={() => choose(text)} />
-          <bdi>{formatLine(label)}</bdi>
+          <bdi>{escapeLine(label)}</bdi>
         </label>
       ))}
       <Notes {...props} id={id} />
@@ -267,7 +267,7 @@ function LineInput(props: InputProps): JSX.Element {
       {isLong ? (
         <textarea
           {...common}
-          {...(field.kind === "text" && VERBATIM_TEXT)}
+          {...(field.kind === "text" && VERBATIM_TEXT_PROPS)}
           class={field.kind}
           rows={field.kind === "json" ? 4 : 2}
         />
@@ -297,7 +297,7 @@ function Label({ name = "", field, isRequired }: InputProps): JSX.Element {
   const notes = [field.kind === "json" ? "as JSON" : "", isRequired ? "" : "optional"].filter(Boolean);
   return (
     <>
-      <bdi>{formatLine(name)}</bdi> {notes.length > 0 && <span>{notes.join(", ")}</span>}
+      <bdi>{escapeLine(name)}</bdi> {notes.length > 0 && <span>{notes.join(", ")}</span>}
     </>
   );
 }
@@ -310,12 +310,12 @@ function Notes({ field, id, at, problems }: InputProps & { readonly id: string }
     <>
       {hint !== "" && (
         <p class="hint" id={`${id}-hint`}>
-          {formatLine(hint)}
+          {escapeLine(hint)}
         </p>
       )}
       {problem !== undefined && (
         <p class="problem" id={`${id}-problem`} role="alert">
-          {formatLine(problem)}
+          {escapeLine(problem)}
         </p>
       )}
     </>
@@ -363,7 +363,7 @@ function OtherErrors({ problems, field }: OtherErrorsProps): JSX.Element | null 
     <ul role="alert">
       {others.map(([at, message]) => (
         <li key={at} class="problem">
-          {at !== "" && <code>{formatLine(at.slice(1))}</code>} {formatLine(message)}
+          {at !== "" && <code>{escapeLine(at.slice(1))}</code>} {escapeLine(message)}
         </li>
       ))}
     </ul>

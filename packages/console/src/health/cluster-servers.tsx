@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 
 import { Timestamp } from "../components/inline-labels.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { useHasRole, useSession, withReason } from "../session/session.ts";
+import { useHasRole, useSession, withAuditReason } from "../session/session.ts";
 
 type ServersProps = {
   readonly cluster: ClusterInfo;
@@ -133,7 +133,7 @@ function HandOver({
   const handOver = (reason = ""): Promise<void> =>
     perform(async () => {
       setMessage("");
-      const next = (await withReason(admin, reason).handOver()).servers[0]?.name ?? "";
+      const next = (await withAuditReason(admin, reason).handOver()).servers[0]?.name ?? "";
       setMessage(
         next === leading
           ? `No other server took over. ${leading} is still ${role}.`

@@ -1,6 +1,6 @@
 /** The server's health page: log and checkpoint, disk and memory, versions, and non-default settings. */
 import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo } from "@holdfast/client";
-import { incidentCountsText, formatBytes, formatLine, formatSetting } from "@holdfast/protocol";
+import { incidentCountsText, formatBytes, escapeLine, formatSetting } from "@holdfast/protocol";
 import {
   DetailList,
   linkTo,
@@ -18,7 +18,7 @@ import type { JSX } from "preact";
 import { Timestamp } from "../components/inline-labels.tsx";
 import { Page, placeholderPage } from "../components/page.tsx";
 import { BarWithLegend, type BarSegment } from "../components/stacked-bar.tsx";
-import { DiskChart } from "../history/gauge-charts.tsx";
+import { DiskChart } from "../history/queue-disk-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { ClusterServers } from "./cluster-servers.tsx";
@@ -152,12 +152,12 @@ function Settings({ changed }: { readonly changed: readonly ConfigEntryInfo[] })
       {changed.map(({ key, value, unit, source, meaning, default: usual }) => (
         <li key={key}>
           <code>
-            {key} = {formatLine(formatSetting(value, unit))}
+            {key} = {escapeLine(formatSetting(value, unit))}
           </code>
           <span class="more">
             {meaning}. Set by {SOURCES[source]}
             {usual !== undefined &&
-              ` (default: ${usual === "" ? "empty" : formatLine(formatSetting(usual, unit))})`}
+              ` (default: ${usual === "" ? "empty" : escapeLine(formatSetting(usual, unit))})`}
           </span>
         </li>
       ))}

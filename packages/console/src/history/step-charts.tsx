@@ -1,13 +1,13 @@
 /** The mean duration of each step of a service or a handler. Steps that became slower with a release come first. */
-import type { HistoryInfo, HistorySeries } from "@holdfast/protocol";
+import type { HistoryInfo, MetricSeries } from "@holdfast/protocol";
 import { ChartGroup, Section, formatElapsed, formatTime, type ChartSpec, type TimeRange } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { HistoryErrorMessage } from "./history-error.tsx";
+import { MetricsErrorMessage } from "./metrics-error.tsx";
 import type { ChartSubject } from "./traffic-charts.tsx";
 import { intervalMeans } from "./traffic.ts";
-import { releaseMarkers, useHistory } from "./use-history.ts";
+import { releaseMarkers, useMetrics } from "./use-metrics.ts";
 
 /** The number of charts that are added at a time. */
 const PAGE = 4;
@@ -19,16 +19,16 @@ type StepChartsProps = {
 };
 
 export function StepCharts({ subject, range, namesHandler }: StepChartsProps): JSX.Element {
-  const { value: history, error } = useHistory(range, { ...subject, kinds: ["step"] });
+  const { value: history, error } = useMetrics(range, { ...subject, kinds: ["step"] });
   const [count, setCount] = useState(PAGE);
-  if (history === undefined || history.series.length === 0) return <HistoryErrorMessage error={error} />;
+  if (history === undefined || history.series.length === 0) return <MetricsErrorMessage error={error} />;
   const steps = history.series.toSorted(
     (a, b) =>
       Number(b.slower !== undefined) - Number(a.slower !== undefined) || sumColumn(b, 2) - sumColumn(a, 2),
   );
   return (
     <Section title="Steps" note="mean duration">
-      <HistoryErrorMessage error={error} />
+      <MetricsErrorMessage error={error} />
       <ChartGroup
         charts={steps.slice(0, count).map((series) => stepChart(history, series, namesHandler))}
         intervals={history}
@@ -43,7 +43,7 @@ export function StepCharts({ subject, range, namesHandler }: StepChartsProps): J
   );
 }
 
-function stepChart(history: HistoryInfo, series: HistorySeries, namesHandler: boolean): ChartSpec {
+function stepChart(history: HistoryInfo, series: MetricSeries, namesHandler: boolean): ChartSpec {
   const { handler, step, slower } = series;
   return {
     title: namesHandler ? `${handler}: ${step}` : `${step}`,
@@ -64,6 +64,6 @@ function stepChart(history: HistoryInfo, series: HistorySeries, namesHandler: bo
   };
 }
 
-function sumColumn({ points }: HistorySeries, column: 1 | 2): number {
+function sumColumn({ points }: MetricSeries, column: 1 | 2): number {
   return points.reduce((total, point) => total + point[column], 0);
 }

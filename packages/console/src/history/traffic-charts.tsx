@@ -23,9 +23,9 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { HistoryErrorMessage } from "./history-error.tsx";
+import { MetricsErrorMessage } from "./metrics-error.tsx";
 import { intervalMeans, TRAFFIC_KINDS, computeTraffic, type TrafficMetrics } from "./traffic.ts";
-import { releaseMarkers, useHistory } from "./use-history.ts";
+import { releaseMarkers, useMetrics } from "./use-metrics.ts";
 
 /** The whole server, a service or a handler. */
 export type ChartSubject = { readonly service?: string; readonly handler?: string };
@@ -49,12 +49,12 @@ type TrafficChartsProps = {
 export function TrafficCharts(props: TrafficChartsProps): JSX.Element {
   const { subject, range, charts = Object.keys(CHARTS) as TrafficChartName[], markers = [] } = props;
   const by = subject.handler !== undefined ? "handler" : subject.service !== undefined ? "service" : "server";
-  const { value: history, error } = useHistory(range, { ...subject, by, kinds: TRAFFIC_KINDS });
+  const { value: history, error } = useMetrics(range, { ...subject, by, kinds: TRAFFIC_KINDS });
   if (history === undefined)
     return error === undefined ? (
       <ChartPlaceholders count={charts.length} />
     ) : (
-      <HistoryErrorMessage error={error} />
+      <MetricsErrorMessage error={error} />
     );
   const context = {
     history,
@@ -64,7 +64,7 @@ export function TrafficCharts(props: TrafficChartsProps): JSX.Element {
   };
   return (
     <>
-      <HistoryErrorMessage error={error} />
+      <MetricsErrorMessage error={error} />
       <ChartGroup
         charts={charts.map((name) => CHARTS[name](context))}
         intervals={history}
@@ -80,7 +80,7 @@ export function TrafficCharts(props: TrafficChartsProps): JSX.Element {
 }
 
 /** Names the range that the user has zoomed in to, and links to its invocations. */
-export function SelectedRange({
+export function ZoomedRangeBar({
   subject,
   range,
 }: Pick<TrafficChartsProps, "subject" | "range">): JSX.Element {

@@ -1,5 +1,5 @@
 /** Derives throughput, failures, latency and backlog from the history of the server, a service or a handler. */
-import type { HistorySeries, SeriesKind } from "@holdfast/protocol";
+import type { MetricSeries, MetricSeriesKind } from "@holdfast/protocol";
 import { sumValues, bucketPoints, type Intervals, type IntervalValues } from "@holdfast/ui";
 
 export const TRAFFIC_KINDS = [
@@ -8,7 +8,7 @@ export const TRAFFIC_KINDS = [
   "retries",
   "duration",
   "backlog",
-] as const satisfies SeriesKind[];
+] as const satisfies MetricSeriesKind[];
 
 export type TrafficMetrics = {
   readonly received: IntervalValues;
@@ -26,13 +26,14 @@ export type TrafficMetrics = {
   readonly backlog: IntervalValues;
   /** The current backlog, or the mean of the last interval if the range has ended. */
   readonly lastBacklog: number;
-  readonly duration: HistorySeries | undefined;
+  readonly duration: MetricSeries | undefined;
 };
 
 /** `series` must have at most one series of each kind. */
-export function computeTraffic(intervals: Intervals, series: readonly HistorySeries[]): TrafficMetrics {
-  const find = (kind: SeriesKind): HistorySeries | undefined => series.find((each) => each.kind === kind);
-  const counts = (...kinds: SeriesKind[]): IntervalValues =>
+export function computeTraffic(intervals: Intervals, series: readonly MetricSeries[]): TrafficMetrics {
+  const find = (kind: MetricSeriesKind): MetricSeries | undefined =>
+    series.find((each) => each.kind === kind);
+  const counts = (...kinds: MetricSeriesKind[]): IntervalValues =>
     bucketPoints(
       intervals,
       kinds.flatMap((kind) => find(kind)?.points ?? []),
@@ -53,6 +54,6 @@ export function computeTraffic(intervals: Intervals, series: readonly HistorySer
   };
 }
 
-export function intervalMeans(intervals: Intervals, series: HistorySeries | undefined): IntervalValues {
+export function intervalMeans(intervals: Intervals, series: MetricSeries | undefined): IntervalValues {
   return bucketPoints(intervals, series?.points.map(([at, count, sum]) => [at, sum / count]) ?? []);
 }

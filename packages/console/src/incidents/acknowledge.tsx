@@ -1,12 +1,12 @@
 /** Acknowledges an open incident with an optional note, or removes the acknowledgement. */
-import { acknowledgementText, REASON_LENGTH_MAX, type Incident } from "@holdfast/protocol";
+import { acknowledgementText, AUDIT_REASON_LENGTH_MAX, type Incident } from "@holdfast/protocol";
 import { Icon, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
-import { LocalTimeText } from "./incident-state.tsx";
+import { LocalTimeText } from "./incident-labels.tsx";
 
 type Acknowledgement = {
   /** The button for the head of the page, and its dialog. */
@@ -63,7 +63,7 @@ export function useAcknowledgement(incident: Incident | undefined, onChange: () 
             Note <span>optional</span>
             <input
               value={note}
-              maxLength={REASON_LENGTH_MAX}
+              maxLength={AUDIT_REASON_LENGTH_MAX}
               autocomplete="off"
               onInput={({ currentTarget }) => setNote(currentTarget.value)}
             />

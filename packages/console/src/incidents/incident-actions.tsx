@@ -1,6 +1,6 @@
 /** The suggested actions of an incident. Each action has a button, its risks, and the equivalent command. */
 import type { Incident, IncidentAction } from "@holdfast/protocol";
-import { CommandLine, Icon, UserText, Section } from "@holdfast/ui";
+import { CopyableCommand, Icon, UserText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -51,7 +51,7 @@ function Action({ action, bulk }: ActionProps): JSX.Element {
           <UserText>{action.caution}</UserText>
         </span>
       )}
-      {showsCommand && <CommandLine command={action.dryRunCommand ?? action.command} />}
+      {showsCommand && <CopyableCommand command={action.dryRunCommand ?? action.command} />}
     </li>
   );
 }

@@ -11,8 +11,8 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { DiskChart } from "../history/gauge-charts.tsx";
-import { SelectedRange, TrafficCharts, type TrafficChartName } from "../history/traffic-charts.tsx";
+import { DiskChart } from "../history/queue-disk-charts.tsx";
+import { ZoomedRangeBar, TrafficCharts, type TrafficChartName } from "../history/traffic-charts.tsx";
 
 const FAILING = ["failures", "throughput"] as const;
 const WAITING = ["backlog", "throughput"] as const;
@@ -57,7 +57,7 @@ export function IncidentCharts({ incident, query }: IncidentChartsProps): JSX.El
       note={Object.values(subject).join("/") || "whole server"}
       actions={<TimeRangePicker range={range} />}
     >
-      {isChosen && <SelectedRange subject={subject} range={range} />}
+      {isChosen && <ZoomedRangeBar subject={subject} range={range} />}
       {kind === "disk" ? (
         <DiskChart range={range} markers={markers} />
       ) : (

@@ -1,5 +1,5 @@
 /** Lists what an incident affects: the values of each tag, such as customers, and single invocations or schedules. */
-import { pluralize, type AffectedTag, type Incident } from "@holdfast/protocol";
+import { pluralize, type IncidentTagValues, type Incident } from "@holdfast/protocol";
 import { formatCount, linkTo, Section, TextLink, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -16,7 +16,7 @@ export function IncidentImpact({ incident }: { readonly incident: Incident }): J
   );
 }
 
-function TagValues({ name, distinct, values }: AffectedTag): JSX.Element {
+function TagValues({ name, distinct, values }: IncidentTagValues): JSX.Element {
   return (
     <Section title={`Affected ${pluralize(name)}`} note={formatCount(distinct)}>
       <ul class="card affected">

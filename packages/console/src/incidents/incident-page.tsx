@@ -9,7 +9,7 @@ import { useAcknowledgement } from "./acknowledge.tsx";
 import { IncidentActions } from "./incident-actions.tsx";
 import { IncidentCharts } from "./incident-charts.tsx";
 import { IncidentImpact } from "./incident-impact.tsx";
-import { incidentState, incidentTitle, LocalTimeText } from "./incident-state.tsx";
+import { incidentBadge, incidentTitle, LocalTimeText } from "./incident-labels.tsx";
 import { IncidentTimeline } from "./incident-timeline.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
@@ -42,7 +42,7 @@ export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
       title="Incident"
       crumbs={CRUMBS}
       heading={<LocalTimeText>{incidentTitle(incident)}</LocalTimeText>}
-      state={incidentState(incident)}
+      state={incidentBadge(incident)}
       summary={<Summary incident={incident} />}
       actions={acknowledgement.button}
       commands={{ cli: ["incidents", "describe", id], path: `/incidents/${encodeURIComponent(id)}` }}

@@ -2,7 +2,7 @@ import { formatIncidentPeriod, type Incident } from "@holdfast/protocol";
 import { Badge, linkTo, formatAge } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { incidentState, incidentTitle, LocalTimeText } from "./incident-state.tsx";
+import { incidentBadge, incidentTitle, LocalTimeText } from "./incident-labels.tsx";
 
 type IncidentRowsProps = { readonly incidents: readonly Incident[]; readonly label: string };
 
@@ -26,7 +26,7 @@ function Row({ incident }: { readonly incident: Incident }): JSX.Element {
   const lastedMs = (healedAt === undefined ? Date.now() : Date.parse(healedAt)) - Date.parse(since);
   return (
     <li>
-      <Badge {...incidentState(incident)} />
+      <Badge {...incidentBadge(incident)} />
       <a class="name" href={linkTo(["incidents", id])}>
         <LocalTimeText>{incidentTitle(incident)}</LocalTimeText>
       </a>

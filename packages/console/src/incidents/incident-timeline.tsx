@@ -7,7 +7,7 @@ import { Timestamp } from "../components/inline-labels.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { LocalTimeText } from "./incident-state.tsx";
+import { LocalTimeText } from "./incident-labels.tsx";
 
 const ICONS: Readonly<Record<IncidentEvent["kind"], JSX.Element>> = {
   release: <Icon name="rocket" />,

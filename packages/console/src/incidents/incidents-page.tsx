@@ -4,8 +4,8 @@ import type { JSX } from "preact";
 
 import { Page, placeholderPage } from "../components/page.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
+import { LocalTimeText } from "./incident-labels.tsx";
 import { IncidentRows } from "./incident-rows.tsx";
-import { LocalTimeText } from "./incident-state.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
 export function IncidentsPage(): JSX.Element {

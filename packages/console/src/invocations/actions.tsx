@@ -1,23 +1,23 @@
 /** The actions that an operator can take on an invocation. Irreversible actions ask for confirmation. */
 import type { InvocationAction, InvocationActionResponse, InvocationDetail } from "@holdfast/client";
-import { ACTION_NAMES, actionInfo, type ActionOffer } from "@holdfast/protocol";
+import { ACTION_NAMES, actionInfo, type ActionButtonSpec } from "@holdfast/protocol";
 import { ConfirmDialog, errorText, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { parseJsonInput } from "../components/json-input.ts";
 import { formatJson } from "../components/value-text.ts";
-import { useIdentity, useHasRole, useSession, withReason } from "../session/session.ts";
+import { useIdentity, useHasRole, useSession, withAuditReason } from "../session/session.ts";
 import type { RestartRequest } from "./restart-dialog.tsx";
 
-type ActionSpec = ActionOffer & { readonly action: InvocationAction };
+type ActionSpec = ActionButtonSpec & { readonly action: InvocationAction };
 
 const OFFERS: readonly ActionSpec[] = ACTION_NAMES.flatMap((action) =>
   actionInfo(action).offers.map((offer) => ({ ...offer, action })),
 ).toSorted((a, b) => sortRank(a) - sortRank(b));
 
 /** Returns an action's sort position, from the most likely action to the last resort. */
-function sortRank({ look, question }: ActionOffer): number {
+function sortRank({ look, question }: ActionButtonSpec): number {
   if (look !== undefined) return look === "main" ? 0 : 4;
   return question === undefined ? 1 : question.inputs === undefined ? 3 : 2;
 }
@@ -90,7 +90,7 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
     setIsBusy(true);
     try {
       const fields = requestFields(offer, typed);
-      const response = await withReason(admin, reason).invocations.act(detail.id, offer.action, fields);
+      const response = await withAuditReason(admin, reason).invocations.act(detail.id, offer.action, fields);
       setMessage(resultText(offer, response));
     } catch (error) {
       setMessage(errorText(error));

@@ -19,7 +19,7 @@ import { Fragment, type JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { TargetLabel } from "../components/inline-labels.tsx";
-import { invocationState } from "../components/invocation-state.ts";
+import { invocationBadge } from "../components/invocation-badges.ts";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -94,7 +94,7 @@ export function CallTree({ id }: { readonly id: string }): JSX.Element {
 
 /** Counts the invocations by status, and says what lies above the tree. */
 function Counts({ tree: { nodes, isTruncated, caller } }: { readonly tree: Tree }): JSX.Element {
-  const states = Map.groupBy(nodes, (node) => invocationState(node).word);
+  const states = Map.groupBy(nodes, (node) => invocationBadge(node).word);
   return (
     <p class="tree-counts">
       <span>
@@ -107,7 +107,7 @@ function Counts({ tree: { nodes, isTruncated, caller } }: { readonly tree: Tree 
           group[0] && (
             <Badge
               key={word}
-              {...invocationState(group[0])}
+              {...invocationBadge(group[0])}
               word={`${formatCount(group.length)} ${word.toLowerCase()}`}
             />
           ),
@@ -144,7 +144,7 @@ type NodeProps = {
 
 function Node({ node, scale, now, isExpanded, onToggle }: NodeProps): JSX.Element {
   const { id, target, depth, via, failure, createdAt, startedAt, completedAt } = node;
-  const state = invocationState(node);
+  const state = invocationBadge(node);
   const created = Date.parse(createdAt);
   const [started, ended] = [startedAt, completedAt].map((at) =>
     at === undefined ? undefined : Date.parse(at),

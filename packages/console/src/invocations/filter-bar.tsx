@@ -14,7 +14,7 @@ import { fieldValue, Form, TextInput, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { waitState } from "../components/invocation-state.ts";
+import { waitBadge } from "../components/invocation-badges.ts";
 import { validateFilter, type ListFilters } from "./list-query.ts";
 import { searchFieldProps } from "./list-shortcuts.tsx";
 
@@ -103,7 +103,7 @@ function filterLabels(name: FilterName, value: string): readonly string[] {
 /** Returns a filter value as the list displays it. */
 function valueLabel(name: FilterName, value: string): string {
   const reason = name === "reason" ? WAIT_REASONS.find((each) => each === value) : undefined;
-  return reason === undefined ? value : waitState(reason).word;
+  return reason === undefined ? value : waitBadge(reason).word;
 }
 
 function SearchField({ onFind }: { readonly onFind: (found: ListFilters) => void }): JSX.Element {

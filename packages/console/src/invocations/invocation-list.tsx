@@ -6,7 +6,7 @@ import {
   toSingleLine,
   parseTagFilter,
   truncateText,
-  formatLine,
+  escapeLine,
   tagColumns,
   getTag,
   defaultSortDirection,
@@ -26,7 +26,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Timestamp, shortIds, TargetLabel } from "../components/inline-labels.tsx";
-import { invocationState, statusText } from "../components/invocation-state.ts";
+import { invocationBadge, statusText } from "../components/invocation-badges.ts";
 import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
 import { Page } from "../components/page.tsx";
 import { TagLink } from "../components/tags.tsx";
@@ -37,8 +37,8 @@ import { useFetch, type FetchState } from "../session/use-fetch.ts";
 import { CountsByTag } from "./counts-by-tag.tsx";
 import { FilterBar } from "./filter-bar.tsx";
 import {
-  listApiPath,
-  listCliArgs,
+  toListApiPath,
+  toListCliArgs,
   toApiFilter,
   toListOptions,
   readListQuery,
@@ -118,13 +118,18 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
     if (bulk.jobId !== undefined) setSelection(NONE);
   }, [bulk.jobId]);
   const status = ONLY_STATUS[sort];
+  const pageLink = (at: string | undefined): string => linkTo(PATH, writeListQuery({ ...list, cursor: at }));
 
   return (
     <Page
       title="Invocations"
       summary={summarize(total, isCounting)}
       actions={<Refresh page={page} onRefresh={refresh} />}
-      commands={{ cli: listCliArgs(list), path: listApiPath(list, Date.now()), sql: listQueryToSql(list) }}
+      commands={{
+        cli: toListCliArgs(list),
+        path: toListApiPath(list, Date.now()),
+        sql: listQueryToSql(list),
+      }}
     >
       <SavedViews list={list} />
       <Tools>
@@ -158,12 +163,8 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
       />
       {bulk.view}
       <PageLinks
-        first={
-          cursor === undefined ? undefined : linkTo(PATH, writeListQuery({ ...list, cursor: undefined }))
-        }
-        next={
-          nextCursor === undefined ? undefined : linkTo(PATH, writeListQuery({ ...list, cursor: nextCursor }))
-        }
+        first={cursor === undefined ? undefined : pageLink(undefined)}
+        next={nextCursor === undefined ? undefined : pageLink(nextCursor)}
       />
       <ListShortcuts />
     </Page>
@@ -376,7 +377,7 @@ type RowProps = {
 
 function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: RowProps): JSX.Element {
   const { id, target, createdAt, completedAt } = summary;
-  const state = invocationState(summary);
+  const state = invocationBadge(summary);
   const note = statusText(summary);
   const ended = completedAt === undefined ? now : Date.parse(completedAt);
   return (
@@ -384,7 +385,7 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
       <TableCell class="choice">
         <input
           type="checkbox"
-          aria-label={`Select ${formatLine(target)}, ${shortId}`}
+          aria-label={`Select ${escapeLine(target)}, ${shortId}`}
           checked={isSelected}
           onChange={() => onSelect(!isSelected)}
         />

@@ -22,13 +22,13 @@ import { AuditEntries } from "../audit/audit-page.tsx";
 import { DeploymentName } from "../components/deployment-name.tsx";
 import { FailureText } from "../components/failure-text.tsx";
 import { Timestamp, ShortId, TargetLabel } from "../components/inline-labels.tsx";
-import { invocationState, statusText } from "../components/invocation-state.ts";
+import { invocationBadge, statusText } from "../components/invocation-badges.ts";
 import { InvocationValues } from "../components/invocation-values.tsx";
 import { Page, placeholderPage } from "../components/page.tsx";
 import { TagLink } from "../components/tags.tsx";
 import { InvocationDecisions } from "../decisions/decisions-page.tsx";
 import { UpcomingPromises } from "../decisions/upcoming-promises.tsx";
-import { Blockers, SlotHolders } from "../objects/blockers.tsx";
+import { BlockerChain, SlotHolders } from "../objects/blockers.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { InvocationActions } from "./actions.tsx";
@@ -37,7 +37,7 @@ import { isFailingStep } from "./journal-rows.ts";
 import { StepExecutions, Journal } from "./journal.tsx";
 import { RescheduleForm } from "./reschedule-form.tsx";
 import { RestartDialog, type RestartRequest } from "./restart-dialog.tsx";
-import { TimeSpent } from "./time-spent.tsx";
+import { TimeBreakdown } from "./time-spent.tsx";
 
 /** The refresh interval. It is short so that the user can watch the invocation make progress. */
 const EVERY_MS = 400;
@@ -65,7 +65,7 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
       title={value.target}
       crumbs={[...CRUMBS, { name: value.service, href: linkTo(["invocations"], { service: value.service }) }]}
       heading={<TargetLabel of={value} />}
-      state={invocationState(value)}
+      state={invocationBadge(value)}
       summary={<MessageText>{summarize(value)}</MessageText>}
       commands={{
         cli: ["invocations", "describe", value.id],
@@ -81,7 +81,7 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
       <Failure detail={value} />
       <InvocationValues key={value.id} detail={value} />
       <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={refetch} />
-      {value.blockedBy !== undefined && <Blockers by={value.blockedBy} />}
+      {value.blockedBy !== undefined && <BlockerChain by={value.blockedBy} />}
       {value.slotHolders !== undefined && <SlotHolders holders={value.slotHolders} />}
       <DetailList rows={detailRows(value, at)} />
       <History detail={value} now={at} showsTree={query["view"] === "tree"} onRestart={setRestart} />
@@ -116,7 +116,7 @@ function History({ detail, now, showsTree, onRestart }: HistoryProps): JSX.Eleme
         <CallTree id={detail.id} />
       ) : (
         <>
-          <TimeSpent detail={detail} now={now} />
+          <TimeBreakdown detail={detail} now={now} />
           <Journal detail={detail} now={now} onRestart={onRestart} />
         </>
       )}
@@ -130,7 +130,7 @@ function summarize(detail: InvocationDetail): string {
   if (status === "completed") {
     const took = formatElapsed(Date.parse(completedAt ?? createdAt) - Date.parse(createdAt));
     if (detail.endedBy !== undefined)
-      return `${invocationState(detail).word} ${detail.attempt === 0 ? "before it started" : `after ${took}`}`;
+      return `${invocationBadge(detail).word} ${detail.attempt === 0 ? "before it started" : `after ${took}`}`;
     return result === "failure" ? `Failed after ${took}: ${sentence}` : `Succeeded after ${took}`;
   }
   return sentence === "" ? "Running" : sentence;

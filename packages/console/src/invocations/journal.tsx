@@ -5,7 +5,7 @@ import {
   countNoun,
   formatExecutionCount,
   formatStepOutcome,
-  formatLine,
+  escapeLine,
 } from "@holdfast/protocol";
 import {
   CopyButton,
@@ -29,9 +29,9 @@ import { formatJson } from "../components/value-text.ts";
 import { useHasRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
-import { RecordOutcome } from "./record-outcome.tsx";
+import { StepOutcomeForm } from "./record-outcome.tsx";
 import type { RestartRequest } from "./restart-dialog.tsx";
-import { LiveOutput, useStepOutput } from "./step-output.tsx";
+import { LiveStepOutput, useStepOutput } from "./step-output.tsx";
 import { useJournalEntries } from "./use-journal-entries.ts";
 
 type JournalProps = {
@@ -125,7 +125,7 @@ function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element 
           {outputs
             .filter(({ completionId }) => row.to === undefined && completionId === row.command?.completionId)
             .map((output) => (
-              <LiveOutput key={JSON.stringify(output.stream)} output={output} />
+              <LiveStepOutput key={JSON.stringify(output.stream)} output={output} />
             ))}
         </li>
       ))}
@@ -152,7 +152,7 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
         <span class="index">{index}</span>
         {what}{" "}
         {name !== undefined && (
-          <code title={formatLine(name)}>
+          <code title={escapeLine(name)}>
             <UserText>{name}</UserText>
           </code>
         )}
@@ -198,16 +198,16 @@ function RowDetails({ id, row, scale, now, onRestart, onRecorded }: RowProps): J
       <p class="facts">
         <Timestamp at={new Date(from).toISOString()} now={now} />
         {command !== undefined && command.attempt > 0 && <span>attempt {command.attempt}</span>}
-        {command?.callSite !== undefined && <code>{formatLine(command.callSite)}</code>}
+        {command?.callSite !== undefined && <code>{escapeLine(command.callSite)}</code>}
         {command?.detail !== undefined && <UserText>{command.detail}</UserText>}
         {(command?.type === "ReadList" || command?.type === "RequestEvent") && (
           <UserText>{outcome?.detail ?? ""}</UserText>
         )}
-        {command?.cause !== undefined && <span>by {formatLine(command.cause)}</span>}
+        {command?.cause !== undefined && <span>by {escapeLine(command.cause)}</span>}
       </p>
       {command?.executions !== undefined && <StepExecutions step={command} />}
       {failure === undefined ? (
-        event !== undefined && <p>{formatLine(event.detail)}</p>
+        event !== undefined && <p>{escapeLine(event.detail)}</p>
       ) : (
         <FailureText failure={failure} />
       )}
@@ -223,7 +223,7 @@ function RowDetails({ id, row, scale, now, onRestart, onRecorded }: RowProps): J
       )}
       {onRestart !== undefined && <Restarts row={row} onRestart={onRestart} />}
       {onRecorded !== undefined && command !== undefined && (
-        <RecordOutcome id={id} step={command} onDone={onRecorded} />
+        <StepOutcomeForm id={id} step={command} onDone={onRecorded} />
       )}
       {callee !== undefined && <Callee id={callee} scale={scale} now={now} />}
     </div>
@@ -258,7 +258,7 @@ function Restarts({
 }: RestartsProps): JSX.Element | null {
   const { commandIndex = 0, type = "" } = command ?? {};
   if (commandIndex === 0 || type === "Output") return null;
-  const step = formatLine(`${what} ${name}`);
+  const step = escapeLine(`${what} ${name}`);
   const json = outcome?.value?.json;
   const result = formatJson(json);
   return (

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import {
-  listApiPath,
+  toListApiPath,
   validateFilter,
-  listCliArgs,
+  toListCliArgs,
   toListOptions,
   readListQuery,
   writeListQuery,
@@ -38,7 +38,7 @@ test("a filter reports why its value is invalid", () => {
 });
 
 test("the equivalent command uses the CLI's option names, and is omitted if the CLI would reject it", () => {
-  const words = (query: Readonly<Record<string, string>>) => listCliArgs(readListQuery(query))?.slice(2);
+  const words = (query: Readonly<Record<string, string>>) => toListCliArgs(readListQuery(query))?.slice(2);
   assert.deepEqual(words({ createdAfter: "2h", sort: "duration" }), ["--after", "2h", "--sort", "duration"]);
   assert.deepEqual(words({ key: "-x" }), ["--key=-x"]);
   assert.deepEqual(words({ idPrefix: "inv_1a" }), ["inv_1a"]);
@@ -48,7 +48,7 @@ test("the equivalent command uses the CLI's option names, and is omitted if the 
 test("the admin API path has absolute times and percent-encoded strings", () => {
   const list = readListQuery({ key: "a&b", createdAfter: "24h", order: "asc" });
   assert.equal(
-    listApiPath(list, NOW),
+    toListApiPath(list, NOW),
     "/invocations?key=a%26b&createdAfter=2030-01-01T00%3A00%3A00.000Z&order=asc",
   );
 });

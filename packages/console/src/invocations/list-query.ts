@@ -93,7 +93,7 @@ export function validateFilter(name: FilterName, value: string, now: number): st
  * Returns the arguments of the equivalent `holdfast invocations list` command. Returns undefined if the query combines ids
  * with other filters, which the command does not support.
  */
-export function listCliArgs({ filters, sort, order }: ListQuery): readonly string[] | undefined {
+export function toListCliArgs({ filters, sort, order }: ListQuery): readonly string[] | undefined {
   const entries = Object.entries(filters) as Array<[FilterName, string]>;
   const ids = entries.filter(([name]) => optionName(name) === undefined);
   if (ids.length > 0 && entries.length > 1) return undefined;
@@ -117,7 +117,7 @@ function optionName(name: FilterName): string | undefined {
 }
 
 /** Returns the path of the equivalent admin API request. */
-export function listApiPath(query: ListQuery, now: number): string {
+export function toListApiPath(query: ListQuery, now: number): string {
   const { filters, sort, order } = query;
   const filter = Object.entries({ ...toApiFilter(filters, now), tags: filters.tags })
     .filter(([, value]) => value !== undefined)

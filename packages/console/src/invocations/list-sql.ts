@@ -1,7 +1,7 @@
 /** Builds the SQL statement that is equivalent to the list's query. */
 import { parseDuration, parseTagFilter } from "@holdfast/protocol";
 
-import { sqlString } from "../components/value-text.ts";
+import { sqlLiteral } from "../components/value-text.ts";
 import type { ListQuery } from "./list-query.ts";
 
 type Condition = (value: string) => string | undefined;
@@ -9,12 +9,12 @@ type Condition = (value: string) => string | undefined;
 const equals =
   (column: string): Condition =>
   (value) =>
-    `${column} = ${sqlString(value)}`;
+    `${column} = ${sqlLiteral(value)}`;
 
 /** The SQL condition for each filter. A filter is absent if it has no column with the same meaning. */
 const CONDITIONS: Readonly<Record<string, Condition>> = {
-  ids: (value) => `id IN (${value.split(",").map(sqlString).join(", ")})`,
-  idPrefix: (value) => `substr(id, 1, ${value.length}) = ${sqlString(value)}`,
+  ids: (value) => `id IN (${value.split(",").map(sqlLiteral).join(", ")})`,
+  idPrefix: (value) => `substr(id, 1, ${value.length}) = ${sqlLiteral(value)}`,
   service: equals("target_service_name"),
   handler: equals("target_handler_name"),
   key: equals("target_service_key"),
@@ -44,7 +44,7 @@ export function listQueryToSql({ filters, sort, order }: ListQuery): string | un
 function tagsCondition(text: string): string | undefined {
   const tags = Object.entries(parseTagFilter(text) ?? {});
   return (
-    tags.map(([name, value]) => `tags ->> ${sqlString(name)} = ${sqlString(value)}`).join(" AND ") ||
+    tags.map(([name, value]) => `tags ->> ${sqlLiteral(name)} = ${sqlLiteral(value)}`).join(" AND ") ||
     undefined
   );
 }
@@ -55,7 +55,7 @@ function tagsCondition(text: string): string | undefined {
  */
 function statusCondition(statuses: readonly string[]): string | undefined {
   if (statuses.includes("queued") !== statuses.includes("ready")) return undefined;
-  return `status IN (${statuses.map((status) => sqlString(status === "queued" ? "pending" : status)).join(", ")})`;
+  return `status IN (${statuses.map((status) => sqlLiteral(status === "queued" ? "pending" : status)).join(", ")})`;
 }
 
 /**
@@ -64,9 +64,9 @@ function statusCondition(statuses: readonly string[]): string | undefined {
  */
 function reasonCondition(reasons: readonly string[]): string | undefined {
   if (reasons.some((reason) => ["no-process", "retry", "running"].includes(reason))) return undefined;
-  return `reason IN (${reasons.map(sqlString).join(", ")})`;
+  return `reason IN (${reasons.map(sqlLiteral).join(", ")})`;
 }
 
 function sqlTime(value: string): string {
-  return parseDuration(value) === undefined ? sqlString(value) : `ago(${sqlString(value)})`;
+  return parseDuration(value) === undefined ? sqlLiteral(value) : `ago(${sqlLiteral(value)})`;
 }

@@ -1,11 +1,11 @@
 /** Lets an operator record what a step, call or send of a completed invocation really did. */
 import type { JournalEntryInfo } from "@holdfast/client";
-import { KNOWN_OUTCOMES, formatStepOutcome, type KnownOutcome } from "@holdfast/protocol";
+import { MANUAL_STEP_OUTCOMES, formatStepOutcome, type ManualStepOutcome } from "@holdfast/protocol";
 import { errorText, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useSession, withReason } from "../session/session.ts";
+import { useSession, withAuditReason } from "../session/session.ts";
 import { parseJsonField } from "./actions.tsx";
 
 type RecordOutcomeProps = {
@@ -14,12 +14,12 @@ type RecordOutcomeProps = {
   readonly onDone: () => void;
 };
 
-export function RecordOutcome({ id, step, onDone }: RecordOutcomeProps): JSX.Element | null {
+export function StepOutcomeForm({ id, step, onDone }: RecordOutcomeProps): JSX.Element | null {
   const { type, commandIndex = 0 } = step;
   const { admin } = useSession();
-  const choices: readonly KnownOutcome[] = type === "Run" ? KNOWN_OUTCOMES : ["undone"];
+  const choices: readonly ManualStepOutcome[] = type === "Run" ? MANUAL_STEP_OUTCOMES : ["undone"];
   const [isOpen, setIsOpen] = useState(false);
-  const [outcome, setOutcome] = useState<KnownOutcome>();
+  const [outcome, setOutcome] = useState<ManualStepOutcome>();
   const [text, setText] = useState("");
   const [message, setMessage] = useState("");
   if (step.outcome === undefined && type !== "Call" && type !== "OneWayCall") return null;
@@ -28,7 +28,7 @@ export function RecordOutcome({ id, step, onDone }: RecordOutcomeProps): JSX.Ele
     try {
       const value = outcome === "done" && text !== "" && { value: parseJsonField(text) };
       const request = { step: commandIndex, ...(outcome && { outcome }), ...value };
-      await withReason(admin, reason).invocations.act(id, "record-outcome", request);
+      await withAuditReason(admin, reason).invocations.act(id, "record-outcome", request);
       setMessage("Outcome recorded.");
       onDone();
     } catch (error) {

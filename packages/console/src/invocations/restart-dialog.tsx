@@ -12,9 +12,9 @@ import type {
 } from "@holdfast/client";
 import {
   capitalize,
-  groupQuestions,
+  groupRestartQuestions,
   readRestartQuestions,
-  formatLine,
+  escapeLine,
   type InvocationActionRequest,
 } from "@holdfast/protocol";
 import {
@@ -31,9 +31,13 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 
 import { parseJsonInput } from "../components/json-input.ts";
-import { RestartQuestions, StepToggle, type RestartChoiceProps } from "../components/restart-choices.tsx";
+import {
+  RestartQuestions,
+  RerunStepToggle,
+  type RestartChoiceProps,
+} from "../components/restart-choices.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { useSession, withReason } from "../session/session.ts";
+import { useSession, withAuditReason } from "../session/session.ts";
 
 export type RestartRequest = {
   /** The question shown as the dialog's title. */
@@ -78,7 +82,7 @@ export function RestartDialog({ detail, requested, onClose }: RestartDialogProps
   const restart = async (options: RestartOptions, dryRun: boolean, reason = ""): Promise<void> => {
     try {
       const request = { ...options, ...choices, dryRun };
-      const response = await withReason(admin, reason).invocations.restart(id, request);
+      const response = await withAuditReason(admin, reason).invocations.restart(id, request);
       if (dryRun) {
         setPlan(response);
         setQuestions([]);
@@ -91,7 +95,7 @@ export function RestartDialog({ detail, requested, onClose }: RestartDialogProps
       const open = readRestartQuestions(error);
       if (open.length === 0) throw error;
       setPlan(undefined);
-      setQuestions(groupQuestions(open));
+      setQuestions(groupRestartQuestions(open));
     }
   };
   useLayoutEffect(() => void perform(() => restart({ fromCommand }, true)), []);
@@ -106,7 +110,7 @@ export function RestartDialog({ detail, requested, onClose }: RestartDialogProps
       <Form class="run-again" onSubmit={submit}>
         <h2 id="run-again">{title}</h2>
         <Consequences {...detail} />
-        {plan?.reason !== undefined && <p>{capitalize(formatLine(plan.reason))}.</p>}
+        {plan?.reason !== undefined && <p>{capitalize(escapeLine(plan.reason))}.</p>}
         {result !== undefined && <ValueEditor what="Result" before={result} />}
         {input !== undefined && <ValueEditor what="Input" before={input} onInput={onEdit} />}
         <RestartQuestions questions={questions} canReread={isFromFailure && key !== undefined} {...choice} />
@@ -171,7 +175,7 @@ function Plan({ plan, choice }: PlanProps): JSX.Element | null {
       <ul>
         {plan.changes?.map(({ path, before = "(none)", after = "(none)" }) => (
           <li key={path}>
-            <bdi>{formatLine(`${path}: ${before} → ${after}`)}</bdi>
+            <bdi>{escapeLine(`${path}: ${before} → ${after}`)}</bdi>
           </li>
         ))}
       </ul>
@@ -211,7 +215,7 @@ function Steps({ title, steps, count, isKept, choice }: StepsProps): JSX.Element
         {visible.map(({ commandIndex, type, name, detail, choiceName, succeeded, sameKey, undo }) => (
           <li key={commandIndex}>
             {choice && choiceName !== undefined && ![...keep, ...rerun].includes(choiceName) && (
-              <StepToggle
+              <RerunStepToggle
                 step={commandIndex}
                 name={choiceName}
                 offered={{ rerun: isKept, keep: !isKept && !succeeded }}
@@ -219,7 +223,7 @@ function Steps({ title, steps, count, isKept, choice }: StepsProps): JSX.Element
               />
             )}
             {!succeeded && <span>did not succeed: </span>}
-            <bdi>{formatLine(name ?? detail ?? type)}</bdi>
+            <bdi>{escapeLine(name ?? detail ?? type)}</bdi>
             {sameKey === true && <span>, with the same idempotency key</span>}
             {undo !== undefined && (
               <span>{undo === "failed" ? " (its undo may not have taken effect)" : " (was undone)"}</span>

@@ -1,6 +1,6 @@
 /** Shows what the running steps are writing to streams. The server sends only the newest items, which bounds the page. */
 import type { InvocationDetail, StepOutput } from "@holdfast/client";
-import { countNoun, formatLine, formatLines } from "@holdfast/protocol";
+import { countNoun, escapeLine, escapeLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
@@ -21,7 +21,7 @@ export function useStepOutput({ id, status, streams }: InvocationDetail): readon
   return value ?? [];
 }
 
-export function LiveOutput({
+export function LiveStepOutput({
   output: { stream, items, truncated },
 }: {
   readonly output: StepOutput;
@@ -33,7 +33,7 @@ export function LiveOutput({
   useLayoutEffect(() => {
     if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
   }, [text]);
-  const label = `Live output to ${formatLine(stream.name)}`;
+  const label = `Live output to ${escapeLine(stream.name)}`;
   return (
     <figure class="value live-output">
       <figcaption>
@@ -48,7 +48,7 @@ export function LiveOutput({
           isAtEnd.current = scrollHeight - scrollTop - clientHeight < 2;
         }}
       >
-        {formatLines(text)}
+        {escapeLines(text)}
       </pre>
     </figure>
   );

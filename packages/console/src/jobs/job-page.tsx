@@ -5,15 +5,15 @@ import { errorText, DetailList, linkTo, UserText, formatCount, type DetailRow } 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { InvocationLink, RejectionList, Timestamp } from "../components/inline-labels.tsx";
 import {
   jobHeading,
   jobBarSegments,
   jobProgressText,
-  jobState,
+  jobBadge,
   restartWarnings,
   jobRequester,
-} from "../components/job-text.ts";
+} from "../components/bulk-job-labels.ts";
+import { InvocationLink, BulkRejectionList, Timestamp } from "../components/inline-labels.tsx";
 import { Page, placeholderPage } from "../components/page.tsx";
 import { BarWithLegend } from "../components/stacked-bar.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
@@ -37,7 +37,7 @@ export function JobPage({ id }: { readonly id: string }): JSX.Element {
     <Page
       title={jobHeading(job)}
       crumbs={CRUMBS}
-      state={jobState(job)}
+      state={jobBadge(job)}
       summary={<span role="status">{jobProgressText(job)}</span>}
       commands={{ cli: ["jobs", "describe", job.id], path: `/invocations/bulk/${job.id}` }}
     >
@@ -103,7 +103,7 @@ function Rejections({ job: { failed, failedCount } }: { readonly job: BulkProgre
             : formatCount(failedCount)}
         </span>
       </h2>
-      <RejectionList items={failed} />
+      <BulkRejectionList items={failed} />
     </>
   );
 }

@@ -5,14 +5,14 @@ import { countNoun } from "@holdfast/protocol";
 import { Badge, EmptyState, errorText, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../components/inline-labels.tsx";
 import {
   jobHeading,
   jobBarSegments,
   jobProgressText,
-  jobState,
+  jobBadge,
   jobRequester,
-} from "../components/job-text.ts";
+} from "../components/bulk-job-labels.ts";
+import { Timestamp } from "../components/inline-labels.tsx";
 import { Page } from "../components/page.tsx";
 import { StackedBar } from "../components/stacked-bar.tsx";
 import { useSession } from "../session/session.ts";
@@ -61,7 +61,7 @@ function Job({ job, now }: { readonly job: BulkProgress; readonly now: number })
   const { id, startedAt, reason } = job;
   return (
     <li>
-      <Badge {...jobState(job)} />{" "}
+      <Badge {...jobBadge(job)} />{" "}
       <a class="name" href={linkTo(["jobs", id])}>
         {jobHeading(job)}
       </a>

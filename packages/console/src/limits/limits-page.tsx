@@ -5,7 +5,7 @@ import { EmptyState, Form, linkTo, formatCount, StatusIcon } from "@holdfast/ui"
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { waitState } from "../components/invocation-state.ts";
+import { waitBadge } from "../components/invocation-badges.ts";
 import { Page, placeholderPage } from "../components/page.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
@@ -135,7 +135,7 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
             "disabled"
           ) : (
             <>
-              {waiting > 0 && <StatusIcon {...waitState("limit")} />} {formatCount(running)} running,{" "}
+              {waiting > 0 && <StatusIcon {...waitBadge("limit")} />} {formatCount(running)} running,{" "}
               {formatCount(waiting)} waiting
               {lanes > 1 && `, across ${formatCount(lanes)} scopes or keys`}
             </>

@@ -4,7 +4,7 @@ import { fieldValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { useSession, withReason } from "../session/session.ts";
+import { useSession, withAuditReason } from "../session/session.ts";
 import { readRulePattern, RuleTargetFields } from "./rule-target-fields.tsx";
 
 type PauseFormProps = {
@@ -20,7 +20,7 @@ export function PauseForm({ service, onDone, onCancel }: PauseFormProps): JSX.El
   const submit = submitting(async (event) => {
     const pattern = service === undefined ? readRulePattern(event) : HANDLER_RULE_PREFIX + service;
     const [because, refuse] = [fieldValue(event, "because"), fieldValue(event, "refuse") !== ""];
-    const rule = await withReason(admin, because).limitRules.pause({ pattern, because, refuse });
+    const rule = await withAuditReason(admin, because).limitRules.pause({ pattern, because, refuse });
     onDone(`${rule.handler ?? rule.pattern} is paused.`);
   });
   return (

@@ -1,6 +1,6 @@
 /** A button that ends a pause. It appears wherever the pause is shown. */
 import type { LimitRuleInfo } from "@holdfast/client";
-import { formatLine, formatPattern } from "@holdfast/protocol";
+import { escapeLine, formatPattern } from "@holdfast/protocol";
 import { UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -22,7 +22,7 @@ export function ResumeButton({ rule: { pattern }, onDone }: ResumeProps): JSX.El
       <button disabled={isBusy} onClick={() => void perform(resume)}>
         Resume <UserText>{formatPattern(pattern).replace(/\/\*$/, "")}</UserText>
       </button>
-      {problem !== undefined && <span role="alert">{formatLine(problem)}</span>}
+      {problem !== undefined && <span role="alert">{escapeLine(problem)}</span>}
     </>
   );
 }

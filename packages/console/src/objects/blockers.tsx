@@ -7,9 +7,9 @@ import { Badge, linkTo, MessageText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { TargetLabel } from "../components/inline-labels.tsx";
-import { invocationState, statusText } from "../components/invocation-state.ts";
+import { invocationBadge, statusText } from "../components/invocation-badges.ts";
 
-export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy }): JSX.Element {
+export function BlockerChain({ by: { chain, circleFrom } }: { readonly by: BlockedBy }): JSX.Element {
   const isDeadlock = circleFrom !== undefined;
   return (
     <>
@@ -47,7 +47,7 @@ export function SlotHolders({ holders }: { readonly holders: readonly Invocation
 function Blocker({ invocation }: { readonly invocation: InvocationSummary }): JSX.Element {
   return (
     <>
-      <Badge {...invocationState(invocation)} />
+      <Badge {...invocationBadge(invocation)} />
       <a class="name" href={linkTo(["invocations", invocation.id])}>
         <TargetLabel of={invocation} />
       </a>

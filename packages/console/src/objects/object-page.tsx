@@ -20,12 +20,12 @@ import {
 import type { JSX } from "preact";
 
 import { InvocationLink, Timestamp } from "../components/inline-labels.tsx";
-import { type Equivalents, Page, placeholderPage } from "../components/page.tsx";
-import { sqlString } from "../components/value-text.ts";
-import { QueueChart } from "../history/gauge-charts.tsx";
+import { type EquivalentCommands, Page, placeholderPage } from "../components/page.tsx";
+import { sqlLiteral } from "../components/value-text.ts";
+import { QueueChart } from "../history/queue-disk-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { Blockers } from "./blockers.tsx";
+import { BlockerChain } from "./blockers.tsx";
 import { ObjectState, type ObjectAddress } from "./object-state.tsx";
 
 const EVERY_MS = 2_000;
@@ -79,7 +79,7 @@ export function ObjectPage({
           <p class="notice sentence">
             <MessageText>{value.blockedBy.text}</MessageText>
           </p>
-          <Blockers by={value.blockedBy} />
+          <BlockerChain by={value.blockedBy} />
         </>
       )}
       <ObjectState {...address} newest={value.version} />
@@ -160,11 +160,11 @@ function Caller({ of: { invokedBy } }: { readonly of: InvocationSummary }): JSX.
   );
 }
 
-function queueCommands({ service, name, scope }: ObjectAddress): Equivalents {
+function queueCommands({ service, name, scope }: ObjectAddress): EquivalentCommands {
   const path = `/services/${encodeURIComponent(service)}/queue/${encodeURIComponent(name)}`;
   return {
     cli: ["state", "queue", `${service}/${name}`, ...(scope === undefined ? [] : ["--scope", scope])],
     path: scope === undefined ? path : `${path}?scope=${encodeURIComponent(scope)}`,
-    sql: `SELECT sequence_number, id, created_at FROM sys_inbox WHERE service_name = ${sqlString(service)} AND service_key = ${sqlString(name)} ORDER BY sequence_number`,
+    sql: `SELECT sequence_number, id, created_at FROM sys_inbox WHERE service_name = ${sqlLiteral(service)} AND service_key = ${sqlLiteral(name)} ORDER BY sequence_number`,
   };
 }

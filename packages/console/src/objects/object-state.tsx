@@ -1,5 +1,5 @@
 /** Shows the state of a key. Each edit includes the expected version, so that it cannot overwrite a concurrent change. */
-import { countNoun, formatLine, type StateInfo } from "@holdfast/protocol";
+import { countNoun, escapeLine, type StateInfo } from "@holdfast/protocol";
 import { errorText, DetailList, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -93,7 +93,7 @@ function Lists({ lists }: Required<Pick<StateInfo, "lists">>): JSX.Element {
       <h2>Lists</h2>
       <DetailList
         rows={lists.map(({ name, length, bytes }) => [
-          formatLine(name),
+          escapeLine(name),
           `${countNoun(length, "item")}, ${countNoun(bytes, "byte")}`,
         ])}
       />

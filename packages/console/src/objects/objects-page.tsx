@@ -20,7 +20,7 @@ import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { ScopeLabel } from "../components/inline-labels.tsx";
-import { waitState } from "../components/invocation-state.ts";
+import { waitBadge } from "../components/invocation-badges.ts";
 import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
 import { Page } from "../components/page.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
@@ -165,7 +165,7 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
           <span class="soft">Not locked</span>
         ) : (
           <>
-            <StatusIcon {...waitState("key")} />{" "}
+            <StatusIcon {...waitBadge("key")} />{" "}
             <TextLink href={linkTo(["invocations", lockedBy])} text={heldBy} /> for{" "}
             {formatElapsed(now - Date.parse(heldSince))}
           </>

@@ -3,7 +3,7 @@ import { OPEN_STATUSES, type WaitReason } from "@holdfast/protocol";
 import { Badge, errorText, linkTo, Section, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { waitState } from "../components/invocation-state.ts";
+import { waitBadge } from "../components/invocation-badges.ts";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -46,7 +46,7 @@ export function InFlightCounts({ incidents }: { readonly incidents: string }): J
           return (
             <li key={reason}>
               <a class="name" href={linkTo(["invocations"], { reason })}>
-                <b class="number">{formatCount(count)}</b> <Badge {...waitState(reason)} />
+                <b class="number">{formatCount(count)}</b> <Badge {...waitBadge(reason)} />
               </a>
               {section !== undefined && <a href={linkTo([section])}>{link}</a>}
             </li>

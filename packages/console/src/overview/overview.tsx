@@ -12,9 +12,9 @@ import {
 import type { JSX } from "preact";
 
 import { Page } from "../components/page.tsx";
-import { SelectedRange, TrafficCharts } from "../history/traffic-charts.tsx";
+import { ZoomedRangeBar, TrafficCharts } from "../history/traffic-charts.tsx";
+import { LocalTimeText } from "../incidents/incident-labels.tsx";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
-import { LocalTimeText } from "../incidents/incident-state.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
 import { NoServices, ServiceTable } from "../services/service-table.tsx";
 import { useSession } from "../session/session.ts";
@@ -44,7 +44,7 @@ export function Overview({ query }: { readonly query: Route["query"] }): JSX.Ele
       commands={{ cli: ["incidents"], path: "/incidents" }}
     >
       {services?.length === 0 && <NoServices />}
-      <SelectedRange subject={{}} range={range} />
+      <ZoomedRangeBar subject={{}} range={range} />
       <TrafficCharts subject={{}} range={range} />
       {report !== undefined && (
         <div class="columns">

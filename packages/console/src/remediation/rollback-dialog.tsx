@@ -9,7 +9,7 @@ import {
   rollbackWarnings,
   describeRollbackFailures,
   describeRollback,
-  formatLine,
+  escapeLine,
   countUncheckable,
 } from "@holdfast/protocol";
 import {
@@ -80,7 +80,7 @@ export function RollbackDialog({ requested: { service, to }, onAsk, onChange, on
         )}
         {plan !== undefined && plan.failed.count > 0 && (
           <p>
-            <bdi>{formatLine(describeRollbackFailures(plan) ?? "")}</bdi>
+            <bdi>{escapeLine(describeRollbackFailures(plan) ?? "")}</bdi>
             <br />
             You can restart failed invocations after the rollback.
           </p>

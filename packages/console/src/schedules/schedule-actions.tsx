@@ -6,7 +6,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { useSession, withReason } from "../session/session.ts";
+import { useSession, withAuditReason } from "../session/session.ts";
 
 type ActionsProps = { readonly info: ScheduleInfo; readonly onDone: () => void };
 
@@ -28,13 +28,13 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
   const resume = (): Promise<string> => admin.schedules.resume(name).then(() => "");
   const pause = (reason = ""): void =>
     act(() =>
-      withReason(admin, reason)
+      withAuditReason(admin, reason)
         .schedules.pause(name)
         .then(() => ""),
     );
   const remove = (reason = ""): void =>
     void perform(() =>
-      withReason(admin, reason)
+      withAuditReason(admin, reason)
         .schedules.delete(name)
         .then(() => goTo(["schedules"])),
     );

@@ -9,7 +9,7 @@ import { Page, placeholderPage } from "../components/page.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { ScheduleActions } from "./schedule-actions.tsx";
-import { NextOccurrences, OccurrenceOutcome, SCHEDULE_STATES, ScheduleWarnings } from "./schedule-status.tsx";
+import { NextOccurrences, OccurrenceOutcome, SCHEDULE_BADGES, ScheduleWarnings } from "./schedule-status.tsx";
 
 const EVERY_MS = 1_000;
 const INPUT_SHOWN = 300;
@@ -32,7 +32,7 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
       title={name}
       crumbs={CRUMBS}
       heading={<UserText>{name}</UserText>}
-      state={SCHEDULE_STATES[info.status]}
+      state={SCHEDULE_BADGES[info.status]}
       summary={<Summary info={info} now={at} />}
       commands={{ cli: ["schedules", "describe", name], path: `/schedules/${encodeURIComponent(name)}` }}
     >

@@ -6,9 +6,14 @@ import { Badge, type BadgeState, StatusIcon, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Timestamp } from "../components/inline-labels.tsx";
-import { CANCELLED, SUCCEEDED, FAILED, RUNNING } from "../components/invocation-state.ts";
+import {
+  CANCELLED_BADGE,
+  SUCCEEDED_BADGE,
+  FAILED_BADGE,
+  RUNNING_BADGE,
+} from "../components/invocation-badges.ts";
 
-export const SCHEDULE_STATES: Readonly<Record<ScheduleInfo["status"], BadgeState>> = {
+export const SCHEDULE_BADGES: Readonly<Record<ScheduleInfo["status"], BadgeState>> = {
   active: { word: "Active", mark: "done" },
   paused: { word: "Paused", mark: "pause" },
   ended: { word: "Ended", mark: "stopped" },
@@ -74,6 +79,6 @@ function outcomeState({ outcome, result }: ScheduleTime): BadgeState {
   if (outcome === "missed") return { word: "Missed", mark: "fail" };
   if (outcome === "skipped") return { word: "Skipped", mark: "cancelled" };
   if (outcome === "waiting") return { word: "Waiting", mark: "queue" };
-  if (result === "cancelled") return CANCELLED;
-  return result === undefined ? RUNNING : result === "failed" ? FAILED : SUCCEEDED;
+  if (result === "cancelled") return CANCELLED_BADGE;
+  return result === undefined ? RUNNING_BADGE : result === "failed" ? FAILED_BADGE : SUCCEEDED_BADGE;
 }

@@ -22,7 +22,7 @@ import { Page, placeholderPage } from "../components/page.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { ScheduleForm } from "./schedule-form.tsx";
-import { OccurrenceOutcome, SCHEDULE_STATES } from "./schedule-status.tsx";
+import { OccurrenceOutcome, SCHEDULE_BADGES } from "./schedule-status.tsx";
 
 const EVERY_MS = 2_000;
 
@@ -133,7 +133,7 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
   return (
     <li>
       <div class="schedule">
-        <Badge {...SCHEDULE_STATES[status]} />
+        <Badge {...SCHEDULE_BADGES[status]} />
         <TextLink class="name" href={linkTo(["schedules", name])} text={name} />
         <code>
           <UserText>{scheduleTimingText(info)}</UserText>

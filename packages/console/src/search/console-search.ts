@@ -3,7 +3,7 @@ import type { AdminClient } from "@holdfast/client";
 import { formatTagFilter, type SearchResult } from "@holdfast/protocol";
 import { linkTo, type SearchSource, type SearchItem } from "@holdfast/ui";
 
-import { invocationState } from "../components/invocation-state.ts";
+import { invocationBadge } from "../components/invocation-badges.ts";
 
 export function consoleSearch(admin: AdminClient): SearchSource {
   return {
@@ -33,7 +33,7 @@ function toSearchItem(result: SearchResult): SearchItem {
         title: target,
         detail,
         icon: "activity",
-        state: invocationState(invocation),
+        state: invocationBadge(invocation),
         href: linkTo(["invocations", id]),
       };
     }

@@ -1,7 +1,7 @@
 /** A form that calls a handler and shows the outcome. */
 import {
   parseDuration,
-  formatLine,
+  escapeLine,
   type Duration,
   type HandlerInfo,
   type ServiceInfo,
@@ -11,10 +11,10 @@ import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
 import { FailureText } from "../components/failure-text.tsx";
-import { invocationState, statusText } from "../components/invocation-state.ts";
+import { invocationBadge, statusText } from "../components/invocation-badges.ts";
 import { StoredValue } from "../components/stored-value.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { requireSafeNumbers } from "../forms/large-numbers.ts";
+import { requireSafeNumbers } from "../forms/unsafe-number-check.ts";
 import { useValueForm } from "../forms/value-form.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -71,7 +71,7 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
   if (!mayCall) return <p class="lead">You need the operator role to call this handler.</p>;
   return (
     <>
-      <Form class="call" aria-label={`Call ${formatLine(handler.name)}`} onSubmit={submit}>
+      <Form class="call" aria-label={`Call ${escapeLine(handler.name)}`} onSubmit={submit}>
         {isKeyed && <Text name="key" label="Key" isRequired />}
         {input.fields}
         <Text name="delay" label="Delay" hint="optional, such as 10m, 2h or 3d" />
@@ -128,12 +128,12 @@ function Outcome({ sent: { id, isKnown } }: { readonly sent: Sent }): JSX.Elemen
   return (
     <div role="status" class="outcome">
       <p>
-        {value !== undefined && <StatusIcon {...invocationState(value)} />}{" "}
+        {value !== undefined && <StatusIcon {...invocationBadge(value)} />}{" "}
         {isKnown && "A call with the same key was already accepted. "}
         {value === undefined
           ? error !== undefined && errorText(error)
           : isDone
-            ? `${invocationState(value).word}.`
+            ? `${invocationBadge(value).word}.`
             : statusText(value) || "Running."}{" "}
         <a href={linkTo(["invocations", id])}>View invocation</a>
       </p>

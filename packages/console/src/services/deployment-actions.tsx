@@ -7,7 +7,7 @@ import { useState } from "preact/hooks";
 
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { RollbackButton } from "../remediation/remediation-buttons.tsx";
-import { useHasRole, useSession, withReason } from "../session/session.ts";
+import { useHasRole, useSession, withAuditReason } from "../session/session.ts";
 
 type DeploymentActionsProps = {
   readonly deployment: DeploymentInfo;
@@ -157,7 +157,7 @@ type PanelProps = Pick<ConfirmProps, "onCancel" | "onAnswer"> & {
 function Panel({ title, work, more, children, onCancel, onAnswer }: PanelProps): JSX.Element {
   const { admin } = useSession();
   const submit = (event: SubmitEvent): void => {
-    onAnswer(() => work(withReason(admin, fieldValue(event, REASON_FIELD)), event));
+    onAnswer(() => work(withAuditReason(admin, fieldValue(event, REASON_FIELD)), event));
   };
   return (
     <Form onSubmit={submit}>

@@ -8,7 +8,7 @@ import { useHasRole, useSession } from "../session/session.ts";
 import { RegistrationChanges } from "./registration-changes.tsx";
 import { previewRegistration, type RegistrationPreview } from "./registration-preview.ts";
 
-export function RegisterForm({ onDone }: { readonly onDone: () => void }): JSX.Element | null {
+export function RegisterDeploymentForm({ onDone }: { readonly onDone: () => void }): JSX.Element | null {
   const [isOpen, setIsOpen] = useState(false);
   const [message, setMessage] = useState("");
   if (!useHasRole("operator")) return null;

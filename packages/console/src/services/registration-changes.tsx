@@ -1,6 +1,6 @@
 import {
-  formatCheckHeadline,
-  formatCheckCaveats,
+  compatibilityHeadline,
+  compatibilityCaveats,
   formerTriggerName,
   TRIGGER_KIND_LABELS,
   triggerWarnings,
@@ -9,7 +9,7 @@ import {
 import { UserText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ReplayCheckGroups, ScheduleFindings } from "../components/replay-check-groups.tsx";
+import { ReplayCheckGroups, ScheduleCheckResults } from "../components/replay-check-groups.tsx";
 import { ScheduleWarnings } from "../schedules/schedule-status.tsx";
 import type { RegistrationPreview } from "./registration-preview.ts";
 
@@ -77,12 +77,12 @@ export function RegistrationChanges({ preview }: { readonly preview: Registratio
       {open !== undefined && (
         <>
           <p>
-            Compatibility check: <b>{formatCheckHeadline(open.check)}</b>
+            Compatibility check: <b>{compatibilityHeadline(open.check)}</b>
           </p>
           <ReplayCheckGroups groups={open.check.groups} />
-          <ScheduleFindings findings={open.check.schedules.findings} />
+          <ScheduleCheckResults findings={open.check.schedules.findings} />
           <p>
-            <bdi>{[...formatCheckCaveats(open.check), ...open.sentences].join(" ")}</bdi>
+            <bdi>{[...compatibilityCaveats(open.check), ...open.sentences].join(" ")}</bdi>
           </p>
         </>
       )}

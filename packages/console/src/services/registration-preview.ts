@@ -3,9 +3,9 @@ import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest }
 import {
   hasVerdicts,
   mayAffectInFlight,
-  describeTakeover,
+  describeInFlightImpact,
   withoutOtherServices,
-  type CheckReport,
+  type CompatibilityReport,
   type ServiceChange,
   type TriggerChange,
 } from "@holdfast/protocol";
@@ -21,7 +21,7 @@ export type RegistrationPreview = {
    * Whether the in-flight invocations are compatible with this code, and what will happen to them. Absent if none are
    * affected.
    */
-  readonly open?: { readonly check: CheckReport; readonly sentences: readonly string[] };
+  readonly open?: { readonly check: CompatibilityReport; readonly sentences: readonly string[] };
 };
 
 export async function previewRegistration(
@@ -36,7 +36,7 @@ export async function previewRegistration(
     const check = withoutOtherServices(await deployments.check({ url: request.url }));
     return !hasVerdicts(check)
       ? preview
-      : { ...preview, open: { check, sentences: describeTakeover(planned, check) } };
+      : { ...preview, open: { check, sentences: describeInFlightImpact(planned, check) } };
   } catch (error) {
     const allowance = requiredFlag(error, request);
     if (allowance === undefined) throw error;

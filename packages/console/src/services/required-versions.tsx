@@ -32,7 +32,7 @@ export function UnservedInvocations({ deployments }: { readonly deployments: str
  * Lists the `ctx.since` names. The list is fetched only when the user asks for it, because the server has to replay every
  * in-flight journal.
  */
-export function SinceNames(): JSX.Element {
+export function VersionMarkerList(): JSX.Element {
   const { admin } = useSession();
   const [names, setNames] = useState<readonly SinceName[]>();
   const { isBusy, problem, submitting } = useAsyncAction();

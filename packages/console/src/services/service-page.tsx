@@ -2,8 +2,8 @@
 import {
   countNoun,
   formatDuration,
-  formatDurations,
-  formatLine,
+  formatHandlerDurations,
+  escapeLine,
   UNLIMITED,
   type HandlerInfo,
   type ServiceInfo,
@@ -24,7 +24,7 @@ import { useState } from "preact/hooks";
 
 import { Page, placeholderPage } from "../components/page.tsx";
 import { StepCharts } from "../history/step-charts.tsx";
-import { SelectedRange, TrafficCharts } from "../history/traffic-charts.tsx";
+import { ZoomedRangeBar, TrafficCharts } from "../history/traffic-charts.tsx";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
 import { PauseButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
@@ -32,7 +32,7 @@ import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { CallForm } from "./call-form.tsx";
 import { ReleaseList } from "./release-list.tsx";
-import { useServiceStates } from "./service-state.ts";
+import { useServiceStatuses } from "./service-status.ts";
 
 const EVERY_MS = 5_000;
 
@@ -44,7 +44,7 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => admin.services.get(name), [name], EVERY_MS);
   const { value: report } = useIncidents();
-  const stateOf = useServiceStates(report?.open, name);
+  const stateOf = useServiceStatuses(report?.open, name);
   const { value } = response;
   if (value === undefined)
     return placeholderPage(response, {
@@ -82,7 +82,7 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
         sql: `SELECT * FROM sys_service WHERE name = '${name}'`,
       }}
     >
-      {documentation !== undefined && <p class="lead">{formatLine(documentation)}</p>}
+      {documentation !== undefined && <p class="lead">{escapeLine(documentation)}</p>}
       <IncidentRows label="Open incidents" incidents={incidents} />
       <Metrics service={value} query={query} />
       <ReleaseList service={name} />
@@ -133,7 +133,7 @@ function Metrics({ service: { name, handlers }, query }: MetricsProps): JSX.Elem
           </>
         }
       >
-        <SelectedRange subject={subject} range={range} />
+        <ZoomedRangeBar subject={subject} range={range} />
         <TrafficCharts subject={subject} range={range} />
       </Section>
       <StepCharts
@@ -165,7 +165,7 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
       <details open={isOpen} onToggle={({ currentTarget: { open } }) => setIsOpen(open)}>
         <summary>
           <UserText>{name}</UserText>
-          {notes !== "" && <span>{formatLine(notes)}</span>}
+          {notes !== "" && <span>{escapeLine(notes)}</span>}
         </summary>
         {isOpen && (
           <div class="inside">
@@ -199,6 +199,6 @@ function optionRows(handler: HandlerInfo): readonly DetailRow[] {
       "Retry limit",
       maxAttempts < UNLIMITED ? `${onMaxAttempts} after ${countNoun(maxAttempts, "attempt")}` : "unlimited",
     ],
-    ...[...formatDurations(handler).values()].map(({ label, text }): DetailRow => [label, text]),
+    ...[...formatHandlerDurations(handler).values()].map(({ label, text }): DetailRow => [label, text]),
   ];
 }

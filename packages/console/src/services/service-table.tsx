@@ -21,10 +21,10 @@ import {
 import type { JSX } from "preact";
 
 import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
-import { HistoryErrorMessage } from "../history/history-error.tsx";
+import { MetricsErrorMessage } from "../history/metrics-error.tsx";
 import { TRAFFIC_KINDS, computeTraffic, type TrafficMetrics } from "../history/traffic.ts";
-import { useHistory } from "../history/use-history.ts";
-import { SERVICE_STATES, useServiceStates } from "./service-state.ts";
+import { useMetrics } from "../history/use-metrics.ts";
+import { SERVICE_STATUSES, useServiceStatuses } from "./service-status.ts";
 
 const SPARKLINE_POINTS = 32;
 
@@ -43,19 +43,19 @@ type Row = {
 };
 
 export function ServiceTable({ services, incidents, range, limit }: ServiceTableProps): JSX.Element {
-  const { value: history, error } = useHistory(range, {
+  const { value: history, error } = useMetrics(range, {
     by: "service",
     kinds: TRAFFIC_KINDS,
     points: SPARKLINE_POINTS,
   });
-  const stateOf = useServiceStates(incidents);
+  const stateOf = useServiceStatuses(incidents);
   const series = Map.groupBy(history?.series ?? [], ({ service }) => service);
   const rows = services.map((service) => ({
     service,
     state: stateOf(service),
     traffic: history && computeTraffic(history, series.get(service.name) ?? []),
   }));
-  const severityOf = ({ state }: Row): number => (state === undefined ? 0 : SERVICE_STATES.indexOf(state));
+  const severityOf = ({ state }: Row): number => (state === undefined ? 0 : SERVICE_STATUSES.indexOf(state));
   // A complete list keeps the services of a status in alphabetical order, so that rows do not move when their traffic changes.
   const volumeOf = ({ traffic }: Row): number =>
     limit === undefined ? 0 : sumValues(traffic?.outcomes ?? []);
@@ -64,7 +64,7 @@ export function ServiceTable({ services, incidents, range, limit }: ServiceTable
     .slice(0, limit);
   return (
     <>
-      <HistoryErrorMessage error={error} />
+      <MetricsErrorMessage error={error} />
       <Table rows={visible} history={history} range={range} />
     </>
   );

@@ -22,8 +22,8 @@ import { useIncidents } from "../incidents/use-incidents.ts";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { DeploymentActions } from "./deployment-actions.tsx";
-import { RegisterForm } from "./register-form.tsx";
-import { SinceNames, UnservedInvocations } from "./required-versions.tsx";
+import { RegisterDeploymentForm } from "./register-form.tsx";
+import { VersionMarkerList, UnservedInvocations } from "./required-versions.tsx";
 import { NoServices, ServiceTable } from "./service-table.tsx";
 
 const EVERY_MS = 5_000;
@@ -66,7 +66,7 @@ export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX
       )}
       <UnservedInvocations deployments={deployments.map(({ id }) => id).join()} />
       <Section title="Deployments" note="newest first">
-        <RegisterForm onDone={refetch} />
+        <RegisterDeploymentForm onDone={refetch} />
         <p role="status">{message}</p>
         <ul class="lines deployments">
           {deployments.map((deployment) => (
@@ -83,7 +83,7 @@ export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX
           ))}
         </ul>
       </Section>
-      {deployments.length > 0 && <SinceNames />}
+      {deployments.length > 0 && <VersionMarkerList />}
     </Page>
   );
 }

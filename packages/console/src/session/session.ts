@@ -45,6 +45,6 @@ export function isUnreachable(error: unknown): boolean {
 }
 
 /** Returns a client that sends the reason that the operator entered, if any. */
-export function withReason(admin: AdminClient, reason: string): AdminClient {
+export function withAuditReason(admin: AdminClient, reason: string): AdminClient {
   return reason === "" ? admin : admin.because(reason);
 }

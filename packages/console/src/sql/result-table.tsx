@@ -1,6 +1,6 @@
 /** The table of query results. Only the visible rows are rendered, so it stays fast with 100,000 rows. */
 import type { QueryResponse } from "@holdfast/client";
-import { formatQueryValue, formatLine } from "@holdfast/protocol";
+import { formatQueryValue, escapeLine } from "@holdfast/protocol";
 import { linkTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -53,7 +53,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
           <tr aria-rowindex={1}>
             {columns.map((name, index) => (
               <th key={index} class={isNumber[index] === true ? "number" : undefined}>
-                {formatLine(name)}
+                {escapeLine(name)}
               </th>
             ))}
           </tr>
@@ -83,6 +83,6 @@ const TITLE_MAX = 2_000;
 
 function Cell({ text }: { readonly text: string }): JSX.Element {
   if (INVOCATION_ID.test(text)) return <a href={linkTo(["invocations", text])}>{text}</a>;
-  const formatted = formatLine(text.slice(0, TITLE_MAX));
+  const formatted = escapeLine(text.slice(0, TITLE_MAX));
   return <bdi title={formatted.length > WIDTH_MIN ? formatted : undefined}>{formatted}</bdi>;
 }

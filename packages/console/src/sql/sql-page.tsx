@@ -3,7 +3,7 @@
  * table.
  */
 import type { AdminClient, QueryResponse } from "@holdfast/client";
-import { countNoun, toCsv, QUERY_EXAMPLES, rowsAsObjects, formatLines } from "@holdfast/protocol";
+import { countNoun, toCsv, QUERY_EXAMPLES, rowsAsObjects, escapeLines } from "@holdfast/protocol";
 import { errorText, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
@@ -111,7 +111,7 @@ function QueryResult({ response }: { readonly response: QueryResponse }): JSX.El
           name="result.json"
           type="application/json"
           of={response}
-          make={(all) => formatLines(JSON.stringify([...rowsAsObjects(all)], null, 2))}
+          make={(all) => escapeLines(JSON.stringify([...rowsAsObjects(all)], null, 2))}
         />
       </p>
     </>

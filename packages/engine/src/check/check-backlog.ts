@@ -1,10 +1,10 @@
 /** Checks that the backlog agrees with the invocation rows, and that it will be served. */
 import type { Invocation } from "../rows.ts";
 import { nextBacklogStep } from "../rules/dispatch/backlog-drain.ts";
-import { idInBacklog } from "../rules/dispatch/backlog.ts";
+import { idAtBacklogPosition } from "../rules/dispatch/backlog.ts";
 import type { Tables } from "../tables/tables.ts";
 
-export class BacklogCheck {
+export class BacklogInvariants {
   readonly #tables: Tables;
   /** The number of invocations found, by queue. */
   readonly #lengths = new Map<number, number>();
@@ -28,7 +28,7 @@ export class BacklogCheck {
       queue?.deployment === (row.deployment ?? "") &&
       queue.hasSlots === row.hasSlot &&
       queue.head <= seq &&
-      idInBacklog(this.#tables, position) === row.id;
+      idAtBacklogPosition(this.#tables, position) === row.id;
     return isQueued ? undefined : "is missing from its queue in the backlog, so it would never start";
   }
 

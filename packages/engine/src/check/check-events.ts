@@ -3,19 +3,19 @@ import type { EventWaiterRow, TopicRow } from "../event-rows.ts";
 import {
   CANCEL_LINK_PREFIX,
   cancelLinkKey,
-  cancelTopics,
+  cancelOnTopics,
   splitCancelLinkKey,
-} from "../tables/cancel-lists.ts";
+} from "../tables/cancel-on-index.ts";
 import { eventIdKey, eventKey, pendingEventKey, splitTopicKey } from "../tables/event-tables.ts";
 import { scanPrefix } from "../tables/table.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { SliceTimers } from "./slice-timers.ts";
+import type { SliceTimerCheck } from "./check-slice-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;
 
 const LOG = "the event log";
 
-export function checkEvents(tables: Tables, timers: SliceTimers, report: Report): void {
+export function checkEventTables(tables: Tables, timers: SliceTimerCheck, report: Report): void {
   const { events } = tables;
   const waiters = new Map<string, number>();
   for (const [key, waiter] of scanPrefix(events.waiters, "event-waiters")) {
@@ -43,7 +43,7 @@ export function checkEvents(tables: Tables, timers: SliceTimers, report: Report)
   checkCancelLists(tables, timers, report);
 }
 
-function checkCancelLists({ events, invocations }: Tables, timers: SliceTimers, report: Report): void {
+function checkCancelLists({ events, invocations }: Tables, timers: SliceTimerCheck, report: Report): void {
   let sweeps = 0;
   for (const [key, { next, sweep }] of scanPrefix(events.cancelLinks, CANCEL_LINK_PREFIX)) {
     const { topic, id } = splitCancelLinkKey(key);
@@ -51,7 +51,7 @@ function checkCancelLists({ events, invocations }: Tables, timers: SliceTimers, 
       report(key, "is not linked to the next entry of its list");
     if (id !== "") {
       const row = invocations.get(id);
-      if (row === undefined || row.status === "completed" || !cancelTopics(row).includes(topic))
+      if (row === undefined || row.status === "completed" || !cancelOnTopics(row).includes(topic))
         report(key, "belongs to no in-flight invocation with that key");
     } else if (sweep !== undefined) {
       sweeps += 1;
@@ -84,7 +84,7 @@ function checkWaiter(tables: Tables, key: string, waiter: EventWaiterRow): strin
   return isOpen ? undefined : `belongs to a wait of ${waiter.id} that has ended`;
 }
 
-function checkStarts(tables: Tables, timers: SliceTimers, report: Report): void {
+function checkStarts(tables: Tables, timers: SliceTimerCheck, report: Report): void {
   const { log, pending, batches } = tables.events;
   report(LOG, timers.claim("event-starts", "", log.isStarting ? 1 : 0));
   if (log.head < log.tail && !log.isStarting)

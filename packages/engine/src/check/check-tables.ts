@@ -4,7 +4,7 @@
  * corrupt files.
  */
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
-import { pendingDeliveries } from "../rules/core/deferred-tasks.ts";
+import { undeliveredResults } from "../rules/core/deferred-tasks.ts";
 import { isSliceTimer } from "../rules/core/work-budget.ts";
 import { isInBacklog } from "../rules/dispatch/backlog.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
@@ -22,10 +22,10 @@ import {
   type Tables,
   toObjectKey,
 } from "../tables/tables.ts";
-import { BacklogCheck } from "./check-backlog.ts";
-import { checkEvents } from "./check-events.ts";
-import { SequenceCheck } from "./check-sequences.ts";
-import { SliceTimers } from "./slice-timers.ts";
+import { BacklogInvariants } from "./check-backlog.ts";
+import { checkEventTables } from "./check-events.ts";
+import { SliceTimerCheck } from "./check-slice-timers.ts";
+import { StreamListInvariants } from "./check-streams-and-lists.ts";
 
 // Recounts the running and waiting invocations of each bucket from the invocation rows, to verify the bucket rows.
 
@@ -72,7 +72,7 @@ export type TableProblem = {
   readonly problem: string;
 };
 
-export type TableReport = {
+export type TableCheckReport = {
   readonly invocations: number;
   /** Invocations by status. */
   readonly byStatus: Readonly<Record<string, number>>;
@@ -85,16 +85,16 @@ export type TableReport = {
 /** The maximum number of problems to list. Corruption often causes many similar ones. */
 const PROBLEMS_MAX = 1_000;
 
-export function checkTables(tables: Tables): TableReport {
+export function checkTables(tables: Tables): TableCheckReport {
   const problems: TableProblem[] = [];
   const report = (subject: string, problem: string | undefined): void => {
     if (problem !== undefined && problems.length < PROBLEMS_MAX) problems.push({ subject, problem });
   };
   const byStatus: Record<string, number> = {};
   const buckets = new BucketCounts();
-  const backlog = new BacklogCheck(tables);
-  const sequences = new SequenceCheck(tables, report);
-  const sliceTimers = new SliceTimers();
+  const backlog = new BacklogInvariants(tables);
+  const sequences = new StreamListInvariants(tables, report);
+  const sliceTimers = new SliceTimerCheck();
   let invocations = 0;
   let journalEntries = 0;
   for (const [id, row] of tables.invocations.all()) {
@@ -107,7 +107,7 @@ export function checkTables(tables: Tables): TableReport {
     report(id, backlog.add(row));
     report(id, checkEnding(tables, row));
     if (!isInBacklog(row)) report(id, checkProgress(tables, row));
-    const settled = pendingDeliveries(tables.tasks, id);
+    const settled = undeliveredResults(tables.tasks, id);
     for (const [completionId, operation] of row.open)
       if (!settled.has(completionId)) report(id, checkOperation(tables, row, operation));
   }
@@ -142,7 +142,7 @@ export function checkTables(tables: Tables): TableReport {
     report(bucket, "has incorrect counts of running or waiting invocations");
   for (const problem of backlog.problems()) report("the backlog", problem);
   sequences.finish(sliceTimers);
-  checkEvents(tables, sliceTimers, report);
+  checkEventTables(tables, sliceTimers, report);
   checkOutboxes(tables, report);
   for (const subject of sliceTimers.unclaimed()) report(subject, "has a timer, but does not exist");
   return { invocations, byStatus, objects, timers, journalEntries, problems };

@@ -34,18 +34,18 @@ import {
   decodeDeployment,
   decodeDocument,
   decodeInbox,
-  decodeBucket,
+  decodeLimitBucket,
   decodeLimitRules,
   decodeMeta,
-  decodeObject,
+  decodeObjectRow,
   decodeTimer,
   encodeDeployment,
   encodeDocument,
   encodeInbox,
-  encodeBucket,
+  encodeLimitBucket,
   encodeLimitRules,
   encodeMeta,
-  encodeObject,
+  encodeObjectRow,
   encodeTimer,
 } from "./row-codec.ts";
 
@@ -79,12 +79,12 @@ const CODECS: ReadonlyArray<Codec<unknown>> = [
   ),
   codec("invocations", anyInvocation, encodeInvocation, decodeInvocation),
   codec("journal chunks", anyJournal, encodeJournalChunk, decodeJournalChunk),
-  codec("objects", anyObject, encodeObject, decodeObject),
+  codec("objects", anyObject, encodeObjectRow, decodeObjectRow),
   codec("inbox entries", anyInbox, encodeInbox, decodeInbox),
   codec("timers", anyTimer, encodeTimer, decodeTimer),
   codec("deployments", anyDeployment, encodeDeployment, decodeDeployment),
   codec("meta rows", anyMeta, encodeMeta, decodeMeta),
-  codec("buckets", anyBucket, encodeBucket, decodeBucket),
+  codec("buckets", anyBucket, encodeLimitBucket, decodeLimitBucket),
   codec("documents", anyDocument, encodeDocument, decodeDocument),
   codec("limits", anyLimitRules, encodeLimitRules, decodeLimitRules),
 ];
@@ -250,8 +250,8 @@ test("a row with a duplicate state key is rejected, because its byte count would
   const key = (text: string): number[] => [text.length, ...Buffer.from(text), 1, 7];
   const row = (...keys: readonly string[]): Uint8Array =>
     Uint8Array.of(1, 0, 0, 0, 0, keys.length, ...keys.flatMap(key), 1, 0, 0);
-  assert.equal(decodeObject(row("a", "b")).stateBytes, 4);
-  assert.throws(() => decodeObject(row("a", "a")), DecodeError);
+  assert.equal(decodeObjectRow(row("a", "b")).stateBytes, 4);
+  assert.throws(() => decodeObjectRow(row("a", "a")), DecodeError);
 });
 
 test("long strings survive a round trip, even with a byte order mark or a lone surrogate", () => {

@@ -13,7 +13,7 @@ import type {
 } from "../event-rows.ts";
 import type { EmitEventRecord } from "../log-record.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
-import { jsonCodec, readArray, rowCodec, type RowCodec } from "./row-version.ts";
+import { jsonCodec, readArray, rowCodec, type RowCodec } from "./versioned-row-codec.ts";
 
 /** Precedes the status of an event without an origin. Real origins are numbered from 1. */
 const NO_ORIGIN = [0, 0] as const;
@@ -46,7 +46,7 @@ export const PENDING_EVENT_CODEC: RowCodec<PendingEventRow> = rowCodec(
   (reader) => ({ ...readNamedEvent(reader), starts: reader.json() as SubscriberStart[] }),
 );
 
-export const BATCH_CODEC: RowCodec<EventBatchRow> = rowCodec(
+export const EVENT_BATCH_CODEC: RowCodec<EventBatchRow> = rowCodec(
   "A batch",
   (writer, { events, ...rest }) => {
     writer.json(rest);

@@ -11,37 +11,37 @@ import { IS_UPDATING } from "@holdfast/testkit";
 
 import { ACTION_KINDS, actionRecord, type LogRecord, type RecordBody } from "../log-record.ts";
 import type { Invocation, BucketRow, LimitRulesRow } from "../rows.ts";
-import { createPage } from "../sequence-page.ts";
+import { createSequencePage } from "../stream-list-page.ts";
 import { AT, BODIES, failure, manifest, target } from "../testing/first-format-records.ts";
 import { bytesOf } from "../testing/manifest-builders.ts";
 import { BinaryWriter } from "./binary.ts";
-import { BATCH_CODEC, EVENT_CODEC, PENDING_EVENT_CODEC } from "./event-codec.ts";
+import { EVENT_BATCH_CODEC, EVENT_CODEC, PENDING_EVENT_CODEC } from "./event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "./invocation-codec.ts";
 import { decodeJournalChunk, encodeJournalChunk } from "./journal-codec.ts";
-import { encodePartitionMessage } from "./partition-codec.ts";
+import { encodePartitionMessage } from "./partition-message-codec.ts";
 import { decodeRecords, encodeRecord, RECORD_KINDS } from "./record-codec.ts";
 import {
   decodeDeployment,
   decodeDocument,
-  decodeGroup,
+  decodeCallGroup,
   decodeInbox,
-  decodeBucket,
+  decodeLimitBucket,
   decodeLimitRules,
   decodeMeta,
-  decodeObject,
+  decodeObjectRow,
   decodeTimer,
   encodeDeployment,
   encodeDocument,
-  encodeGroup,
+  encodeCallGroup,
   encodeInbox,
-  encodeBucket,
+  encodeLimitBucket,
   encodeLimitRules,
   encodeMeta,
-  encodeObject,
+  encodeObjectRow,
   encodeTimer,
 } from "./row-codec.ts";
-import type { RowCodec } from "./row-version.ts";
-import { LIST_CODEC, PAGE_CODEC, STREAM_CODEC } from "./sequence-codec.ts";
+import { LIST_CODEC, SEQUENCE_PAGE_CODEC, STREAM_CODEC } from "./stream-list-codec.ts";
+import type { RowCodec } from "./versioned-row-codec.ts";
 
 const FIXTURE = new URL("fixtures/format-1.txt", import.meta.url);
 
@@ -372,7 +372,7 @@ const SAMPLES: readonly Sample[] = [
   },
   { name: "invocation", bytes: encodeInvocation(invocation), value: invocation, decode: decodeInvocation },
   { name: "journal chunk", bytes: undefined, value: journal, decode: decodeJournalChunk },
-  { name: "object", bytes: encodeObject(cart), value: cart, decode: decodeObject },
+  { name: "object", bytes: encodeObjectRow(cart), value: cart, decode: decodeObjectRow },
   { name: "inbox", bytes: encodeInbox({ id: "inv_1" }), value: { id: "inv_1" }, decode: decodeInbox },
   {
     name: "timer",
@@ -397,7 +397,7 @@ const SAMPLES: readonly Sample[] = [
   },
   { name: "invocation 3", bytes: encodeInvocation(pinned), value: pinned, decode: decodeInvocation },
   { name: "invocation 4", bytes: encodeInvocation(scoped), value: scoped, decode: decodeInvocation },
-  { name: "lane", bytes: encodeBucket(bucket), value: bucket, decode: decodeBucket },
+  { name: "lane", bytes: encodeLimitBucket(bucket), value: bucket, decode: decodeLimitBucket },
   { name: "limits", bytes: encodeLimitRules(limits), value: limits, decode: decodeLimitRules },
   ...SCOPED_BODIES.map((body, index) => recordSample(body, BODIES.length + 2 + index)),
   {
@@ -417,9 +417,9 @@ const SAMPLES: readonly Sample[] = [
   { name: "document", bytes: encodeDocument({ text: "{}" }), value: { text: "{}" }, decode: decodeDocument },
   ...WITH_DOCUMENTS.map((body, index) => recordSample(body, BODIES.length + 5 + index, { documents })),
   ...ACTION_KINDS.map(actionSample),
-  { name: "bucket 2", bytes: encodeBucket(metered), value: metered, decode: decodeBucket },
+  { name: "bucket 2", bytes: encodeLimitBucket(metered), value: metered, decode: decodeLimitBucket },
   { name: "limits 2", bytes: encodeLimitRules(rates), value: rates, decode: decodeLimitRules },
-  { name: "group", bytes: encodeGroup(group), value: group, decode: decodeGroup },
+  { name: "group", bytes: encodeCallGroup(group), value: group, decode: decodeCallGroup },
   { name: "invocation 7", bytes: encodeInvocation(withExtras), value: withExtras, decode: decodeInvocation },
   { ...recordSample({ ...BODIES[1], extras } as RecordBody, 0), name: "record with extras" },
   recordSample(
@@ -528,8 +528,8 @@ const SAMPLES: readonly Sample[] = [
   ),
   codecSample(
     "page",
-    PAGE_CODEC,
-    createPage([
+    SEQUENCE_PAGE_CODEC,
+    createSequencePage([
       { kind: "item", writer: "inv_1", tag: 3, value: ITEM },
       { kind: "withdrawn", writer: "inv_1", tag: 3, value: new Uint8Array(0) },
     ]),
@@ -546,7 +546,7 @@ const SAMPLES: readonly Sample[] = [
   codecSample("list", LIST_CODEC, { ...SEQUENCE, hash: 6, references: 7 }),
   codecSample("event", EVENT_CODEC, { position: 1, id: "e", value: ITEM }),
   codecSample("pending event", PENDING_EVENT_CODEC, { ...NAMED_EVENT, starts: [] }),
-  codecSample("batch", BATCH_CODEC, {
+  codecSample("batch", EVENT_BATCH_CODEC, {
     id: "inv_1",
     target: { service: "s", handler: "h", key: "", kind: "plain" },
     timer: "t",

@@ -15,7 +15,7 @@
 import type {
   IdlePeriod,
   RestartInheritance,
-  CallMode,
+  CallOwnership,
   Invocation,
   InvocationEvent,
   InvocationExtras,
@@ -27,20 +27,20 @@ import { INVOCATION_EVENTS_MAX } from "../settings.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { joinParts, toByteParts, partsLength, type ByteParts } from "./byte-parts.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkRowVersion, readArray } from "./row-version.ts";
 import {
   readFlowControl,
-  readSource,
+  readCallSource,
   readTarget,
   readEnum,
   writeFlowControl,
-  writeSource,
+  writeCallSource,
   writeTarget,
   writeEnum,
 } from "./target-codec.ts";
+import { checkRowVersion, readArray } from "./versioned-row-codec.ts";
 
 const NEWEST_VERSION = 7;
-/** The number of open operations that `encodeWideInvocation` encodes in one step. */
+/** The number of open operations that `encodeInvocationLazily` encodes in one step. */
 const OPERATIONS_PER_STEP = 1_000;
 
 /** Array indexes are stored on disk, so only append to these lists. */
@@ -54,7 +54,7 @@ const STATUSES: readonly InvocationStatus[] = [
   "completed",
   "ready",
 ];
-const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"] | CallMode | "deadline"> = [
+const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"] | CallOwnership | "deadline"> = [
   "run",
   "sleep",
   "call",
@@ -109,7 +109,7 @@ export function encodeInvocationParts(row: Invocation): ByteParts {
  * Encodes the row as it is now, but leaves its open operations to the returned iterator. The row may change in the meantime.
  * Each step yields the number of bytes that it has encoded.
  */
-export function encodeWideInvocation(row: Invocation): Generator<number, ByteParts, void> {
+export function encodeInvocationLazily(row: Invocation): Generator<number, ByteParts, void> {
   writeBeforeOperations(row);
   const before = writer.takeParts();
   writeAfterOperations(row);
@@ -142,7 +142,7 @@ function writeBeforeOperations(row: Invocation): void {
   writer.byte(requiredVersion(row));
   writer.string(row.id);
   writeTarget(writer, row.target);
-  writeSource(writer, row.source);
+  writeCallSource(writer, row.source);
   writer.optionalString(row.idempotencyKey);
   writer.uint(row.inputHash);
   writer.optionalString(row.seedId === row.id ? undefined : row.seedId);
@@ -281,7 +281,7 @@ export function decodeInvocation(value: Uint8Array): Invocation {
   const row: Invocation = {
     id,
     target: readTarget(reader),
-    source: readSource(reader),
+    source: readCallSource(reader),
     idempotencyKey: reader.optionalString(),
     inputHash: reader.uint(),
     seedId: reader.optionalString() ?? id,

@@ -10,7 +10,7 @@ import { MessageType, type Result } from "@holdfast/protocol";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { joinParts, type ByteParts } from "./byte-parts.ts";
-import { checkRowVersion } from "./row-version.ts";
+import { checkRowVersion } from "./versioned-row-codec.ts";
 
 const CHUNK_FORMAT_VERSION = 3;
 /** The format used when no result is omitted, so that an older server can read the chunk. */
@@ -122,7 +122,7 @@ export function decodeJournalChunk(value: Uint8Array, result?: Result): JournalE
  * Yields the journal in reverse, for readers that stop early. `chunkAt` reads the stored chunk whose first entry has the
  * given index.
  */
-export function* entriesFromEnd(
+export function* journalInReverse(
   { tail, chunks, journalLength, result }: Readonly<Invocation>,
   chunkAt: (first: number) => Uint8Array | undefined,
 ): Generator<JournalEntry, void, void> {

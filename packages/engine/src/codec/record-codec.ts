@@ -15,8 +15,8 @@
 import {
   type EndpointManifest,
   type FlowControl,
-  KNOWN_OUTCOMES,
-  type KnownOutcome,
+  MANUAL_STEP_OUTCOMES,
+  type ManualStepOutcome,
   parseExactJson,
 } from "@holdfast/protocol";
 
@@ -33,7 +33,7 @@ import {
   type MoveRecord,
   type PatchStateRecord,
   type RecordBody,
-  type ReleaseRequest,
+  type ReleaseOptions,
   type RestartCarryOver,
   type RestartRecord,
   type SessionMessage,
@@ -45,18 +45,18 @@ import { defaultApplySettings, type ApplySettings } from "../settings.ts";
 import { RECORD_FORMAT_VERSION } from "../versions.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";
-import { readReceiveRecord, writeReceiveRecord } from "./partition-codec.ts";
+import { readReceiveRecord, writeReceiveRecord } from "./partition-message-codec.ts";
 import { readRestartSlice, writeRestartSlice } from "./restart-slice-codec.ts";
 import { readResult, writeOptionalResult, writeResult } from "./result-codec.ts";
-import { readArray } from "./row-version.ts";
 import {
   readFlowControl,
-  readSource,
+  readCallSource,
   readTarget,
   writeFlowControl,
-  writeSource,
+  writeCallSource,
   writeTarget,
 } from "./target-codec.ts";
+import { readArray } from "./versioned-row-codec.ts";
 
 const FIRST_FORMAT = 1;
 const WITH_SCOPE = 2;
@@ -228,7 +228,7 @@ function encodeBody(writer: BinaryWriter, body: RecordBody): void {
       writer.uint(body.inputHash);
       writer.optionalString(body.idempotencyKey);
       writer.uint(body.startAt);
-      writeSource(writer, body.source);
+      writeCallSource(writer, body.source);
       return;
     case "attempt-messages":
       writer.string(body.id);
@@ -418,7 +418,7 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
     return { at, body: { ...body, target, extras: reader.json() as CallExtras } };
   }
   if (version === WITH_EXTRAS && body.kind === "register-deployment")
-    return { at, body: { ...body, release: reader.json() as ReleaseRequest } };
+    return { at, body: { ...body, release: reader.json() as ReleaseOptions } };
   if (version === WITH_EXTRAS && body.kind === "patch-state")
     return { at, body: { ...body, ...readFlowControl(reader), ...(reader.json() as object) } };
   if (version === WITH_SCOPE) return { at, body: withFlow(body, readFlowControl(reader)) };
@@ -446,7 +446,7 @@ function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody 
         inputHash: reader.uint(),
         idempotencyKey: reader.optionalString(),
         startAt: reader.uint(),
-        source: readSource(reader),
+        source: readCallSource(reader),
       };
     case "attempt-messages":
       return {
@@ -607,7 +607,7 @@ function writeActionRecord(writer: BinaryWriter, record: ActionRecord): void {
     deployment: (value) => writer.optionalString(value),
     completion: (value) => writer.uint(value),
     result: (value) => writeResult(writer, value),
-    outcome: (value) => writer.byte(KNOWN_OUTCOMES.indexOf(value)),
+    outcome: (value) => writer.byte(MANUAL_STEP_OUTCOMES.indexOf(value)),
   };
   writer.string(record.id);
   for (const { type, value } of actionRecordFields(record)) write[type](value as never);
@@ -627,9 +627,9 @@ function readActionRecord(reader: BinaryReader, kind: ActionRecord["kind"]): Act
   });
 }
 
-function readOutcome(reader: BinaryReader): KnownOutcome {
+function readOutcome(reader: BinaryReader): ManualStepOutcome {
   const code = reader.byte();
-  const outcome = KNOWN_OUTCOMES[code];
+  const outcome = MANUAL_STEP_OUTCOMES[code];
   if (outcome === undefined) throw new DecodeError(`Unknown step outcome ${code}`);
   return outcome;
 }

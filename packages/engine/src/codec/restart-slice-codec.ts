@@ -1,9 +1,9 @@
 /** Encodes the slices of a large restart. The JSON field names are stored on disk. */
-import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../log-record.ts";
+import type { PlannedRestart, RestartJournalPart, RestartSliceRecord } from "../log-record.ts";
 import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
 import { decodeJournalChunk, encodeJournalChunk } from "./journal-codec.ts";
 import { readResult, writeOptionalResult } from "./result-codec.ts";
-import { readArray } from "./row-version.ts";
+import { readArray } from "./versioned-row-codec.ts";
 
 export function writeRestartSlice(writer: BinaryWriter, { restarts, part }: RestartSliceRecord): void {
   writer.uint(restarts.length);
@@ -18,7 +18,7 @@ export function writeRestartSlice(writer: BinaryWriter, { restarts, part }: Rest
 export function readRestartSlice(reader: BinaryReader): RestartSliceRecord {
   const restarts = readArray(reader, readPlannedRestart);
   if (!reader.bool()) return { kind: "restart-slice", restarts };
-  const part = { ...(reader.json() as RestartPart), entries: decodeJournalChunk(reader.bytes()) };
+  const part = { ...(reader.json() as RestartJournalPart), entries: decodeJournalChunk(reader.bytes()) };
   return { kind: "restart-slice", restarts, part };
 }
 

@@ -2,7 +2,7 @@
 import type { Failure, Result } from "@holdfast/protocol";
 
 import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
-import { readArray } from "./row-version.ts";
+import { readArray } from "./versioned-row-codec.ts";
 
 export function writeFailure(writer: BinaryWriter, failure: Failure): void {
   writer.uint(failure.code);

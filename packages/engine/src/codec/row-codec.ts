@@ -5,7 +5,7 @@
 import type { EndpointManifest } from "@holdfast/protocol";
 
 import {
-  SLICE_KINDS,
+  SLICE_TIMER_KINDS,
   type DeploymentRow,
   type DocumentRow,
   type CallGroupRow,
@@ -23,8 +23,8 @@ import {
 } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkRowVersion, readArray } from "./row-version.ts";
 import { readEnum, writeEnum } from "./target-codec.ts";
+import { checkRowVersion, readArray } from "./versioned-row-codec.ts";
 
 const VERSION = 1;
 const DEPLOYMENT_VERSION = 2;
@@ -41,9 +41,9 @@ const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
   "schedule",
   "expiry",
   "rate",
-  ...SLICE_KINDS.slice(0, SLICES_BEFORE_DEADLINE),
+  ...SLICE_TIMER_KINDS.slice(0, SLICES_BEFORE_DEADLINE),
   "deadline",
-  ...SLICE_KINDS.slice(SLICES_BEFORE_DEADLINE),
+  ...SLICE_TIMER_KINDS.slice(SLICES_BEFORE_DEADLINE),
 ];
 
 const writer = new BinaryWriter();
@@ -60,7 +60,7 @@ function open(value: Uint8Array, what: string): BinaryReader {
   return reader;
 }
 
-export function encodeObject(row: ObjectRow): Uint8Array {
+export function encodeObjectRow(row: ObjectRow): Uint8Array {
   begin(row.lists === undefined ? VERSION : LISTS_VERSION);
   writer.optionalString(row.holder);
   writer.uint(row.inboxHead);
@@ -88,7 +88,7 @@ export function encodeObject(row: ObjectRow): Uint8Array {
   return writer.takeShared();
 }
 
-export function decodeObject(value: Uint8Array): ObjectRow {
+export function decodeObjectRow(value: Uint8Array): ObjectRow {
   const reader = new BinaryReader(value);
   const version = checkRowVersion(reader, LISTS_VERSION, "An object");
   const holder = reader.optionalString();
@@ -210,7 +210,7 @@ function encodeBucketExtras(extras: BucketExtras): string {
   return JSON.stringify({ lines, startsInTurn, isParked, promised, debt, timer, ...optional });
 }
 
-export function encodeBucket(row: BucketRow): Uint8Array {
+export function encodeLimitBucket(row: BucketRow): Uint8Array {
   const rest = encodeBucketExtras({ ...row, lines: [...row.lines] });
   const hasRest = rest !== encodeBucketExtras(NO_EXTRAS);
   begin(hasRest ? LIMITS_VERSION : VERSION);
@@ -227,7 +227,7 @@ export function encodeBucket(row: BucketRow): Uint8Array {
   return writer.takeShared();
 }
 
-export function decodeBucket(value: Uint8Array): BucketRow {
+export function decodeLimitBucket(value: Uint8Array): BucketRow {
   const reader = new BinaryReader(value);
   const version = checkRowVersion(reader, LIMITS_VERSION, "A bucket");
   const readRange = (): QueueRange => ({ head: reader.uint(), tail: reader.uint(), length: reader.uint() });
@@ -242,7 +242,7 @@ export function decodeBucket(value: Uint8Array): BucketRow {
   return { ...rest, running, waiting, begun, fresh, turns, lines: new Map(rest.lines) };
 }
 
-export function encodeGroup(row: CallGroupRow): Uint8Array {
+export function encodeCallGroup(row: CallGroupRow): Uint8Array {
   begin();
   for (const id of [row.debounced, row.active, row.next]) writer.string(id);
   writer.uint(row.since);
@@ -250,7 +250,7 @@ export function encodeGroup(row: CallGroupRow): Uint8Array {
   return writer.takeShared();
 }
 
-export function decodeGroup(value: Uint8Array): CallGroupRow {
+export function decodeCallGroup(value: Uint8Array): CallGroupRow {
   const reader = open(value, "A group of calls");
   const row = {
     debounced: reader.string(),

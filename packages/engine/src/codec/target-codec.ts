@@ -60,11 +60,11 @@ export function readFlowControl(reader: BinaryReader): FlowControl {
   return pickFlowControl({ scope: reader.optionalString(), limitKey: reader.optionalString() });
 }
 
-export function writeSource(writer: BinaryWriter, source: InvocationSource): void {
+export function writeCallSource(writer: BinaryWriter, source: InvocationSource): void {
   writeEnum(writer, SOURCE_KINDS, source.kind);
   writer.string(source.id);
 }
 
-export function readSource(reader: BinaryReader): InvocationSource {
+export function readCallSource(reader: BinaryReader): InvocationSource {
   return { kind: readEnum(reader, SOURCE_KINDS), id: reader.string() };
 }

@@ -1,9 +1,9 @@
 /** Encodes pages of tasks. There is one format. */
-import { TASK_KINDS, type Task, type TaskPage } from "../task-rows.ts";
+import { TASK_KINDS, type Task, type TaskPage } from "../deferred-task-rows.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { rowCodec, type RowCodec } from "./row-version.ts";
 import { readEnum, writeEnum } from "./target-codec.ts";
+import { rowCodec, type RowCodec } from "./versioned-row-codec.ts";
 
 export const TASK_PAGE_CODEC: RowCodec<TaskPage> = rowCodec("A page of tasks", writePage, readPage);
 

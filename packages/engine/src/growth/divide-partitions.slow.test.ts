@@ -15,7 +15,7 @@ import {
   type PartitionLayout,
 } from "../partition-placement.ts";
 import { isSliceTimer } from "../rules/core/work-budget.ts";
-import { pendingCountRecords } from "../rules/dispatch/permit-reports.ts";
+import { pendingPermitRecounts } from "../rules/dispatch/permit-reports.ts";
 import { StateMachine } from "../state-machine.ts";
 import { splitObjectKey, Tables, timerDue } from "../tables/tables.ts";
 import { rowsUnder } from "../testing/dump-tables.ts";
@@ -105,7 +105,7 @@ function finish({ layout, sources }: Grown, kills: number, removed: readonly str
   };
   const step = (number: number): boolean => {
     const { timers, meta, partitions: links } = partitions[number].tables;
-    for (const record of pendingCountRecords(partitions[number].tables)) apply(number, record);
+    for (const record of pendingPermitRecounts(partitions[number].tables)) apply(number, record);
     const keys = [...timers.all()].filter(
       ([key, { kind }]) => isSliceTimer(kind) && timerDue(key) <= meta.now,
     );

@@ -8,7 +8,7 @@ import { must } from "../assert.ts";
 import { checkTables } from "../check/check-tables.ts";
 import { evenLayout, PARTITIONS_MAX, type PartitionLayout, type Placement } from "../partition-placement.ts";
 import type { HandlerTarget } from "../rows.ts";
-import { scheduleWaitProbe } from "../rules/calls/callee-wait-state.ts";
+import { scheduleDeadlockProbe } from "../rules/calls/callee-wait-state.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { editBucket } from "../rules/limits/limit-buckets.ts";
@@ -20,7 +20,7 @@ import type { RowSource } from "../tables/table.ts";
 import { Tables } from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
 import { PartitionSplitter, type RebuiltRows } from "./partition-splitter.ts";
-import { changeTables, quiescePartitions } from "./quiesce.ts";
+import { editTablesUnlogged, quiescePartitions } from "./quiesce.ts";
 import { checkpointWrites, QuiescedRows } from "./quiesced-rows.ts";
 
 /** The limits of the rows that are in memory between two commits. */
@@ -33,7 +33,7 @@ export type ReplayedPartition = { readonly rows: RowSource; readonly tables: Tab
 /** The writes for each new partition. The caller must commit them before it resumes the generator. */
 export type PartitionWrites = ReadonlyMap<number, Iterable<CheckpointWrite>>;
 
-export function validateGrowth(from: number, count: number): void {
+export function validateRepartition(from: number, count: number): void {
   if (Number.isInteger(count / from) && count > from && count <= PARTITIONS_MAX) return;
   throw new GrowthError(
     `Cannot grow from ${from} to ${count} partitions`,
@@ -47,7 +47,7 @@ export function* dividePartitions(
   sources: readonly ReplayedPartition[],
   targets: readonly RowSource[],
 ): Generator<PartitionWrites, PartitionLayout, void> {
-  validateGrowth(old.count, targets.length);
+  validateRepartition(old.count, targets.length);
   // Data that already has partitions rejects the same calls before and after the growth.
   if (old.count === 1) for (const { tables } of sources) requireNoGroupRules(tables);
   quiescePartitions(
@@ -111,16 +111,16 @@ function* rebuild(
   const partition = new StateMachine(tables);
   partition.apply({ at: 0, body: { kind: "set-placement", placement } });
   for (const [bucket, debt] of debts)
-    changeTables(tables, (context) => {
+    editTablesUnlogged(tables, (context) => {
       editBucket(tables, bucket).debt = debt;
       scheduleRateTimer(context, bucket);
     });
   for (const id of ending)
-    changeTables(tables, (context) => scheduleWaitProbe(context, tables.invocations.edit(id)));
+    editTablesUnlogged(tables, (context) => scheduleDeadlockProbe(context, tables.invocations.edit(id)));
   for (const { id } of admitted.toSorted(
     (a, b) => a.rank - b.rank || b.priority - a.priority || a.seq - b.seq || (a.id < b.id ? -1 : 1),
   )) {
-    changeTables(tables, (context) => startAttempt(context, tables.invocations.edit(id)));
+    editTablesUnlogged(tables, (context) => startAttempt(context, tables.invocations.edit(id)));
     // An empty record sets the timers that every record checks at its end.
     partition.apply({ at: 0, body: { kind: "keep-documents" } });
     if (tables.dirtyCount >= BATCH_ROWS) yield* commit();
@@ -128,7 +128,7 @@ function* rebuild(
   yield* commit();
 }
 
-// Rejects the rules under which `rejectSplitGroup` would fail calls that work with one partition.
+// Rejects the rules under which `rejectSplitCallGroup` would fail calls that work with one partition.
 
 function requireNoGroupRules(tables: Tables): void {
   const names: string[] = [];

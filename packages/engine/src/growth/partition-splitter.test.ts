@@ -21,7 +21,7 @@ import { growInMemory } from "../testing/grow-in-memory.ts";
 import { bytesOf, service, workflow } from "../testing/manifest-builders.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { World } from "../testing/test-world.ts";
-import { changeTables } from "./quiesce.ts";
+import { editTablesUnlogged } from "./quiesce.ts";
 import { checkpointWrites } from "./quiesced-rows.ts";
 
 const IDS = Array.from({ length: 300 }, (_, index) => `call-${String(index).padStart(3, "0")}`);
@@ -124,7 +124,7 @@ test("the new partitions accept events although the old outboxes were full", () 
 test("growth is rejected while an event is on its way to a workflow whose ID is reserved", () => {
   const target = { service: "order", handler: "run", key: "k", kind: "run" } as const;
   const old = storesOf(2, ({ tables }, number) =>
-    changeTables(tables, (context) => {
+    editTablesUnlogged(tables, (context) => {
       const bytes = bytesOf("1");
       const event = { name: "placed", key: "k" };
       const promise = { result: { kind: "value", value: bytes } as const, settledAt: 1, waiters: [] };

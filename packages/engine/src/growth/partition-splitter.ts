@@ -1,17 +1,17 @@
 /** Assigns each row of one old partition to new partitions. A row of an unknown kind is rejected, so none is lost. */
 import { must } from "../assert.ts";
-import { BATCH_CODEC, CANCEL_LINK_CODEC } from "../codec/event-codec.ts";
+import { EVENT_BATCH_CODEC, CANCEL_LINK_CODEC } from "../codec/event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
 import { journalChunkKey } from "../codec/journal-codec.ts";
 import {
-  decodeBucket,
+  decodeLimitBucket,
   decodeDeployment,
-  decodeObject,
+  decodeObjectRow,
   decodeTimer,
   encodeDeployment,
 } from "../codec/row-codec.ts";
-import { jsonCodec } from "../codec/row-version.ts";
-import { STREAM_CODEC } from "../codec/sequence-codec.ts";
+import { STREAM_CODEC } from "../codec/stream-list-codec.ts";
+import { jsonCodec } from "../codec/versioned-row-codec.ts";
 import type { EventBatchRow, EventWaiterRow, TopicRow } from "../event-rows.ts";
 import {
   COORDINATOR,
@@ -20,14 +20,19 @@ import {
   callRoutingKey,
   type PartitionLayout,
 } from "../partition-placement.ts";
-import type { HandlerOutcomes, ReleaseHistoryRow } from "../release-rows.ts";
+import type { HandlerOutcomeCounts, ReleaseHistoryRow } from "../release-rows.ts";
 import type { RateDebt, Invocation, TimerRow } from "../rows.ts";
 import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
 import { setExtras } from "../rules/core/apply-context.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
 import { resolveQueueing } from "../rules/limits/limit-rules.ts";
 import { streamRoutingKey } from "../rules/streams/remote-streams.ts";
-import { CANCEL_LINK_PREFIX, cancelLink, cancelLinkKey, splitCancelLinkKey } from "../tables/cancel-lists.ts";
+import {
+  CANCEL_LINK_PREFIX,
+  cancelLink,
+  cancelLinkKey,
+  splitCancelLinkKey,
+} from "../tables/cancel-on-index.ts";
 import type { EventTables } from "../tables/event-tables.ts";
 import { invocationColumns } from "../tables/invocation-table.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
@@ -116,7 +121,7 @@ export class PartitionSplitter {
       const { id, topic } = WAITER.decode(value);
       this.#count(this.#idOwner(id), topic);
     }
-    for (const [, value] of rows.all("meta", "batches/")) this.#placeBatch(BATCH_CODEC.decode(value));
+    for (const [, value] of rows.all("meta", "batches/")) this.#placeBatch(EVENT_BATCH_CODEC.decode(value));
     yield* splitCancelLists(this.#old.tables.events, (id) => this.#idOwner(id));
     const tables: Record<string, (key: string, value: Uint8Array) => Copies> = {
       objects: (key, value) => this.#object(key, value),
@@ -254,7 +259,7 @@ export class PartitionSplitter {
 
   #object(key: string, value: Uint8Array): number {
     const to = this.#objectOwner(key);
-    for (const list of decodeObject(value).lists?.values() ?? []) this.#sequences.set(list, to);
+    for (const list of decodeObjectRow(value).lists?.values() ?? []) this.#sequences.set(list, to);
     return to;
   }
 
@@ -280,7 +285,7 @@ export class PartitionSplitter {
     switch (kind) {
       case "lanes":
       case "shares":
-        return this.#keepDebt(key, decodeBucket(value).debt);
+        return this.#keepDebt(key, decodeLimitBucket(value).debt);
       case "groups": {
         const [service = "", , objectKey = "", scope = ""] = JSON.parse(
           key.slice(CALL_GROUP_PREFIX.length),
@@ -344,7 +349,7 @@ export class PartitionSplitter {
           (sum, each) => sum + (each === to ? 0 : stalledIn(each)),
           0,
         );
-        const none: HandlerOutcomes = {
+        const none: HandlerOutcomeCounts = {
           handler,
           ...NO_OUTCOMES,
           suspended: 0,

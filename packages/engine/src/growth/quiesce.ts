@@ -4,14 +4,14 @@
  */
 
 import { must } from "../assert.ts";
-import { checkLinks, readLinkEnds } from "../check/check-links.ts";
-import { decodePartitionMessage } from "../codec/partition-codec.ts";
+import { checkPartitionLinks, readPartitionLinks } from "../check/check-partition-links.ts";
+import { decodePartitionMessage } from "../codec/partition-message-codec.ts";
 import type { Effect } from "../effect.ts";
 import type { RecordBody } from "../log-record.ts";
 import type { PartitionLayout } from "../partition-placement.ts";
 import type { TimerRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { recordBudget } from "../rules/core/work-budget.ts";
+import { budgetPerRecord } from "../rules/core/work-budget.ts";
 import { nextRunReservation } from "../rules/journal/durable-promises.ts";
 import { closeStepOutput } from "../rules/streams/streams.ts";
 import { defaultApplySettings } from "../settings.ts";
@@ -31,8 +31,8 @@ const FINISHED: ReadonlySet<TimerRow["kind"]> = new Set([
 export const RUN_SERVER_HINT = "Start the server, let it run for a minute, stop it, and repeat the command.";
 
 /** Changes the tables like a record, but without one. Returns the effects. */
-export function changeTables(tables: Tables, run: (context: ApplyContext) => void): Effect[] {
-  const budget = recordBudget(tables.settings);
+export function editTablesUnlogged(tables: Tables, run: (context: ApplyContext) => void): Effect[] {
+  const budget = budgetPerRecord(tables.settings);
   const context: ApplyContext = {
     tables,
     watcher: undefined,
@@ -49,7 +49,7 @@ export function changeTables(tables: Tables, run: (context: ApplyContext) => voi
 }
 
 export function quiescePartitions(all: readonly Tables[], layout: PartitionLayout): void {
-  const [problem] = checkLinks(layout, new Map(all.map(readLinkEnds).entries()));
+  const [problem] = checkPartitionLinks(layout, new Map(all.map(readPartitionLinks).entries()));
   if (problem !== undefined) throw new GrowthError(problem, "Restore a backup of all partitions.");
   if (all.some(({ restarts }) => restarts.ids.length > 0))
     throw new GrowthError("A restart is still copying a journal", RUN_SERVER_HINT);
@@ -113,7 +113,7 @@ class Quiescer {
     let hasSent = false;
     for (const [, row] of tables.invocations.all())
       if (row.status === "running" && row.extras?.streams !== undefined) {
-        const effects = changeTables(tables, (context) => closeStepOutput(context, row, "withdrawn"));
+        const effects = editTablesUnlogged(tables, (context) => closeStepOutput(context, row, "withdrawn"));
         hasSent ||= effects.some(({ kind }) => kind === "send-messages");
       }
     return hasSent;

@@ -6,7 +6,7 @@ import { hasWaiter } from "../rules/calls/waiters.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { UNCHANGED } from "../rules/core/rejections.ts";
 import { failWait } from "../rules/lifecycle/deadlock.ts";
-import { releaseCancelledCall } from "../rules/lifecycle/release-cancelled-call.ts";
+import { detachCancelledCall } from "../rules/lifecycle/detach-cancelled-call.ts";
 
 /** A repeated or outdated record changes nothing, because the target has lost its waiter or its own wait. */
 export function breakDeadlock(
@@ -18,7 +18,7 @@ export function breakDeadlock(
   if (target === undefined || !hasWaiter(tables, wait) || !waitTargets(tables, target).includes(next))
     return UNCHANGED;
   if (failure === undefined)
-    releaseCancelledCall(context, { subject: target.id, source: wait.caller, number: wait.completionId });
+    detachCancelledCall(context, { subject: target.id, source: wait.caller, number: wait.completionId });
   else failWait(context, wait, failure);
   return { ok: true };
 }

@@ -14,9 +14,9 @@ import type { Invocation, LimitRule, LimitRulesRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { reassignSlot } from "../rules/dispatch/bucket-sweeps.ts";
-import { dropClaim, startWaiting } from "../rules/dispatch/fair-scheduling.ts";
+import { dropQueueClaim, startQueuedCalls } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
-import { syncSharedRules } from "../rules/dispatch/permit-reports.ts";
+import { syncPermitRules } from "../rules/dispatch/permit-reports.ts";
 import { scheduleBucketDrain, requestBucketSweep } from "../rules/limits/deferred-queue-work.ts";
 import { setHandlerBucket } from "../rules/limits/limit-buckets.ts";
 import {
@@ -53,7 +53,7 @@ export function changeLimitRules(context: ApplyContext, { changes }: ChangeLimit
   const ofHandlers = changes.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE_PREFIX));
   if (ofHandlers.length > 0 && (hadQueueing || tables.limits.hasQueueing))
     tables.partitions.recordRegrouping(context.at);
-  syncSharedRules(context, new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))));
+  syncPermitRules(context, new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))));
   if (isSmall) updateQueues(context, changes, moved);
   else updateQueuesInSlices(context, changes, moved);
   return { ok: true, detail: { rules: rules.filter((rule) => rule !== undefined) } };
@@ -77,7 +77,7 @@ function updateQueues(
   if (moved.size > 0) requeue(context, new Set([...moved].map(serviceOfRule)));
   for (const bucket of queuedBuckets(tables)) scheduleRateTimer(context, bucket);
   const services = [...(tables.buckets.get(HANDLERS_BUCKET)?.turns ?? [])];
-  startWaiting(context, [...services.map((service) => `${HANDLERS_BUCKET}/${service}`), ROOT_BUCKET]);
+  startQueuedCalls(context, [...services.map((service) => `${HANDLERS_BUCKET}/${service}`), ROOT_BUCKET]);
 }
 
 function updateQueuesInSlices(
@@ -99,7 +99,7 @@ function updateQueuesInSlices(
   for (const top of tops) requestBucketSweep(context, top, moving.has(top));
   // Leave the root to its sweep. While a bucket is draining, new calls queue, and the root contains every scope.
   tops.delete(ROOT_BUCKET);
-  startWaiting(context, [...tops]);
+  startQueuedCalls(context, [...tops]);
 }
 
 function queuedBuckets(tables: Tables): string[] {
@@ -114,7 +114,7 @@ function dropClaims(context: ApplyContext): void {
   const { tables } = context;
   if (tables.buckets.get(HANDLERS_BUCKET) === undefined) return;
   const rows = queuedIds(tables, queuedBuckets(tables), "claims").map((id) => tables.invocations.edit(id));
-  for (const row of rows.sort(compareByAge)) dropClaim(context, row);
+  for (const row of rows.sort(compareByAge)) dropQueueClaim(context, row);
 }
 
 /** Returns true if calls may belong to a different bucket after the change. See `findHandlerBucket`. */

@@ -5,7 +5,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ChangeScheduleRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
-import { isOccurrenceCovered, unstartedRuns } from "../rules/schedules/schedule-coverage.ts";
+import { isOccurrenceCovered, unstartedRuns } from "../rules/schedules/covered-occurrences.ts";
 import { deleteSchedule } from "../rules/schedules/schedule-profile.ts";
 import {
   setScheduleTimer,

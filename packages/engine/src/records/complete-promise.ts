@@ -2,7 +2,7 @@
  * Settles durable promises from outside the workflow: for callers and operators over HTTP, and for programs that embed the
  * server.
  */
-import type { ServerSchema } from "@holdfast/protocol";
+import type { ServerSideSchema } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { CompletePromiseRecord } from "../log-record.ts";
@@ -14,7 +14,7 @@ import {
   type PromiseName,
   settlePromise,
 } from "../rules/journal/durable-promises.ts";
-import { removeReleasedRun } from "../rules/lifecycle/submit.ts";
+import { removeReplaceableRun } from "../rules/lifecycle/submit.ts";
 import type { ObjectName, Tables } from "../tables/tables.ts";
 
 export function applyCompletePromise(context: ApplyContext, record: CompletePromiseRecord): ApplyOutcome {
@@ -23,7 +23,7 @@ export function applyCompletePromise(context: ApplyContext, record: CompleteProm
     ? rejectUnknown(context.tables, record)
     : rejectBeforeRun(context.tables, record);
   if (rejection !== undefined) return { ok: false, ...rejection };
-  removeReleasedRun(context, record);
+  removeReplaceableRun(context, record);
   const settled = settlePromise(context, record, record.result);
   switch (settled.kind) {
     case "settled":
@@ -66,21 +66,21 @@ function rejectUnknown(tables: Tables, promise: PromiseName): Rejection | undefi
 }
 
 /**
- * Returns the promise names that a workflow accepts, each with the `ServerSchema` that identifies definitely invalid
+ * Returns the promise names that a workflow accepts, each with the `ServerSideSchema` that identifies definitely invalid
  * values. Returns undefined if the workflow accepts all names. The result covers both the newest revision and the deployment
  * that the run is pinned to, because the run may wait for a promise that the newest revision no longer declares.
  */
 export function declaredPromises(
   tables: Tables,
   workflow: ObjectName,
-): ReadonlyMap<string, ServerSchema | undefined> | undefined {
+): ReadonlyMap<string, ServerSideSchema | undefined> | undefined {
   const { service } = workflow;
   const deployment = tables.deployments.get(latestWorkflowRun(tables, workflow)?.deployment ?? "");
   const manifests = [
     tables.service(service)?.manifest,
     deployment?.manifest.services.find(({ name }) => name === service),
   ];
-  const declared = new Map<string, ServerSchema | undefined>();
+  const declared = new Map<string, ServerSideSchema | undefined>();
   for (const manifest of manifests) {
     if (manifest === undefined) continue;
     const run = manifest.handlers.find(({ kind }) => kind === "run");

@@ -6,7 +6,7 @@ import type { ActionRecords } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
 import { appendNotification } from "../rules/journal/journal.ts";
-import { recordProgress } from "../rules/lifecycle/attempt-end.ts";
+import { resetFailureCounts } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./pause-resume.ts";
 
@@ -24,7 +24,7 @@ export function completeStep(context: ApplyContext, record: ActionRecords["compl
   row.awaiting = undefined;
   appendNotification(context, row, { type: MessageType.RunCompletion, completionId, result }, "admin");
   if (staysPaused) return outcome;
-  recordProgress(row);
+  resetFailureCounts(row);
   return resumeInvocation(context, { kind: "resume", id, deployment: undefined });
 }
 

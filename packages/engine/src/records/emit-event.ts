@@ -2,7 +2,12 @@
  * Accepts an event. One record stores the event and fixes its recipients: the subscribed handlers, and the invocations that
  * are waiting. Delivery may continue in slices, and nothing that happens later can reject it.
  */
-import { eventProblem, pickFlowControl, flowControlProblem, hasRenamedSubscriber } from "@holdfast/protocol";
+import {
+  eventValidationError,
+  pickFlowControl,
+  flowControlProblem,
+  hasRenamedSubscriber,
+} from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { EventStatus, NewEvent, EventRecipient, SubscriberStart } from "../event-rows.ts";
@@ -12,7 +17,7 @@ import type { ApplyContext, Rejection } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { broadcastEvent, rejectBusyPartitions } from "../rules/events/event-broadcast.ts";
 import { storeEvent } from "../rules/events/event-topics.ts";
-import { countMissedEvent, recipientName } from "../rules/events/lost-subscriptions.ts";
+import { countMissedEvent, eventRecipientName } from "../rules/events/lost-subscriptions.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { wakeEventWaiters } from "../rules/journal/event-waits.ts";
 import { startCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
@@ -50,7 +55,8 @@ export function planEvent(
   sender?: string,
 ): Plan | Rejection {
   const { ids, log } = context.tables.events;
-  const problem = eventProblem(event, event.value.length) ?? flowControlProblem(pickFlowControl(event));
+  const problem =
+    eventValidationError(event, event.value.length) ?? flowControlProblem(pickFlowControl(event));
   if (problem !== undefined) return { code: "event-invalid", message: problem };
   if (event.id !== undefined && ids.get(eventIdKey(event, event.id)) !== undefined)
     return { isDuplicate: true, starts: [] };
@@ -119,7 +125,7 @@ function eventStatus(
   starts: readonly SubscriberStart[],
 ): EventStatus {
   if (!context.tables.hasBehavior("missedEventTracking")) return {};
-  const recipients = starts.map(({ target }) => recipientName(target));
+  const recipients = starts.map(({ target }) => eventRecipientName(target));
   return starts.length === 0 && countMissedEvent(context, name)
     ? { recipients, isMissed: true }
     : { recipients };

@@ -2,8 +2,8 @@
 import type { EngineStartedRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { reconstructReleases } from "../rules/deployments/releases.ts";
-import { syncSharedRules } from "../rules/dispatch/permit-reports.ts";
-import { setAllUnclaimedExpiries } from "../rules/journal/unclaimed-promises.ts";
+import { syncPermitRules } from "../rules/dispatch/permit-reports.ts";
+import { backfillPromiseExpiries } from "../rules/journal/unclaimed-promises.ts";
 import { syncDeclaredSchedules } from "../rules/schedules/declared-schedules.ts";
 import { hasBehavior } from "../versions.ts";
 
@@ -17,9 +17,9 @@ export function applyEngineStarted(
   tables.setSettings(settings);
   if (running !== undefined && hasBehavior(settings, "backlog")) tables.editBacklog().running = running;
   if (!hasBehavior(before, "earlyPromises") && hasBehavior(settings, "earlyPromises"))
-    setAllUnclaimedExpiries(context);
+    backfillPromiseExpiries(context);
   if (!hasBehavior(before, "declaredSchedules")) syncDeclaredSchedules(context);
   reconstructReleases(context);
   // A partition that was built from the rows of others has rules, but no permits yet.
-  syncSharedRules(context, tables.limits.services);
+  syncPermitRules(context, tables.limits.services);
 }

@@ -9,7 +9,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { cachedDigest } from "../rules/core/input-digest.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { hasStrictIdempotency } from "../rules/deployments/restate-compatibility.ts";
-import { rejectWrongPartition, rejectSplitGroup } from "../rules/dispatch/call-placement.ts";
+import { rejectWrongPartition, rejectSplitCallGroup } from "../rules/dispatch/call-partitioning.ts";
 import { forwardSubmission } from "../rules/lifecycle/new-invocation.ts";
 import { isRejection, resolveTarget, submitInvocation } from "../rules/lifecycle/submit.ts";
 import { rejectFullOutbox } from "../rules/partitions/partition-outbox.ts";
@@ -24,7 +24,7 @@ export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyO
   const replyTo = record.extras?.replyTo;
   const misplaced =
     (replyTo === undefined ? rejectWrongPartition(context.tables, record.id) : undefined) ??
-    rejectSplitGroup(context.tables, call);
+    rejectSplitCallGroup(context.tables, call);
   if (misplaced !== undefined) return { ok: false, ...misplaced };
   if (replyTo !== undefined) return forward(context, call, replyTo);
   const submitted = submitInvocation(context, call);

@@ -8,7 +8,7 @@ import type { MoveRecord } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNotFound, UNCHANGED } from "../rules/core/rejections.ts";
-import { checkDeployment } from "../rules/deployments/deployments.ts";
+import { checkCanContinueOn } from "../rules/deployments/deployments.ts";
 import { pinInvocation } from "../rules/dispatch/attempt-start.ts";
 import { isInBacklog } from "../rules/dispatch/backlog.ts";
 import { releaseSlot } from "../rules/dispatch/fair-scheduling.ts";
@@ -37,7 +37,7 @@ export function previewMove(tables: Tables, record: MoveRecord): ApplyOutcome {
   const known = tables.invocations.get(id);
   if (known === undefined) return rejectNotFound(id);
   if (known.status === "completed") return rejectCompleted(id);
-  const rejection = checkDeployment(tables, deployment, known);
+  const rejection = checkCanContinueOn(tables, deployment, known);
   if (rejection !== undefined) return rejection;
   // While a restart is copying the journal, the verdict covers only a part of it.
   const isAsChecked =

@@ -11,8 +11,8 @@ import {
   rejectRecord,
   UNCHANGED,
 } from "../rules/core/rejections.ts";
-import { allowAttempt } from "../rules/deployments/circuit-breaker.ts";
-import { checkDeployment } from "../rules/deployments/deployments.ts";
+import { bypassBreakerOnce } from "../rules/deployments/circuit-breaker.ts";
+import { checkCanContinueOn } from "../rules/deployments/deployments.ts";
 import { pinInvocation } from "../rules/dispatch/attempt-start.ts";
 import { startFromBacklog } from "../rules/dispatch/backlog-drain.ts";
 import { isInBacklog } from "../rules/dispatch/backlog.ts";
@@ -64,7 +64,7 @@ export function resumeInvocation(context: ApplyContext, record: ActionRecords["r
   const message = deployment === undefined ? "Resumed" : `Resumed on ${deployment}`;
   recordInvocationEvent(context, row, "resumed", "resumed", message);
   if (isInBacklog(row)) {
-    allowAttempt(context.tables, row.deployment ?? "");
+    bypassBreakerOnce(context.tables, row.deployment ?? "");
     startFromBacklog(context, row, deployment);
   } else startAttempt(context, row);
   return outcome;
@@ -78,7 +78,7 @@ export function previewResume(tables: Tables, { id, deployment }: ActionRecords[
     return rejectNotStarted(known, "it has not started");
   if (known.status === "ready" || known.status === "running") return keepDeployment(known, deployment);
   if (deployment === undefined) return { ok: true };
-  return checkDeployment(tables, deployment, known) ?? { ok: true };
+  return checkCanContinueOn(tables, deployment, known) ?? { ok: true };
 }
 
 /** Resuming a ready or running invocation is a no-op. A request to resume it on a different deployment is rejected. */

@@ -1,9 +1,9 @@
 /** Applies the messages of another partition, exactly once and in the order in which they were sent. */
 import { unreachable } from "../assert.ts";
-import { decodePartitionMessage, readSentTime } from "../codec/partition-codec.ts";
+import { decodePartitionMessage, readSentTime } from "../codec/partition-message-codec.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import type { EmitMessage, EventMessage } from "../event-rows.ts";
-import type { PartitionMessage, ReceiveRecord, TaskMessage } from "../partition-rows.ts";
+import type { EmitEventMessage, EventMessage } from "../event-rows.ts";
+import type { PartitionMessage, ReceiveMessagesRecord, RemoteTaskMessage } from "../partition-rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { TaskStack } from "../rules/core/deferred-tasks.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
@@ -13,22 +13,22 @@ import { reportEventPressure } from "../rules/events/event-broadcast.ts";
 import { deleteEvent, storeEvent } from "../rules/events/event-topics.ts";
 import { wakeEventWaiters } from "../rules/journal/event-waits.ts";
 import { startCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
-import { continueWaitProbe } from "../rules/lifecycle/deadlock-probe.ts";
+import { continueDeadlockProbe } from "../rules/lifecycle/deadlock-probe.ts";
 import { runTask, runTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
 import { advanceCancelClock } from "../rules/partitions/cancel-clock.ts";
-import { removeAcknowledged, sendToPartition } from "../rules/partitions/partition-outbox.ts";
+import { trimAckedOutbox, sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { toLocalTask } from "../rules/partitions/remote-tasks.ts";
 import { confirmStreamWriter } from "../rules/streams/remote-streams.ts";
 import { appendStreamItems, closeLocalStepOutput, endLocalStream } from "../rules/streams/streams.ts";
-import type { StreamMessage } from "../sequence-rows.ts";
 import { REPLY_BYTES_MAX } from "../settings.ts";
+import type { RemoteStreamMessage } from "../stream-list-rows.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
-import { applyReply } from "./attempt-messages/remote-call.ts";
+import { applyRemoteReply } from "./attempt-messages/remote-call.ts";
 import { applySignalMessage } from "./attempt-messages/signal.ts";
 import { applyConfigureMessage } from "./configuration.ts";
 import { acceptEvent } from "./emit-event.ts";
 import { serveRemoteInvoke, serveRemoteLookup } from "./remote-requests.ts";
-import { applyStartMessage, serveRemoteStart } from "./remote-starts.ts";
+import { applyRemoteStart, serveRemoteStart } from "./remote-starts.ts";
 
 /**
  * Ignores the messages that were already applied. The proposer bounds the number of messages, but each small request can cause
@@ -36,13 +36,13 @@ import { applyStartMessage, serveRemoteStart } from "./remote-starts.ts";
  */
 export function receiveMessages(
   context: ApplyContext,
-  { from, first, messages, acknowledged }: ReceiveRecord,
+  { from, first, messages, acknowledged }: ReceiveMessagesRecord,
 ): ApplyOutcome {
   const { partitions } = context.tables;
   const { received, tail } = partitions.link(from);
   if ((messages.length > 0 && first > received + 1) || acknowledged >= tail)
     return rejectRecord("request-invalid", `The messages of partition ${from} have a gap`);
-  removeAcknowledged(context.tables, from, acknowledged);
+  trimAckedOutbox(context.tables, from, acknowledged);
   if (context.tables.events.log.isBusy === true) reportEventPressure(context);
   const bytesMax = partitions.link(from).bytes + REPLY_BYTES_MAX;
   for (const [index, { bytes, decoded, reservedId }] of messages.entries()) {
@@ -80,11 +80,11 @@ function applyMessage(
     case "start-outcome":
     case "run-report":
     case "stop-run":
-      return applyStartMessage(context, message);
+      return applyRemoteStart(context, message);
     case "lookup":
       return serveRemoteLookup(context, from, message);
     case "reply":
-      return applyReply(context, message);
+      return applyRemoteReply(context, message);
     case "permit-report":
       return applyPermitReport(context, from, message);
     case "permit-grant":
@@ -92,7 +92,7 @@ function applyMessage(
     case "task":
       return applyTask(context, message);
     case "wait-probe":
-      return continueWaitProbe(context, message);
+      return continueDeadlockProbe(context, message);
     case "signal":
       return applySignalMessage(context, message);
     case "configure":
@@ -103,7 +103,7 @@ function applyMessage(
 }
 
 /** A stop continues in the same record as far as the budget allows, so that it is faster than a recursion across partitions. */
-function applyTask(context: ApplyContext, message: TaskMessage): void {
+function applyTask(context: ApplyContext, message: RemoteTaskMessage): void {
   const task = toLocalTask(context.tables, message.task);
   if (task === undefined) return;
   const stack: TaskStack = { top: "" };
@@ -114,7 +114,7 @@ function applyTask(context: ApplyContext, message: TaskMessage): void {
 
 // Applies the writes of invocations in other partitions. See `streams/remote-streams.ts`.
 
-function applyStreamMessage(context: ApplyContext, from: number, message: StreamMessage): void {
+function applyStreamMessage(context: ApplyContext, from: number, message: RemoteStreamMessage): void {
   if (message.kind === "stream-joined") return confirmStreamWriter(context, message);
   const { key, writer } = message;
   if (message.kind === "stream-close")
@@ -150,7 +150,7 @@ function applyEventMessage(context: ApplyContext, message: EventMessage, reserve
 
 function acceptRemote(
   context: ApplyContext,
-  { event, bytes: value, starts }: EmitMessage,
+  { event, bytes: value, starts }: EmitEventMessage,
   reservedIds = "[]",
 ): void {
   if (event.id !== undefined && context.tables.events.ids.get(eventIdKey(event, event.id)) !== undefined)

@@ -2,7 +2,7 @@
 import { decodeMessage, MessageType, type InputCommand, type Result } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
-import type { InvokeMessage, LookupMessage, RemoteRequester } from "../partition-rows.ts";
+import type { InvokeMessage, RemoteLookupMessage, RemoteRequester } from "../partition-rows.ts";
 import type { Invocation } from "../rows.ts";
 import { findCallConflict } from "../rules/calls/call-conflicts.ts";
 import { addWaiter } from "../rules/calls/waiters.ts";
@@ -12,7 +12,7 @@ import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { cancelLocalCallee, taskCancelReason } from "../rules/lifecycle/cancel-tree.ts";
 import { submitInvocation, type SubmitResult } from "../rules/lifecycle/submit.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
-import { addAlias } from "../rules/partitions/remote-tasks.ts";
+import { addInvocationAlias } from "../rules/partitions/remote-tasks.ts";
 import { invocationOutput } from "./attempt-messages/attach.ts";
 import { rescheduleResult } from "./attempt-messages/reschedule.ts";
 
@@ -35,7 +35,7 @@ export function serveRemoteInvoke(
   const result: Result | undefined = failure === undefined ? row.result : { kind: "failure", failure };
   const waits = requester.kind === "call" && result === undefined;
   if (row.id !== message.id && result === undefined && (waits || kind === "created"))
-    addAlias(tables, message.id, row.id);
+    addInvocationAlias(tables, message.id, row.id);
   if (waits) addRemoteWaiter(context, row, requester);
   sendToPartition(context, from, {
     kind: "reply",
@@ -72,7 +72,7 @@ function decodeParameter({ bytes }: InvokeMessage): Uint8Array {
   return (decodeMessage(MessageType.Input, bytes) as InputCommand).value;
 }
 
-export function serveRemoteLookup(context: ApplyContext, from: number, message: LookupMessage): void {
+export function serveRemoteLookup(context: ApplyContext, from: number, message: RemoteLookupMessage): void {
   const { tables } = context;
   const { requester, workflow, startAt = 0 } = message;
   const row =

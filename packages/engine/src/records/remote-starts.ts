@@ -4,9 +4,9 @@ import type { InvokeMessage, RemoteStartMessage } from "../partition-rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectFullInbox, submitInvocation, type Submission } from "../rules/lifecycle/submit.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
-import { addAlias } from "../rules/partitions/remote-tasks.ts";
-import { applyRunReport } from "../rules/schedules/schedules.ts";
-import type { RunReport } from "../schedule-rows.ts";
+import { addInvocationAlias } from "../rules/partitions/remote-tasks.ts";
+import { applyScheduleReport } from "../rules/schedules/schedules.ts";
+import type { ScheduleRunReport } from "../schedule-rows.ts";
 import { aliasKey } from "../tables/partition-tables.ts";
 import { documentKey } from "../tables/tables.ts";
 import { cancelInvocation, killInvocation } from "./cancel-kill.ts";
@@ -46,7 +46,7 @@ export function serveRemoteStart(
 function startRun(context: ApplyContext, from: number, id: string, call: Submission): void {
   const earlier = findConflictingRun(context.tables, call.target);
   const rejection = rejectFullInbox(context, call);
-  const report: RunReport =
+  const report: ScheduleRunReport =
     earlier !== undefined
       ? { why: "exists", detail: earlier }
       : rejection === undefined
@@ -64,18 +64,18 @@ function submitAccepted(context: ApplyContext, sentId: string, call: Submission)
   assert(submitted.kind !== "refused", "an accepted call was rejected");
   const { id, result } = submitted.row;
   if (submitted.kind === "existed") return id;
-  if (id !== sentId && result === undefined) addAlias(context.tables, sentId, id);
+  if (id !== sentId && result === undefined) addInvocationAlias(context.tables, sentId, id);
   return undefined;
 }
 
-export function applyStartMessage(context: ApplyContext, message: RemoteStartMessage): void {
+export function applyRemoteStart(context: ApplyContext, message: RemoteStartMessage): void {
   const { tables } = context;
   if (message.kind === "start-outcome") {
     const { replyIf } = message;
     if (replyIf === undefined || tables.documents.get(documentKey(replyIf)) !== undefined)
       storeDocuments(tables, [message]);
   } else if (message.kind === "run-report")
-    applyRunReport(context, message.schedule, message.id, message.report);
+    applyScheduleReport(context, message.schedule, message.id, message.report);
   else {
     const id = tables.partitions.aliases.get(aliasKey(message.id)) ?? message.id;
     // A reserved ID can belong to another caller's run by now.

@@ -7,7 +7,7 @@ import { type ApplyContext, setExtras } from "../rules/core/apply-context.ts";
 import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
 import { timeAfter } from "../rules/core/timers.ts";
 import { removeCompleted } from "../rules/lifecycle/completion.ts";
-import { inFlightSuccessor } from "../rules/restarts/restart-identity.ts";
+import { inFlightRestart } from "../rules/restarts/restart-identity.ts";
 import { SUCCESSOR_RETENTION_MS } from "../settings.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -31,7 +31,7 @@ export function expireInvocations(context: ApplyContext, record: ExpireRecord): 
  */
 function expire(context: ApplyContext, known: Readonly<Invocation>, budget: boolean): boolean {
   if (!budget && known.nextRemovalAt > context.at) return false;
-  const hasSuccessor = inFlightSuccessor(context.tables, known) !== undefined;
+  const hasSuccessor = inFlightRestart(context.tables, known) !== undefined;
   const row = hasSuccessor && known.keptUntil <= context.at ? extendRetention(context, known.id) : known;
   const { restartableUntil = 0 } = row.extras ?? {};
   if (!budget && restartableUntil > context.at) {

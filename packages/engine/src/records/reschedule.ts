@@ -3,7 +3,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
 import { clearTimer, setTimer } from "../rules/core/timers.ts";
-import { notScheduledMessage } from "../rules/core/versioned-messages.ts";
+import { notScheduledText } from "../rules/core/versioned-error-texts.ts";
 import { startDueInvocation } from "../rules/lifecycle/admission.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -26,5 +26,5 @@ export function previewReschedule(tables: Tables, id: string): ApplyOutcome {
   if (known === undefined) return rejectNotFound(id);
   if (known.status === "scheduled") return { ok: true };
   const code = known.status === "completed" ? "invocation-completed" : "invocation-not-scheduled";
-  return rejectRecord(code, notScheduledMessage(tables.settings, id, known.status));
+  return rejectRecord(code, notScheduledText(tables.settings, id, known.status));
 }

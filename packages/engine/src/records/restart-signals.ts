@@ -15,7 +15,7 @@ export function isSignal(entry: JournalEntry): boolean {
 }
 
 /** Call after the last copied entry, if the restart can still be aborted or already has been. */
-export function markEndOfCopy(row: Invocation): void {
+export function markJournalCopied(row: Invocation): void {
   if (row.extras?.ownSignalsFrom === undefined) setExtras(row, { ownSignalsFrom: row.journalLength });
 }
 

@@ -14,19 +14,25 @@ import { decodeMessage, MessageType, type Command, type Failure } from "@holdfas
 
 import { assert, must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../log-record.ts";
+import type { PlannedRestart, RestartJournalPart, RestartSliceRecord } from "../log-record.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import { recordBudget } from "../rules/core/work-budget.ts";
+import { budgetPerRecord } from "../rules/core/work-budget.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { completeCommand, appendEntry, extendJournal } from "../rules/journal/journal.ts";
 import { latestRestartId } from "../rules/restarts/restart-identity.ts";
 import { toObjectKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
 import { joinRemoteCallee } from "./attempt-messages/remote-call.ts";
-import { isSignal, markEndOfCopy } from "./restart-signals.ts";
+import { isSignal, markJournalCopied } from "./restart-signals.ts";
 import { reopenWait } from "./restart-waits.ts";
-import { copyEntries, createRestart, previewRestart, checkRestart, restartInvocation } from "./restart.ts";
+import {
+  copyJournalEntries,
+  createRestart,
+  previewRestart,
+  checkRestart,
+  restartInvocation,
+} from "./restart.ts";
 
 /** The number of buffered notifications per unit of a record's budget, and the size at which a slice stops taking more. */
 const DRAINED_PER_UNIT = 5;
@@ -61,7 +67,7 @@ export function applyRestartSlice(
 }
 
 /** Returns false for a duplicate, and for entries that were proposed before the invocation was stopped. */
-function isNext(tables: Tables, { id, position, entries }: RestartPart): boolean {
+function isNext(tables: Tables, { id, position, entries }: RestartJournalPart): boolean {
   if (!tables.restarts.ids.includes(id)) return false;
   const row = tables.inFlight(id);
   return row === undefined ? entries.length === 0 : row.journalLength === position;
@@ -101,9 +107,9 @@ function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
   for (const index of sliced.signals) row.settledSignals.add(index);
 }
 
-function append(context: ApplyContext, { id, entries, calls, waits }: RestartPart): void {
+function append(context: ApplyContext, { id, entries, calls, waits }: RestartJournalPart): void {
   const row = context.tables.invocations.edit(id);
-  copyEntries(context, row, entries);
+  copyJournalEntries(context, row, entries);
   row.modifiedAt = context.at;
   for (const index of waits) {
     const { type, body } = must(entries[index], "kept command");
@@ -123,11 +129,15 @@ function append(context: ApplyContext, { id, entries, calls, waits }: RestartPar
 
 function drain(context: ApplyContext, id: string): void {
   const { tables } = context;
-  const entries = tables.restarts.drain(id, DRAINED_PER_UNIT * recordBudget(tables.settings), DRAINED_BYTES);
+  const entries = tables.restarts.drain(
+    id,
+    DRAINED_PER_UNIT * budgetPerRecord(tables.settings),
+    DRAINED_BYTES,
+  );
   if ((tables.invocations.get(id)?.journalLength ?? 0) === 0) return;
   const row = tables.invocations.edit(id);
   const signals = tables.hasBehavior("signalsDuringRestartCopy") ? entries.filter(isSignal) : [];
-  if (signals.length > 0 || row.inherited?.state !== undefined) markEndOfCopy(row);
+  if (signals.length > 0 || row.inherited?.state !== undefined) markJournalCopied(row);
   if (row.status === "completed") {
     for (const entry of signals) extendJournal(row, entry);
     return;

@@ -6,7 +6,7 @@ import { MessageType, type Command } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { Invocation } from "../rows.ts";
-import { getCallMode, setCallMode } from "../rules/calls/call-ownership.ts";
+import { getCallOwnership, setCallOwnership } from "../rules/calls/call-ownership.ts";
 import { setCallDeadline } from "../rules/calls/deadlines.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -66,6 +66,6 @@ export function reopenWait(
     waitForCallee(attempt, command.completionId, called);
   }
   if (command.type !== MessageType.Call) return;
-  setCallMode(row, command.completionId, getCallMode(context.tables, command));
+  setCallOwnership(row, command.completionId, getCallOwnership(context.tables, command));
   setCallDeadline(context, row, command);
 }

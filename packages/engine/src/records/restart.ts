@@ -16,18 +16,18 @@ import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
 import { runToCompletion, ROW_READ_COST, type PausableWork } from "../rules/core/pausable-work.ts";
 import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
 import { extractTags } from "../rules/core/tags.ts";
-import { checkDeployment } from "../rules/deployments/deployments.ts";
-import { rejectUnseeded, checkRestateVersion } from "../rules/deployments/restate-compatibility.ts";
+import { checkCanContinueOn } from "../rules/deployments/deployments.ts";
+import { rejectUnseededRestart, checkRestateVersion } from "../rules/deployments/restate-compatibility.ts";
 import { newestSchemaStamp } from "../rules/deployments/schema-stamp.ts";
 import { pinInvocation } from "../rules/dispatch/attempt-start.ts";
-import { rejectWrongPartition } from "../rules/dispatch/call-placement.ts";
+import { rejectWrongPartition } from "../rules/dispatch/call-partitioning.ts";
 import { editObject } from "../rules/dispatch/object-locks.ts";
 import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
 import { countCancel, isCancelSignal } from "../rules/journal/cancel-signal.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { eventStartPosition } from "../rules/journal/event-waits.ts";
 import { appendEntry, recordSignal } from "../rules/journal/journal.ts";
-import { rejectUnconfirmed } from "../rules/journal/late-replies.ts";
+import { rejectIfRepliesPending } from "../rules/journal/late-replies.ts";
 import { admitInvocation } from "../rules/lifecycle/admission.ts";
 import { watchCancelEvents } from "../rules/lifecycle/cancel-on-event.ts";
 import { newInvocation } from "../rules/lifecycle/new-invocation.ts";
@@ -36,7 +36,7 @@ import { unmarkOutdatedRestart } from "../rules/restarts/unhandled-failures.ts";
 import { retainList } from "../rules/streams/state-lists.ts";
 import type { Tables } from "../tables/tables.ts";
 import { keepsOnlyInput, buildRestartJournal, type RestartJournal } from "./restart-journal.ts";
-import { markEndOfCopy, inheritSignals } from "./restart-signals.ts";
+import { markJournalCopied, inheritSignals } from "./restart-signals.ts";
 import { canReopenWait, reopenWait } from "./restart-waits.ts";
 
 export function restartInvocation(context: ApplyContext, record: RestartRecord): ApplyOutcome {
@@ -90,10 +90,10 @@ export function createRestart(
   if (row.target.kind === "run") editObject(context.tables, row.target).runId = row.id;
   const isEdited = (record.input ?? record.result) !== undefined;
   if (isPartial) setExtras(row, { partial: isEdited ? "edited" : "copy" });
-  copyEntries(context, row, entries);
+  copyJournalEntries(context, row, entries);
   if (row.inherited?.state !== undefined) {
     if (isEdited) setExtras(row, { isEdited });
-    if (!isPartial) markEndOfCopy(row);
+    if (!isPartial) markJournalCopied(row);
   }
   if (record.deployment !== undefined) {
     pinInvocation(context, row, record.deployment);
@@ -115,7 +115,11 @@ export function createRestart(
   return row;
 }
 
-export function copyEntries(context: ApplyContext, row: Invocation, entries: readonly JournalEntry[]): void {
+export function copyJournalEntries(
+  context: ApplyContext,
+  row: Invocation,
+  entries: readonly JournalEntry[],
+): void {
   for (const entry of entries) {
     appendEntry(row, { ...entry, attempt: 0 });
     if (isCommandType(entry.type)) row.commandCount += 1;
@@ -181,13 +185,13 @@ export function checkRestart(
     };
   }
   // The restart would adopt callees that are about to be stopped.
-  if (isBeingStopped(tables, known)) {
+  if (isStopPropagating(tables, known)) {
     return rejectRecord(
       "invocation-not-completed",
       `The callees of ${known.id} are still being cancelled or killed: retry in a few seconds`,
     );
   }
-  const misplaced = rejectUnconfirmed(known) ?? rejectWrongPartition(tables, record.newId);
+  const misplaced = rejectIfRepliesPending(known) ?? rejectWrongPartition(tables, record.newId);
   if (misplaced !== undefined) return { ok: false, ...misplaced };
   if (known.extras?.partial !== undefined) {
     return rejectRecord("restart-unsupported", abortedMessage(tables, known));
@@ -228,18 +232,18 @@ function rejectCode(
   record: RestartRecord,
 ): ApplyOutcome | undefined {
   const restateVersion = record.fromCommand === 0 ? 0 : known.restateVersion;
-  const unseeded = rejectUnseeded(known.id, restateVersion);
+  const unseeded = rejectUnseededRestart(known.id, restateVersion);
   if (unseeded !== undefined) return unseeded;
   const { deployment } = record;
   if (deployment !== undefined)
-    return checkDeployment(tables, deployment, { target: known.target, restateVersion });
+    return checkCanContinueOn(tables, deployment, { target: known.target, restateVersion });
   // Do not check here that the handler exists. If the newest deployment no longer has the handler, the first attempt fails
   // with an error that says so.
   return checkRestateVersion(tables, tables.service(known.target.service)?.deployment, restateVersion);
 }
 
 /** Returns true while a cancellation or a kill has yet to reach callees that a restart of the invocation would wait for. */
-export function isBeingStopped({ tasks }: Tables, known: Readonly<Invocation>): boolean {
+export function isStopPropagating({ tasks }: Tables, known: Readonly<Invocation>): boolean {
   const restart = latestRestartId(known);
   return tasks.isPropagating(known.id) || (restart !== undefined && tasks.isPropagating(restart));
 }

@@ -1,12 +1,12 @@
 /** Deletes and redelivers retained events at an operator's request, and removes the markers of expired events. */
 import type { ApplyOutcome } from "../effect.ts";
 import type { RetainedEventRow } from "../event-rows.ts";
-import type { DeleteEventsRecord, ForgetEventsRecord, RedeliverEventRecord } from "../log-record.ts";
+import type { DeleteEventsRecord, DropExpiryMarkersRecord, RedeliverEventRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
 import { rejectBusyPartitions } from "../rules/events/event-broadcast.ts";
 import { deleteEvent, editEvent } from "../rules/events/event-topics.ts";
-import { recipientName, uncountMissedEvent } from "../rules/events/lost-subscriptions.ts";
+import { eventRecipientName, uncountMissedEvent } from "../rules/events/lost-subscriptions.ts";
 import { queueSubscriberStarts, removeFromBatch } from "../rules/lifecycle/start-subscribers.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { EXPIRED_EVENT_PREFIX, splitTopicKey } from "../tables/event-tables.ts";
@@ -30,7 +30,10 @@ export function deleteEvents(context: ApplyContext, record: DeleteEventsRecord):
   return { ok: true, detail: { removed, unchanged: removed === 0 } };
 }
 
-export function removeExpiryMarkers({ tables }: ApplyContext, { events }: ForgetEventsRecord): ApplyOutcome {
+export function removeExpiryMarkers(
+  { tables }: ApplyContext,
+  { events }: DropExpiryMarkersRecord,
+): ApplyOutcome {
   const { expired } = tables.events;
   for (const [topic, position] of events)
     if (expired.get(EXPIRED_EVENT_PREFIX + topic)?.position === position)
@@ -45,7 +48,7 @@ export function redeliverEvent(
 ): ApplyOutcome {
   const { tables } = context;
   const row = editEvent(tables, event);
-  const subscriber = recipientName(recipient);
+  const subscriber = eventRecipientName(recipient);
   if (row === undefined || (!again && hasReceivedEvent(tables, row, subscriber) !== false)) return UNCHANGED;
   const topic = splitTopicKey(event[0]);
   const { position, id, value } = row;
@@ -57,7 +60,7 @@ export function redeliverEvent(
     row.recipients = [...(row.recipients ?? [UNKNOWN]), subscriber];
   const isComplete = (tables.subscribers.get(topic.name) ?? [])
     .filter(({ kind }) => kind === "plain" || topic.key !== "")
-    .every((each) => hasReceivedEvent(tables, row, recipientName(each)) === true);
+    .every((each) => hasReceivedEvent(tables, row, eventRecipientName(each)) === true);
   if (isComplete) uncountMissedEvent(tables, topic.name, row);
   queueSubscriberStarts(context, {
     position,
@@ -92,6 +95,8 @@ function findFormerNames(tables: Tables, name: string): readonly string[] {
 }
 
 /** Returns the handlers that an event was delivered to, or undefined if they are not all known. */
-export function knownRecipients({ recipients }: Readonly<RetainedEventRow>): readonly string[] | undefined {
+export function knownEventRecipients({
+  recipients,
+}: Readonly<RetainedEventRow>): readonly string[] | undefined {
   return recipients?.includes(UNKNOWN) === false ? recipients : undefined;
 }

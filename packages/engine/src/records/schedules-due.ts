@@ -12,25 +12,25 @@ import {
 import { toRoutedId } from "../partition-placement.ts";
 import type { HandlerTarget } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { groupedRoutingKey } from "../rules/dispatch/call-placement.ts";
+import { groupedRoutingKey } from "../rules/dispatch/call-partitioning.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
-import { hasRunStarted } from "../rules/journal/unclaimed-promises.ts";
+import { hasWorkflowStarted } from "../rules/journal/unclaimed-promises.ts";
 import { forwardSubmission } from "../rules/lifecycle/new-invocation.ts";
 import { isRejection, resolveTarget, submitInvocation, type Submission } from "../rules/lifecycle/submit.ts";
 import { rejectFullOutbox, sendToPartition } from "../rules/partitions/partition-outbox.ts";
-import { hasReleasedKey } from "../rules/restarts/failure-retention.ts";
+import { isFailureReplaceable } from "../rules/restarts/failure-retention.ts";
 import {
   setScheduleTimer,
   dropWaitingRuns,
-  markEntryNotRun,
-  recordNotRun,
-  recordRunStart,
+  markOccurrenceNotRun,
+  recordOccurrencesNotRun,
+  recordScheduledRun,
   scheduleSettings,
 } from "../rules/schedules/schedules.ts";
 import type {
   DueOccurrence,
   NotRunReason,
-  ScheduleEntryRow,
+  ScheduleHistoryRow,
   ScheduleRow,
   ScheduleRun,
   ScheduleTick,
@@ -59,7 +59,7 @@ export function fireSchedules(context: ApplyContext, ticks: readonly ScheduleTic
     forgetEarlier(row);
     startWaiting(context, row);
     if (tick.problem !== undefined)
-      recordNotRun(context, row, { due: owed, why: "unreadable", detail: tick.problem });
+      recordOccurrencesNotRun(context, row, { due: owed, why: "unreadable", detail: tick.problem });
     runOccurrences(context, row, tick);
     setScheduleTimer(context, row);
   }
@@ -90,7 +90,7 @@ function runOccurrences(
   if (late !== undefined) {
     const { first, ...several } = late;
     const why = notRunReason(row, late.last) ?? "late";
-    recordNotRun(context, row, { due: first, why, ...(several.count > 1 ? { several } : {}) });
+    recordOccurrencesNotRun(context, row, { due: first, why, ...(several.count > 1 ? { several } : {}) });
   }
   const isLate = context.tables.hasBehavior("scheduleRunKinds") && afterOutage === true;
   // The outage also delayed the runs that are in flight.
@@ -98,7 +98,7 @@ function runOccurrences(
   for (const time of times) {
     const why = notRunReason(row, time.due);
     if (why === undefined) admitRegular(context, row, time, isLate);
-    else recordNotRun(context, row, { due: time.due, why });
+    else recordOccurrencesNotRun(context, row, { due: time.due, why });
   }
 }
 
@@ -112,7 +112,7 @@ type Admission = {
   readonly overlap: Overlap;
   readonly isRival: (run: ScheduleRun) => boolean;
   readonly kind: ScheduleRun["kind"];
-  readonly by?: ScheduleEntryRow["by"];
+  readonly by?: ScheduleHistoryRow["by"];
 };
 
 const isBackfill = ({ kind }: ScheduleRun): boolean => kind === "backfill";
@@ -173,7 +173,7 @@ function admit(
   const ahead = row.running.find(isRival) ?? row.waiting.find(isRival);
   const isSkipped = overlap === "skip" || (overlap === "queue-one" && row.waiting.some(isRival));
   if (ahead !== undefined && isSkipped)
-    return recordNotRun(context, row, { ...requested, why: "overlap", detail: ahead.id });
+    return recordOccurrencesNotRun(context, row, { ...requested, why: "overlap", detail: ahead.id });
   if (overlap === "cancel" || overlap === "kill") {
     dropWaitingRuns(context, row, "replaced", isRival);
     for (const run of row.running.filter(isRival)) stopRun(context, run.id, overlap);
@@ -182,7 +182,8 @@ function admit(
   const peers = (overlap === "allow" ? row.running : row.waiting).filter(
     (run) => isBackfill(run) === (kind === "backfill"),
   );
-  if (peers.length >= SCHEDULE_RUNS_MAX) return recordNotRun(context, row, { ...requested, why: "backlog" });
+  if (peers.length >= SCHEDULE_RUNS_MAX)
+    return recordOccurrencesNotRun(context, row, { ...requested, why: "backlog" });
   const entry = context.tables.schedules.addEntry(row, { ...requested, at: context.at, outcome: "waiting" });
   const run = { ...time, entry, ...(kind === undefined ? {} : { kind }) };
   if (overlap === "allow") return start(context, row, run);
@@ -222,9 +223,9 @@ function start(context: ApplyContext, row: ScheduleRow, due: ScheduleRun): void 
   const settings = scheduleSettings(row);
   const key = scheduledRunKey(tables, row.name, settings, due.due);
   const target = resolveTarget(context, settings.service, settings.handler, key, settings);
-  if (isRejection(target)) return markEntryNotRun(context, row, due.entry, "refused", target.message);
+  if (isRejection(target)) return markOccurrenceNotRun(context, row, due.entry, "refused", target.message);
   const earlier = findConflictingRun(tables, target);
-  if (earlier !== undefined) return markEntryNotRun(context, row, due.entry, "exists", earlier);
+  if (earlier !== undefined) return markOccurrenceNotRun(context, row, due.entry, "exists", earlier);
   // Place the run only now, because its key or scope may have changed while it was waiting.
   const { placement } = tables.partitions;
   const run = placement
@@ -232,7 +233,7 @@ function start(context: ApplyContext, row: ScheduleRow, due: ScheduleRun): void 
     : due;
   const to = tables.partitions.remoteOwnerOf(run.id);
   const full = to === undefined ? undefined : rejectFullOutbox(tables, to);
-  if (full !== undefined) return markEntryNotRun(context, row, run.entry, "refused", full.message);
+  if (full !== undefined) return markOccurrenceNotRun(context, row, run.entry, "refused", full.message);
   const headers: Header[] = [
     [SCHEDULE_HEADER, row.name],
     [SCHEDULE_DUE_HEADER, new Date(run.due).toISOString()],
@@ -254,17 +255,17 @@ function start(context: ApplyContext, row: ScheduleRow, due: ScheduleRun): void 
   if (submitted.kind !== "created") {
     row.running = row.running.filter((each) => each !== run);
     if (submitted.kind === "refused")
-      return markEntryNotRun(context, row, run.entry, "refused", submitted.rejection.message);
-    return markEntryNotRun(context, row, run.entry, "exists", submitted.row.id);
+      return markOccurrenceNotRun(context, row, run.entry, "refused", submitted.rejection.message);
+    return markOccurrenceNotRun(context, row, run.entry, "exists", submitted.row.id);
   }
-  recordRunStart(context, row, run);
+  recordScheduledRun(context, row, run);
 }
 
 /** Returns the ID of the workflow run that prevents a new one, if any. */
 export function findConflictingRun(tables: Tables, target: HandlerTarget): string | undefined {
   const run = target.kind === "run" ? latestWorkflowRun(tables, target) : undefined;
-  if (run === undefined || hasReleasedKey(tables, run)) return undefined;
-  return run.status !== "completed" || hasRunStarted(tables, run) ? run.id : undefined;
+  if (run === undefined || isFailureReplaceable(tables, run)) return undefined;
+  return run.status !== "completed" || hasWorkflowStarted(tables, run) ? run.id : undefined;
 }
 
 /** Returns the key for a run. A workflow runs once per key, so each occurrence gets its own key. */

@@ -7,7 +7,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNotFound, rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
 import { journalLimits, mayJournalBeFull } from "../rules/journal/journal-limits.ts";
 import { appendNotification, recordSignal } from "../rules/journal/journal.ts";
-import { inFlightSuccessor } from "../rules/restarts/restart-identity.ts";
+import { inFlightRestart } from "../rules/restarts/restart-identity.ts";
 import { cancelInvocation } from "./cancel-kill.ts";
 
 export type SignalAddress = {
@@ -30,7 +30,7 @@ export function sendSignal(
   if (known === undefined) return rejectNotFound(to.id);
   if (to.index === CANCEL_SIGNAL) return cancelInvocation(context, to.id, cause);
   if (known.status === "completed") {
-    const successor = inFlightSuccessor(context.tables, known);
+    const successor = inFlightRestart(context.tables, known);
     return successor === undefined
       ? rejectCompleted(to.id)
       : sendSignal(context, { ...to, id: successor.id }, result, cause);

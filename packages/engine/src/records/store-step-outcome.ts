@@ -6,7 +6,7 @@ import { encodeBase64 } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../log-record.ts";
-import type { Invocation, RecordedOutcome } from "../rows.ts";
+import type { Invocation, OperatorOutcome } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectNotFound, rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
 import { isAbortedRestart, findSuccessorId } from "../rules/restarts/restart-identity.ts";
@@ -57,7 +57,7 @@ export function checkAcceptsOutcomes(
   return rejectRecord("journal-gone", `The journal of ${id} has been removed`);
 }
 
-function storedForm({ command, outcome, result }: OutcomeRecord): RecordedOutcome {
+function storedForm({ command, outcome, result }: OutcomeRecord): OperatorOutcome {
   return outcome === "done" && result.kind === "value"
     ? { command, outcome, value: encodeBase64(result.value) }
     : { command, outcome };

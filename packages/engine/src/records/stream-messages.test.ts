@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { MessageType } from "@holdfast/protocol";
 
 import { checkTables } from "../check/check-tables.ts";
-import { streamKey } from "../tables/sequence-tables.ts";
+import { streamKey } from "../tables/stream-list-tables.ts";
 import { fillOutbox } from "../testing/full-outbox.ts";
 import { bytesOf, object } from "../testing/manifest-builders.ts";
 import { Partitions } from "../testing/partitions.ts";

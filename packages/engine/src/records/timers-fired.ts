@@ -2,19 +2,19 @@
 import { MessageType } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
-import type { SliceKind, TimerRow } from "../rows.ts";
+import type { SliceTimerKind, TimerRow } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { isSliceTimer } from "../rules/core/work-budget.ts";
 import { drainBacklog, probeDeployment } from "../rules/dispatch/backlog-drain.ts";
 import { continueBucketDrain, continueBucketSweep } from "../rules/dispatch/bucket-sweeps.ts";
-import { startWaiting } from "../rules/dispatch/fair-scheduling.ts";
+import { startQueuedCalls } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { continuePermitGrants, continuePermitReport } from "../rules/dispatch/permit-reports.ts";
 import { expireEvent, startEventRetention } from "../rules/events/event-topics.ts";
 import { deliverDueEvents } from "../rules/journal/event-waits.ts";
 import { completeOperation } from "../rules/journal/journal.ts";
 import { deliverPendingResults } from "../rules/journal/result-delivery.ts";
-import { expireUnclaimed } from "../rules/journal/unclaimed-promises.ts";
+import { expireUnclaimedPromises } from "../rules/journal/unclaimed-promises.ts";
 import { startDueInvocation, expireUnstarted } from "../rules/lifecycle/admission.ts";
 import { continueCalleeWait } from "../rules/lifecycle/callee-wait.ts";
 import { continueCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
@@ -24,14 +24,14 @@ import { failOutdatedRestart } from "../rules/lifecycle/fail-outdated-restart.ts
 import { runTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
 import { continueSubscriberStarts, startEventBatch } from "../rules/lifecycle/start-subscribers.ts";
 import { dropEmptyBucket } from "../rules/limits/limit-buckets.ts";
-import { decayDebt, scheduleRateTimer } from "../rules/limits/rate-limits.ts";
+import { decayRateDebt, scheduleRateTimer } from "../rules/limits/rate-limits.ts";
 import { checkOutdatedState } from "../rules/restarts/state-validation.ts";
 import { removeList } from "../rules/streams/state-lists.ts";
 import { expireStream } from "../rules/streams/streams.ts";
 import { timerDue } from "../tables/tables.ts";
 
 /** Each function takes the subject of the timer. */
-const SLICES: Readonly<Record<SliceKind, (context: ApplyContext, subject: string) => void>> = {
+const SLICES: Readonly<Record<SliceTimerKind, (context: ApplyContext, subject: string) => void>> = {
   limits: continueBucketDrain,
   "limit-sweep": continueBucketSweep,
   tasks: runTasks,
@@ -100,7 +100,7 @@ function fireTimer(context: ApplyContext, key: string, timer: TimerRow): void {
       return;
     }
     case "promises":
-      expireUnclaimed(context, timer.id);
+      expireUnclaimedPromises(context, timer.id);
       return;
     case "expiry":
       expireUnstarted(context, context.tables.invocations.edit(timer.id));
@@ -109,8 +109,8 @@ function fireTimer(context: ApplyContext, key: string, timer: TimerRow): void {
       passDeadline(context, key, timer);
       return;
     case "rate":
-      decayDebt(context, timer.id);
-      startWaiting(context, [timer.id]);
+      decayRateDebt(context, timer.id);
+      startQueuedCalls(context, [timer.id]);
       scheduleRateTimer(context, timer.id);
       dropEmptyBucket(context.tables, timer.id);
       return;

@@ -1,6 +1,6 @@
 /** The rows of deadlock detection: the queue of unfinished searches, and the number of awaited delayed calls of each object. */
-import { jsonCodec } from "../codec/row-version.ts";
-import type { CounterRow, DeadlockSearchRow } from "../task-rows.ts";
+import { jsonCodec } from "../codec/versioned-row-codec.ts";
+import type { CounterRow, DeadlockSearchRow } from "../deferred-task-rows.ts";
 import { metaTable, type RowSource, type Table } from "./table.ts";
 
 export const DEADLOCK_SEARCH_PREFIX = "deadlock/searches/";

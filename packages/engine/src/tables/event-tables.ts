@@ -1,10 +1,15 @@
 /** Stores events, their waiters and their pending starts in the `meta` table. */
-import { BATCH_CODEC, CANCEL_LINK_CODEC, EVENT_CODEC, PENDING_EVENT_CODEC } from "../codec/event-codec.ts";
-import { jsonCodec } from "../codec/row-version.ts";
+import {
+  EVENT_BATCH_CODEC,
+  CANCEL_LINK_CODEC,
+  EVENT_CODEC,
+  PENDING_EVENT_CODEC,
+} from "../codec/event-codec.ts";
+import { jsonCodec } from "../codec/versioned-row-codec.ts";
 import type {
   EventBatchRow,
   CancelLinkRow,
-  EventLogRow,
+  EventCountersRow,
   EventWaiterRow,
   ExpiredEventRow,
   PendingEventRow,
@@ -42,7 +47,7 @@ export function eventIdKey({ name, scope = "" }: TopicName, id: string): string 
   return `event-ids/${scope} ${name} ${id}`;
 }
 
-export function waiterKey(topic: Readonly<TopicRow>, seq: number): string {
+export function eventWaiterKey(topic: Readonly<TopicRow>, seq: number): string {
   return `event-waiters/${topic.id}/${seq}`;
 }
 
@@ -50,7 +55,7 @@ export function pendingEventKey(seq: number): string {
   return `pending-events/${seq}`;
 }
 
-export function batchKey({ service, handler, key, scope = "" }: HandlerTarget): string {
+export function eventBatchKey({ service, handler, key, scope = "" }: HandlerTarget): string {
   return `batches/${scope} ${service} ${handler} ${key}`;
 }
 
@@ -65,8 +70,8 @@ export class EventTables {
   readonly batches: Table<EventBatchRow>;
   readonly cancelLinks: Table<CancelLinkRow>;
   /** The only row of `#logs`, which is pinned in memory. It is inserted when it first changes. */
-  readonly log: Readonly<EventLogRow>;
-  readonly #logs: Table<EventLogRow>;
+  readonly log: Readonly<EventCountersRow>;
+  readonly #logs: Table<EventCountersRow>;
 
   constructor(source: RowSource) {
     this.topics = metaTable(source, jsonCodec("A topic"));
@@ -75,7 +80,7 @@ export class EventTables {
     this.expired = metaTable(source, jsonCodec("An expired event"));
     this.waiters = metaTable(source, jsonCodec("An event waiter"));
     this.pending = metaTable(source, PENDING_EVENT_CODEC);
-    this.batches = metaTable(source, BATCH_CODEC);
+    this.batches = metaTable(source, EVENT_BATCH_CODEC);
     this.cancelLinks = metaTable(source, CANCEL_LINK_CODEC);
     this.#logs = metaTable(source, jsonCodec("The event log"), () => true);
     this.log = this.#logs.get(LOG_KEY) ?? { position: 0, head: 0, tail: 0, isStarting: false, delivering: 0 };
@@ -91,7 +96,7 @@ export class EventTables {
     return (this.log.cancelSweeps ?? 0) > 0;
   }
 
-  editLog(): EventLogRow {
+  editLog(): EventCountersRow {
     if (this.#logs.peek(LOG_KEY) === undefined) this.#logs.insert(LOG_KEY, this.log);
     return this.#logs.edit(LOG_KEY);
   }

@@ -4,7 +4,7 @@ import { mapDurationOptions, mapFlagOptions, type HandlerOptions } from "@holdfa
 import type { HandlerSettings } from "../rows.ts";
 import { defaultApplySettings, RETENTION_NAMES, type ApplySettings } from "../settings.ts";
 
-export function resolveSettings(
+export function resolveHandlerSettings(
   handler: HandlerOptions,
   service: HandlerOptions,
   defaults: ApplySettings,

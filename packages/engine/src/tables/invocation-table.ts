@@ -1,10 +1,14 @@
 /** The table of invocations. Each row is stored together with the new chunks of its journal. */
 import { must } from "../assert.ts";
 import { partsLength } from "../codec/byte-parts.ts";
-import { decodeInvocation, encodeInvocationParts, encodeWideInvocation } from "../codec/invocation-codec.ts";
+import {
+  decodeInvocation,
+  encodeInvocationParts,
+  encodeInvocationLazily,
+} from "../codec/invocation-codec.ts";
 import { journalChunkKey, decodeJournalChunk, encodeChunkParts } from "../codec/journal-codec.ts";
 import type { Invocation, InvocationStatus, JournalEntry } from "../rows.ts";
-import type { CheckpointWrite, InvocationColumns, NewWrite } from "./packed-writes.ts";
+import type { CheckpointWrite, InvocationColumns, NewCheckpointWrite } from "./packed-writes.ts";
 import { Table, type LargeRowEncoding, type RowSource } from "./table.ts";
 import { deriveWaitReason } from "./wait-reason.ts";
 
@@ -106,18 +110,22 @@ function beginStoring(row: Invocation): Chunk[] {
   return chunks;
 }
 
-function chunkWrite(key: string, { first, entries }: Chunk, result: Invocation["result"]): NewWrite {
+function chunkWrite(
+  key: string,
+  { first, entries }: Chunk,
+  result: Invocation["result"],
+): NewCheckpointWrite {
   return { table: "journal", key: journalChunkKey(key, first), value: encodeChunkParts(entries, result) };
 }
 
 /** Takes a snapshot of the row, because the row can change between steps. */
 function encodeWide(key: string, row: Invocation): LargeRowEncoding {
   const chunks = beginStoring(row);
-  const encodingRow = encodeWideInvocation(row);
+  const encodingRow = encodeInvocationLazily(row);
   const columns = invocationColumns(row);
   const { result } = row;
   function* steps(): LargeRowEncoding {
-    const writes: NewWrite[] = [];
+    const writes: NewCheckpointWrite[] = [];
     for (const chunk of chunks) {
       const write = chunkWrite(key, chunk, result);
       writes.push(write);

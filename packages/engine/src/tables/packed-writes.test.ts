@@ -4,10 +4,10 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import {
-  copiedBlock,
+  writeBlockFromCopy,
   readBlockKeys,
   PackedWrites,
-  partsOfBlock,
+  writeBlockParts,
   readBlockWrites,
   type CheckpointWrite,
 } from "./packed-writes.ts";
@@ -105,12 +105,12 @@ test("a copy of a block has the joined values, even if the block is read while i
   const packed = PackedWrites.of(values.map((value) => ({ table: "objects", key: "k", value })));
   const expected = values.map((value) => new Uint8Array(Buffer.concat([value].flat())));
   const [original] = packed.blocks();
-  const copy = new Uint8Array(Buffer.concat(partsOfBlock(original)));
+  const copy = new Uint8Array(Buffer.concat(writeBlockParts(original)));
   assert.deepEqual(
     Array.from(packed, ({ value }) => value),
     expected,
   );
-  const block = copiedBlock(original, copy);
+  const block = writeBlockFromCopy(original, copy);
   assert.deepEqual(
     Array.from(readBlockWrites(block), ({ value }) => value),
     expected,

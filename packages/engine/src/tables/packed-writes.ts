@@ -48,7 +48,7 @@ export type CheckpointWrite = {
 };
 
 /** A write that is being added. Its value can consist of parts, which are joined only if the write is read. */
-export type NewWrite = Omit<CheckpointWrite, "value"> & { readonly value: ByteParts | undefined };
+export type NewCheckpointWrite = Omit<CheckpointWrite, "value"> & { readonly value: ByteParts | undefined };
 
 /** A self-contained block of writes, which can also be read in another thread. */
 export type WriteBlock = {
@@ -152,7 +152,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   }
 
   /** Adds the writes of one row. */
-  addRow(writes: readonly NewWrite[]): WriteLocation {
+  addRow(writes: readonly NewCheckpointWrite[]): WriteLocation {
     const size = writes.reduce((sum, write) => sum + maxWriteBytes(write), 0);
     const block = this.#blockFor(size);
     const location = (this.#blocks.length - 1) * BLOCK_BYTES + block.length;
@@ -161,7 +161,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return location;
   }
 
-  add(write: NewWrite): void {
+  add(write: NewCheckpointWrite): void {
     append(this.#blockFor(maxWriteBytes(write)), write, false);
     this.#count += 1;
   }
@@ -234,13 +234,13 @@ export function* readBlockWrites(block: WriteBlock): IterableIterator<Checkpoint
   }
 }
 
-/** Returns all bytes of a block, in the order that `copiedBlock` expects. */
-export function partsOfBlock({ bytes, largeValues }: WriteBlock): Uint8Array[] {
+/** Returns all bytes of a block, in the order that `writeBlockFromCopy` expects. */
+export function writeBlockParts({ bytes, largeValues }: WriteBlock): Uint8Array[] {
   return [bytes, ...largeValues.flat()];
 }
 
-/** Returns a block that has the same writes, and refers only to `copy`, which is the concatenation of `partsOfBlock`. */
-export function copiedBlock({ bytes, names, largeValues }: WriteBlock, copy: Uint8Array): WriteBlock {
+/** Returns a block that has the same writes, and refers only to `copy`, which is the concatenation of `writeBlockParts`. */
+export function writeBlockFromCopy({ bytes, names, largeValues }: WriteBlock, copy: Uint8Array): WriteBlock {
   let end = 0;
   const next = (value: ByteParts): Uint8Array => copy.subarray(end, (end += partsLength(value)));
   return { bytes: next(bytes), names, largeValues: largeValues.map(next) };
@@ -258,7 +258,7 @@ export function* readBlockKeys({ bytes, names }: WriteBlock, table: string): Ite
 }
 
 /** Returns an upper bound on the encoded size of a write. */
-function maxWriteBytes({ key, value, columns }: NewWrite): number {
+function maxWriteBytes({ key, value, columns }: NewCheckpointWrite): number {
   const columnBytes = columns === undefined ? 0 : COLUMNS_BYTES + 2 * columns.key.length;
   return HEADER_BYTES + 2 * key.length + inlineSize(value) + columnBytes;
 }
@@ -268,7 +268,7 @@ function inlineSize(value: ByteParts | undefined): number {
   return length >= LARGE_VALUE_BYTES_MIN ? 0 : length;
 }
 
-function append(block: Block, write: NewWrite, continues: boolean): void {
+function append(block: Block, write: NewCheckpointWrite, continues: boolean): void {
   const { view, bytes, length: start } = block;
   const { table, key, value, columns } = write;
   let flags = (continues ? CONTINUES : 0) | (value === undefined ? DELETES : 0);

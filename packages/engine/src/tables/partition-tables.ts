@@ -1,6 +1,6 @@
 /** Stores a partition's placement and its outboxes in the `meta` table. An engine with one partition has none of these rows. */
 import { must } from "../assert.ts";
-import { jsonCodec } from "../codec/row-version.ts";
+import { jsonCodec } from "../codec/versioned-row-codec.ts";
 import { COORDINATOR, partitionOfId, routeToPartition, type Placement } from "../partition-placement.ts";
 import type { PartitionLinkRow, PlacementRow } from "../partition-rows.ts";
 import type { PermitLedgerRow, PermitsRow } from "../permit-rows.ts";

@@ -1,16 +1,16 @@
 /** The tables of schedules and their keys. They are stored in the table `meta`. */
 import { parseExactJson } from "@holdfast/protocol";
 
-import { jsonCodec } from "../codec/row-version.ts";
+import { jsonCodec } from "../codec/versioned-row-codec.ts";
 import { hashText } from "../hash.ts";
 import type {
-  CoveredPeriod,
-  ScheduleEntryRow,
+  ScheduleRunPeriod,
+  ScheduleHistoryRow,
   ScheduleProfile,
   ScheduleRow,
   ScheduleTotalsRow,
 } from "../schedule-rows.ts";
-import { SCHEDULE_ENTRIES_MAX } from "../settings.ts";
+import { SCHEDULE_HISTORY_MAX } from "../settings.ts";
 import { type CheckpointedTable, metaTable, type RowSource, scanInPages, type Table } from "./table.ts";
 
 /** Declared schedules have their own key prefix, so that a deploy does not have to read the others. */
@@ -37,9 +37,9 @@ const NO_TOTALS: Readonly<ScheduleTotalsRow> = {
 
 export class ScheduleTables {
   readonly #rows: Table<ScheduleRow>;
-  readonly #entries: Table<ScheduleEntryRow>;
+  readonly #entries: Table<ScheduleHistoryRow>;
   readonly #totals: Table<ScheduleTotalsRow>;
-  readonly #deleted: Table<CoveredPeriod>;
+  readonly #deleted: Table<ScheduleRunPeriod>;
   readonly #profiles: Table<ScheduleProfile>;
 
   constructor(source: RowSource) {
@@ -75,18 +75,18 @@ export class ScheduleTables {
   }
 
   delete({ name, entries }: Readonly<ScheduleRow>): void {
-    for (let n = 0; n < Math.min(entries, SCHEDULE_ENTRIES_MAX); n++) this.#entries.delete(entryKey(name, n));
+    for (let n = 0; n < Math.min(entries, SCHEDULE_HISTORY_MAX); n++) this.#entries.delete(entryKey(name, n));
     this.#rows.delete(rowKey(name));
     this.editTotals().schedules -= 1;
   }
 
   /** Stores the period in which a deleted schedule ran, for use by a later schedule with the same name. */
-  rememberDeleted(name: string, period: CoveredPeriod): void {
+  rememberDeleted(name: string, period: ScheduleRunPeriod): void {
     this.#deleted.insert(DELETED + name, period);
   }
 
   /** Removes and returns the period that `rememberDeleted` stored. */
-  takeDeleted(name: string): CoveredPeriod | undefined {
+  takeDeleted(name: string): ScheduleRunPeriod | undefined {
     const period = this.#deleted.get(DELETED + name);
     if (period !== undefined) this.#deleted.delete(DELETED + name);
     return period;
@@ -124,16 +124,16 @@ export class ScheduleTables {
   }
 
   /** Returns history entry `n`, or undefined if it has been evicted. */
-  entry(row: Readonly<ScheduleRow>, n: number): Readonly<ScheduleEntryRow> | undefined {
+  entry(row: Readonly<ScheduleRow>, n: number): Readonly<ScheduleHistoryRow> | undefined {
     return isKept(row, n) ? this.#entries.get(entryKey(row.name, n)) : undefined;
   }
 
-  editEntry(row: Readonly<ScheduleRow>, n: number): ScheduleEntryRow | undefined {
+  editEntry(row: Readonly<ScheduleRow>, n: number): ScheduleHistoryRow | undefined {
     return isKept(row, n) ? this.#entries.edit(entryKey(row.name, n)) : undefined;
   }
 
   /** Adds a history entry and returns its number. It overwrites the oldest entry if the history is full. */
-  addEntry(row: ScheduleRow, entry: ScheduleEntryRow): number {
+  addEntry(row: ScheduleRow, entry: ScheduleHistoryRow): number {
     const key = entryKey(row.name, row.entries);
     // The store may already have this row, from this schedule or from a deleted one with the same name.
     this.#entries.delete(key);
@@ -144,8 +144,8 @@ export class ScheduleTables {
   /** The newest entries, newest first. */
   history(
     row: Readonly<ScheduleRow>,
-    limit: number = SCHEDULE_ENTRIES_MAX,
-  ): Array<Readonly<ScheduleEntryRow>> {
+    limit: number = SCHEDULE_HISTORY_MAX,
+  ): Array<Readonly<ScheduleHistoryRow>> {
     const length = Math.min(limit, row.entries);
     return Array.from({ length }, (_, back) => this.entry(row, row.entries - 1 - back) ?? []).flat();
   }
@@ -165,11 +165,11 @@ function rowKey(name: string): string {
 }
 
 function entryKey(name: string, n: number): string {
-  return `schedule-times/${name} ${n % SCHEDULE_ENTRIES_MAX}`;
+  return `schedule-times/${name} ${n % SCHEDULE_HISTORY_MAX}`;
 }
 
 function isKept({ entries }: Readonly<ScheduleRow>, n: number): boolean {
-  return n >= 0 && n < entries && n >= entries - SCHEDULE_ENTRIES_MAX;
+  return n >= 0 && n < entries && n >= entries - SCHEDULE_HISTORY_MAX;
 }
 
 function jsonTable<Row extends object>(source: RowSource): Table<Row> {

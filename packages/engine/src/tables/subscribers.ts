@@ -1,5 +1,5 @@
 /** Indexes the handlers that subscribe to events. */
-import { withoutSuperseded, type ServiceManifest } from "@holdfast/protocol";
+import { dedupeRenamed, type ServiceManifest } from "@holdfast/protocol";
 
 import type { HandlerTarget } from "../rows.ts";
 import { compareCodeUnits } from "./key-order.ts";
@@ -38,7 +38,7 @@ function withoutRenamedTwice(
       const name = `${subscriber.service}/${subscriber.handler}`;
       return { subscriber, name, formerNames: formerNames.get(name) ?? [] };
     });
-    const kept = new Set(withoutSuperseded(named).map(({ subscriber }) => subscriber));
+    const kept = new Set(dedupeRenamed(named).map(({ subscriber }) => subscriber));
     byEvent.set(
       event,
       subscribers.filter((subscriber) => kept.has(subscriber)),

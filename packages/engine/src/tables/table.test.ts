@@ -7,7 +7,7 @@ import { bytesOf, service, workflow } from "../testing/manifest-builders.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { World } from "../testing/test-world.ts";
 import type { CheckpointWrite } from "./packed-writes.ts";
-import { Table, type RowSealing } from "./table.ts";
+import { Table, type ColdRowCodec } from "./table.ts";
 
 type Counter = { value: number };
 
@@ -16,7 +16,7 @@ const decoder = new TextDecoder();
 function counters(
   rows: MemoryRows,
   isPinned: (row: Counter) => boolean = () => false,
-  sealing?: RowSealing<Counter>,
+  sealing?: ColdRowCodec<Counter>,
 ): Table<Counter> {
   const decode = (bytes: Uint8Array): Counter => ({ value: Number(decoder.decode(bytes)) });
   return new Table<Counter>(rows, {
@@ -198,7 +198,7 @@ const step = fc.record({
   value: fc.nat(9),
 });
 
-const unsealCounter: RowSealing<Counter>["unseal"] = (_key, [write]) => ({
+const unsealCounter: ColdRowCodec<Counter>["unseal"] = (_key, [write]) => ({
   value: Number(decoder.decode(write?.value ?? assert.fail("nothing sealed"))),
 });
 

@@ -15,13 +15,13 @@
  */
 import { assert, must } from "../assert.ts";
 import { partsLength } from "../codec/byte-parts.ts";
-import type { RowCodec } from "../codec/row-version.ts";
+import type { RowCodec } from "../codec/versioned-row-codec.ts";
 import { compareCodeUnits } from "./key-order.ts";
 import {
   PackedWrites,
   type CheckpointWrite,
   type InvocationColumns,
-  type NewWrite,
+  type NewCheckpointWrite,
   type WriteLocation,
 } from "./packed-writes.ts";
 
@@ -37,25 +37,25 @@ export interface RowSource {
 }
 
 /** Encodes a large row. Each step yields the number of bytes that it has encoded. */
-export type LargeRowEncoding = Generator<number, readonly NewWrite[], void>;
+export type LargeRowEncoding = Generator<number, readonly NewCheckpointWrite[], void>;
 
 export type TableOptions<Row> = {
   readonly name: string;
   readonly decode: (value: Uint8Array, key: string) => Row;
   /** Appends the writes that store the row, usually one. */
-  readonly encode: (key: string, row: Row, writes: NewWrite[]) => void;
+  readonly encode: (key: string, row: Row, writes: NewCheckpointWrite[]) => void;
   /** Encodes a snapshot of a large row in steps during a checkpoint. Returns undefined to use `encode` instead. */
   readonly encodeInSteps?: (key: string, row: Row) => LargeRowEncoding | undefined;
-  readonly encodeDelete: (key: string, writes: NewWrite[]) => void;
+  readonly encodeDelete: (key: string, writes: NewCheckpointWrite[]) => void;
   /** Returns true if the row should stay in memory after it is stored. */
   readonly isPinned?: (row: Row) => boolean;
   /** Called when the row's writes are durable. */
   readonly onStored?: (row: Row) => void;
-  readonly sealing?: RowSealing<Row>;
+  readonly sealing?: ColdRowCodec<Row>;
 };
 
 /** Converts rows at rest to their writes, and back. */
-export type RowSealing<Row> = {
+export type ColdRowCodec<Row> = {
   /** Returns true if the row is unlikely to change soon and can be encoded now. */
   readonly isAtRest: (row: Row) => boolean;
   /** Decodes a row from its writes. Returns the row as it was before `encode` or, if `encoded` is true, as `encode` left it. */
@@ -285,7 +285,7 @@ export class Table<Row> {
       const slot = this.#slots.get(key);
       if (slot?.row === undefined || !sealing.isAtRest(slot.row)) continue;
       if (slot.brokenIn === this.#generation && slot.broken >= SEALS_BROKEN_MAX) continue;
-      const writes: NewWrite[] = [];
+      const writes: NewCheckpointWrite[] = [];
       this.#options.encode(key, slot.row, writes);
       slot.sealed = this.#writes.addRow(writes);
       slot.row = undefined;
@@ -498,7 +498,7 @@ export class Table<Row> {
       this.#encodings.push(encoding);
       return 0;
     }
-    const writes: NewWrite[] = [];
+    const writes: NewCheckpointWrite[] = [];
     if (slot.row === undefined) this.#options.encodeDelete(key, writes);
     else this.#options.encode(key, slot.row, writes);
     let bytes = 0;

@@ -8,32 +8,32 @@ import {
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import type { BacklogRow } from "../backlog-rows.ts";
-import { journalChunkKey, decodeJournalChunk, entriesFromEnd } from "../codec/journal-codec.ts";
+import { journalChunkKey, decodeJournalChunk, journalInReverse } from "../codec/journal-codec.ts";
 import { knownSettings } from "../codec/record-codec.ts";
 import {
-  decodeBucket,
+  decodeLimitBucket,
   decodeDeployment,
   decodeDocument,
-  decodeGroup,
+  decodeCallGroup,
   decodeInbox,
   decodeLimitRules,
   decodeMeta,
-  decodeObject,
+  decodeObjectRow,
   decodeTagPaths,
   decodeTimer,
-  encodeBucket,
+  encodeLimitBucket,
   encodeDeployment,
   encodeDocument,
-  encodeGroup,
+  encodeCallGroup,
   encodeInbox,
   encodeLimitRules,
   encodeMeta,
-  encodeObject,
+  encodeObjectRow,
   encodeTagPaths,
   encodeTimer,
 } from "../codec/row-codec.ts";
-import { jsonCodec } from "../codec/row-version.ts";
+import { jsonCodec } from "../codec/versioned-row-codec.ts";
+import type { DispatchBacklogRow } from "../dispatch-backlog-rows.ts";
 import type { ReleaseHistoryRow } from "../release-rows.ts";
 import type {
   DeploymentRow,
@@ -53,17 +53,17 @@ import type {
   TimerRow,
 } from "../rows.ts";
 import { defaultApplySettings, type ApplySettings } from "../settings.ts";
-import { hasBehavior, type Behavior } from "../versions.ts";
+import { hasBehavior, type EditionBehavior } from "../versions.ts";
 import { DeadlockTables } from "./deadlock-tables.ts";
 import { EventTables } from "./event-tables.ts";
-import { resolveSettings } from "./handler-settings.ts";
+import { resolveHandlerSettings } from "./handler-settings.ts";
 import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
 import { indexLimitRules, type LimitRuleIndex } from "./limit-rule-index.ts";
 import { PackedWrites } from "./packed-writes.ts";
 import { PartitionTables } from "./partition-tables.ts";
 import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
-import { SequenceTables } from "./sequence-tables.ts";
+import { StreamListTables } from "./stream-list-tables.ts";
 import { indexSubscribers, type Subscriber } from "./subscribers.ts";
 import { type CheckpointedTable, metaTable, type RowSource, simpleTable, Table } from "./table.ts";
 import { indexTagSources, type TagSources } from "./tag-sources.ts";
@@ -145,7 +145,7 @@ export function inboxKey(object: string, seq: number): string {
  * Returns the name that a bucket's inbox uses in place of an object key in `inboxKey`. The name cannot collide with a
  * service name. A bucket has one inbox for each of its queues, which `line` identifies.
  */
-export function bucketInbox(bucket: string, line: string): string {
+export function bucketInboxName(bucket: string, line: string): string {
   return `${SCOPE_MARK}${bucket}${SCOPE_MARK}${line}`;
 }
 
@@ -179,14 +179,14 @@ export class Tables {
   readonly tasks: TaskTable;
   readonly deadlocks: DeadlockTables;
   readonly restarts: RestartTables;
-  readonly sequences: SequenceTables;
+  readonly sequences: StreamListTables;
   readonly events: EventTables;
   readonly partitions: PartitionTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
-  readonly #backlogs: Table<BacklogRow>;
+  readonly #backlogs: Table<DispatchBacklogRow>;
   /** The only row of `#backlogs`, which is pinned in memory. It is inserted when it first changes. */
-  readonly backlog: Readonly<BacklogRow>;
+  readonly backlog: Readonly<DispatchBacklogRow>;
   readonly #meta: Table<MetaRow>;
   readonly #source: RowSource;
   /** Journal chunks of removed invocations. They are deleted with the next checkpoint. */
@@ -216,16 +216,16 @@ export class Tables {
     };
     this.#source = source;
     this.invocations = invocationTable(source);
-    this.objects = simpleTable(source, "objects", encodeObject, decodeObject);
+    this.objects = simpleTable(source, "objects", encodeObjectRow, decodeObjectRow);
     this.inbox = simpleTable(source, "inbox", encodeInbox, decodeInbox);
     this.timers = simpleTable(source, "timers", encodeTimer, decodeTimer);
     this.deployments = simpleTable(source, "deployments", encodeDeployment, decodeDeployment, () => true);
-    this.buckets = simpleTable(source, "meta", encodeBucket, decodeBucket);
-    this.groups = simpleTable(source, "meta", encodeGroup, decodeGroup);
+    this.buckets = simpleTable(source, "meta", encodeLimitBucket, decodeLimitBucket);
+    this.groups = simpleTable(source, "meta", encodeCallGroup, decodeCallGroup);
     this.documents = simpleTable(source, "meta", encodeDocument, decodeDocument);
     this.releases = metaTable(source, jsonCodec("A release history"), () => true);
     this.restarts = new RestartTables(source);
-    this.sequences = new SequenceTables(source);
+    this.sequences = new StreamListTables(source);
     this.events = new EventTables(source);
     this.partitions = new PartitionTables(source);
     this.schedules = new ScheduleTables(source);
@@ -261,7 +261,7 @@ export class Tables {
     return this.editMeta().nextTimerSeq++;
   }
 
-  editBacklog(): BacklogRow {
+  editBacklog(): DispatchBacklogRow {
     if (this.#backlogs.peek(BACKLOG_KEY) === undefined) this.#backlogs.insert(BACKLOG_KEY, this.backlog);
     return this.#backlogs.edit(BACKLOG_KEY);
   }
@@ -270,7 +270,7 @@ export class Tables {
     return this.#settings;
   }
 
-  hasBehavior(name: Behavior): boolean {
+  hasBehavior(name: EditionBehavior): boolean {
     return hasBehavior(this.settings, name);
   }
 
@@ -384,7 +384,7 @@ export class Tables {
     const manifest = (pinned && configuredService(pinned, service)) ?? this.service(service)?.manifest;
     const handlerManifest = manifest?.handlers.find((candidate) => candidate.name === handler);
     const settings = {
-      ...resolveSettings(handlerManifest ?? {}, manifest ?? {}, this.#settings),
+      ...resolveHandlerSettings(handlerManifest ?? {}, manifest ?? {}, this.#settings),
       manifest: handlerManifest,
     };
     cached.set(handler, settings);
@@ -393,7 +393,7 @@ export class Tables {
 
   /** Returns the options of a service or one of its handlers, with the server's defaults applied. */
   settingsOf(service: ServiceManifest, handler: HandlerOptions = {}): HandlerSettings {
-    return resolveSettings(handler, service, this.#settings);
+    return resolveHandlerSettings(handler, service, this.#settings);
   }
 
   invocationSettings({ deployment, target }: Readonly<Invocation>): HandlerSettings {
@@ -438,7 +438,7 @@ export class Tables {
   }
 
   journalFromEnd(row: Readonly<Invocation>): Iterable<JournalEntry> {
-    return entriesFromEnd(row, (first) => this.#source.get("journal", journalChunkKey(row.id, first)));
+    return journalInReverse(row, (first) => this.#source.get("journal", journalChunkKey(row.id, first)));
   }
 
   /** Removes an invocation and its journal. */

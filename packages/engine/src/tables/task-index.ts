@@ -5,7 +5,7 @@
  * allocates no object per task. Adding to it is several times faster than adding to a growing `Map`.
  */
 import { assert, must } from "../assert.ts";
-import { TASKS_PER_PAGE_MAX, type Task, type TaskPage } from "../task-rows.ts";
+import { TASKS_PER_PAGE_MAX, type Task, type TaskPage } from "../deferred-task-rows.ts";
 
 export type PendingTask = {
   readonly task: Task;

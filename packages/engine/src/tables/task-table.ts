@@ -4,7 +4,7 @@
  */
 import { must } from "../assert.ts";
 import { TASK_PAGE_CODEC } from "../codec/task-codec.ts";
-import type { Task, TaskPage } from "../task-rows.ts";
+import type { Task, TaskPage } from "../deferred-task-rows.ts";
 import { metaTable, type RowSource, type Table } from "./table.ts";
 import { TaskIndex, type PendingTask } from "./task-index.ts";
 

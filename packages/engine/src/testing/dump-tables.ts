@@ -4,7 +4,7 @@
  */
 
 import type { BucketRow, DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
-import { pageEntries } from "../sequence-page.ts";
+import { pageEntries } from "../stream-list-page.ts";
 import { DEADLOCK_COUNTER_PREFIX, DEADLOCK_SEARCH_PREFIX } from "../tables/deadlock-tables.ts";
 import type { Table } from "../tables/table.ts";
 import {

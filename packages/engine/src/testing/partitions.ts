@@ -10,14 +10,14 @@ import { assert, must } from "../assert.ts";
 import { hashText } from "../hash.ts";
 import {
   evenLayout,
-  moveIntoPartition,
+  remapKeyToPartition,
   partitionOfId,
   routeToPartition,
   callRoutingKey,
   type PartitionLayout,
 } from "../partition-placement.ts";
 import type { Invocation } from "../rows.ts";
-import { pendingCountRecords } from "../rules/dispatch/permit-reports.ts";
+import { pendingPermitRecounts } from "../rules/dispatch/permit-reports.ts";
 import type { Attempt } from "./attempt.ts";
 import { parseAddress, type Address } from "./manifest-builders.ts";
 import { World, type InvokeOptions, type RegisterOptions, type WorldOptions } from "./test-world.ts";
@@ -31,7 +31,9 @@ class PartitionWorld extends World {
     const unique = `${placement.partition}.${++this.#count}`;
     const place = callRoutingKey(placement, { ...target, idempotencyKey });
     const key =
-      place === undefined ? moveIntoPartition(placement, hashPartitionKey(unique)) : hashPartitionKey(place);
+      place === undefined
+        ? remapKeyToPartition(placement, hashPartitionKey(unique))
+        : hashPartitionKey(place);
     const name = idempotencyKey === undefined ? unique : JSON.stringify([target, idempotencyKey]);
     const uuid = new Uint32Array([1, 2, 3, 4].map((part) => hashText(`${part}${name}`)));
     return formatInvocationId(deriveRawInvocationId(key, new Uint8Array(uuid.buffer)));
@@ -120,7 +122,7 @@ export class Partitions {
     for (let round = 0; ; round++) {
       assert(round < 1_000, "the partitions keep sending messages");
       for (const world of this.worlds)
-        for (const record of pendingCountRecords(world.tables)) world.must(record);
+        for (const record of pendingPermitRecounts(world.tables)) world.must(record);
       for (const world of this.worlds) world.finishSlices();
       if (this.undelivered === 0) return;
       for (const [from, { tables }] of this.worlds.entries())

@@ -6,7 +6,7 @@
 
 import {
   actionInfo,
-  KNOWN_OUTCOMES,
+  MANUAL_STEP_OUTCOMES,
   encodeMessage,
   ErrorBehavior,
   formatAwakeableId,
@@ -358,7 +358,7 @@ class History {
       deployment: () => this.#oneOf([undefined, this.#deployment()]),
       completion: () => this.#oneOf([...(this.world.tables.invocations.get(id)?.open.keys() ?? []), 1]),
       result: () => this.#result(),
-      outcome: () => this.#oneOf(KNOWN_OUTCOMES),
+      outcome: () => this.#oneOf(MANUAL_STEP_OUTCOMES),
     });
     return record.kind === "restart" && this.#below(3) === 2 ? { ...record, result: this.#result() } : record;
   }

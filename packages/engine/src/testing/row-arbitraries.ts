@@ -1,5 +1,5 @@
 /** Generators for every record and row that the types allow, for property tests of the codecs. */
-import { INVOCATION_STATUSES, KNOWN_OUTCOMES } from "@holdfast/protocol";
+import { INVOCATION_STATUSES, MANUAL_STEP_OUTCOMES } from "@holdfast/protocol";
 import type { Failure, Result, RetryPolicy } from "@holdfast/protocol";
 import fc from "fast-check";
 
@@ -212,7 +212,7 @@ const overrides: fc.Arbitrary<ServiceOverrides> = fc
   .map((options) => JSON.parse(JSON.stringify(options)) as ServiceOverrides);
 
 function anyAction(kind: ActionRecord["kind"]): fc.Arbitrary<RecordBody> {
-  const outcome = fc.constantFrom(...KNOWN_OUTCOMES);
+  const outcome = fc.constantFrom(...MANUAL_STEP_OUTCOMES);
   const values = fc.record({ text: anyText, flag: fc.boolean(), number, optionalText, result, outcome });
   return fc.tuple(anyText, values).map(([id, some]) =>
     actionRecord(kind, id, {

@@ -1,9 +1,9 @@
 /** Generates the wait of a `break-deadlock` record. */
 import fc from "fast-check";
 
-import type { NewWait } from "../task-rows.ts";
+import type { DeadlockCandidate } from "../deferred-task-rows.ts";
 
-export const anyWait: fc.Arbitrary<NewWait> = fc.record(
+export const anyWait: fc.Arbitrary<DeadlockCandidate> = fc.record(
   {
     kind: fc.constantFrom("call", "attach"),
     caller: fc.string(),

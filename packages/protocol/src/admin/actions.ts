@@ -72,11 +72,11 @@ export type RestartPlan = {
   readonly againCount: number;
   readonly again: readonly RestartStep[];
   /** The changes that an edit makes to the input, limited to the first 20. */
-  readonly changes?: readonly InputChange[];
+  readonly changes?: readonly RestartInputChange[];
 };
 
 /** One change to the input. The values are truncated JSON strings. One of them is absent if the field is added or removed. */
-export type InputChange = { readonly path: string; readonly before?: string; readonly after?: string };
+export type RestartInputChange = { readonly path: string; readonly before?: string; readonly after?: string };
 
 /** How many restarts of a bulk action would keep a step, and how many would run it again. */
 export type RestartStepCount = {

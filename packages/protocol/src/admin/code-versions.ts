@@ -1,7 +1,7 @@
 /** Admin API bodies for in-flight invocations and the code versions that they need. */
 
 import { countNoun, formatNumber } from "../pluralize.ts";
-import { type CheckReport } from "./compatibility-check.ts";
+import { type CompatibilityReport } from "./compatibility-check.ts";
 import type { RegisterDeploymentResponse } from "./deployments.ts";
 
 /**
@@ -47,9 +47,9 @@ export function mayAffectInFlight({ changes }: RegisterDeploymentResponse, isFor
 }
 
 /** Describes what will happen to the checked in-flight invocations if the registration from this dry run is performed. */
-export function describeTakeover(
+export function describeInFlightImpact(
   { changes, deployment }: RegisterDeploymentResponse,
-  { total, stop, cannotTell }: CheckReport,
+  { total, stop, cannotTell }: CompatibilityReport,
 ): readonly string[] {
   if (total === 0) return [];
   const taking = changes.flatMap(({ service, takingOver = [] }) =>

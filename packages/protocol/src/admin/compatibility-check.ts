@@ -1,14 +1,14 @@
 /** Admin API bodies for replay checks of new code, and the aggregation of verdicts into a report. */
 
 import type { InvocationFilter } from "../invocation-filter.ts";
-import type { EventQuery } from "../look-ahead-data.ts";
 import type { EndpointManifest } from "../manifest.ts";
 import { activeSchedules } from "../renames.ts";
 import type { ReplayBaseline } from "../replay-check-baseline.ts";
 import type { ReplayFinding, ReplayCheckSubject, Verdict } from "../replay-check-verdict.ts";
+import type { EventWaitQuery } from "../replay-look-ahead-data.ts";
 
 /** The body of `POST /check`. Specify exactly one of `deployment` and `url`. */
-export type CheckRequest = {
+export type CompatibilityRequest = {
   readonly deployment?: string;
   /** The URL of an endpoint, which does not have to be registered. */
   readonly url?: string;
@@ -17,7 +17,7 @@ export type CheckRequest = {
   readonly filter?: InvocationFilter;
 };
 
-export type CheckReport = {
+export type CompatibilityReport = {
   /** The number of in-flight invocations that were checked. It is the sum of the next three fields. */
   readonly total: number;
   readonly compatible: number;
@@ -35,17 +35,17 @@ export type CheckReport = {
   readonly valuesNotCompared: number;
   /** Compatible invocations that fail in the same way with their current code. At most 1,000 are listed. */
   readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };
-  readonly schedules: ScheduleReport;
+  readonly schedules: ScheduleCompatibility;
   /**
    * The invocations whose verdict is incompatible or unknown, in groups. Incompatible groups come before unknown ones, and
    * each kind is sorted largest first.
    */
-  readonly groups: readonly CheckGroup[];
+  readonly groups: readonly IncompatibleGroup[];
   /** For each service that the checked code does not serve, the number of in-flight invocations that were therefore skipped. */
   readonly otherServices: Readonly<Record<string, number>>;
 };
 
-export type ScheduleReport = {
+export type ScheduleCompatibility = {
   /** The number of schedules that were checked. It is the sum of the next three fields. */
   readonly total: number;
   readonly compatible: number;
@@ -69,7 +69,7 @@ type Finding = ReplayFinding & {
 export type ScheduleFinding = Finding & { readonly name: string };
 
 /** A group of invocations of one handler that failed the check for the same reason. `detail` comes from the first invocation. */
-export type CheckGroup = Finding & {
+export type IncompatibleGroup = Finding & {
   readonly count: number;
   /** The invocations in the group, limited to 1,000. */
   readonly invocations: readonly CheckedInvocation[];
@@ -108,7 +108,7 @@ export type JournalExportOptions = {
   /** Replays each journal on its current deployment, and adds the result as `baseline`. */
   readonly baselines?: boolean;
   /** The retained events to add, by the `id` of a line. A baseline also adds the events that the current code waits for. */
-  readonly events?: Readonly<Record<string, readonly EventQuery[]>>;
+  readonly events?: Readonly<Record<string, readonly EventWaitQuery[]>>;
   /** Returns only these schedules, and no invocations. */
   readonly schedules?: readonly string[];
 };
@@ -144,7 +144,7 @@ type FindingGroup = Finding & {
 };
 
 /** Aggregates verdicts into a report. */
-export class CheckReportBuilder {
+export class VerdictAggregator {
   #compatible = 0;
   #upToWait = 0;
   readonly #alreadyFailing = { count: 0, invocations: [] as CheckedInvocation[] };
@@ -166,7 +166,7 @@ export class CheckReportBuilder {
   }
 
   #addFinding(invocation: CheckedInvocation, finding: Finding): void {
-    const name = checkGroupName(finding);
+    const name = findingGroupName(finding);
     const group: FindingGroup = this.#groups.get(name) ?? {
       ...finding,
       count: 0,
@@ -184,7 +184,7 @@ export class CheckReportBuilder {
     increased(schedule === undefined ? this.#otherServices : this.#schedules.otherServices, service);
   }
 
-  report(): CheckReport {
+  report(): CompatibilityReport {
     const groups = Array.from(this.#groups.values(), toCheckGroup).toSorted(
       (a, b) => Number(b.kind === "stops") - Number(a.kind === "stops") || b.count - a.count,
     );
@@ -229,7 +229,7 @@ class ScheduleTally {
       this.#findings[finding.verdict].push({ name, ...finding });
   }
 
-  report(): ScheduleReport {
+  report(): ScheduleCompatibility {
     const { compatible, incompatible, unknown } = this.#counts;
     return {
       total: compatible + incompatible + unknown,
@@ -242,7 +242,7 @@ class ScheduleTally {
 }
 
 /** Returns the name that all findings of one group share. */
-export function checkGroupName({ service, handler, kind, cause, at = "", place, reason }: Finding): string {
+export function findingGroupName({ service, handler, kind, cause, at = "", place, reason }: Finding): string {
   // Ignore digits when grouping, because steps in a loop often have a number in their name.
   return JSON.stringify([service, handler, kind, cause, place, `${at} ${reason}`.replace(/\d+/g, "")]);
 }
@@ -256,7 +256,7 @@ function increased(counts: Map<string, number>, name: string): Map<string, numbe
   return counts.set(name, (counts.get(name) ?? 0) + 1);
 }
 
-function toCheckGroup(group: FindingGroup): CheckGroup {
+function toCheckGroup(group: FindingGroup): IncompatibleGroup {
   return { ...group, tags: group.tags.counts() };
 }
 

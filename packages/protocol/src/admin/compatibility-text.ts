@@ -1,10 +1,10 @@
 /** Formats a check report as sentences. A report from an older server lacks the newer fields. */
 
 import { countNoun, formatNumber } from "../pluralize.ts";
-import type { CheckGroup, CheckReport, ScheduleFinding } from "./compatibility-check.ts";
+import type { IncompatibleGroup, CompatibilityReport, ScheduleFinding } from "./compatibility-check.ts";
 
-type AnyReport = Pick<CheckReport, "total" | "goOn" | "stop" | "cannotTell" | "otherServices"> &
-  Partial<CheckReport>;
+type AnyReport = Pick<CompatibilityReport, "total" | "goOn" | "stop" | "cannotTell" | "otherServices"> &
+  Partial<CompatibilityReport>;
 
 /** Returns true if the check evaluated at least one invocation or schedule. */
 export function hasVerdicts({ total, schedules }: AnyReport): boolean {
@@ -12,7 +12,7 @@ export function hasVerdicts({ total, schedules }: AnyReport): boolean {
 }
 
 /** Removes the services of other deployments from a report, because a registration does not affect them. */
-export function withoutOtherServices(report: CheckReport): CheckReport {
+export function withoutOtherServices(report: CompatibilityReport): CompatibilityReport {
   const { schedules } = report as AnyReport;
   return {
     ...report,
@@ -22,7 +22,7 @@ export function withoutOtherServices(report: CheckReport): CheckReport {
 }
 
 /** Returns the report's headline, such as "1,210 in-flight invocations: 1,204 compatible, 6 incompatible, 0 unknown." */
-export function formatCheckHeadline({
+export function compatibilityHeadline({
   total,
   goOn,
   stop,
@@ -59,7 +59,7 @@ function sumCounts(counts: Readonly<Record<string, number>>): number {
 const IDS_SHOWN = 3;
 
 /** Returns caveats that apply to the "compatible" verdicts in this report. */
-export function formatCheckCaveats({
+export function compatibilityCaveats({
   upToWait = 0,
   notChecked,
   alreadyFailing,
@@ -93,7 +93,7 @@ function failingNote(noun: string, count: number, names: readonly string[]): str
 }
 
 /** E.g. "6 incompatible at `migrate` (deploy.ts:41): the new code calls `backup` first." */
-export function formatCheckGroup(group: CheckGroup): string {
+export function formatFindingGroup(group: IncompatibleGroup): string {
   return `${formatNumber(group.count)} ${findingText(group)}`;
 }
 
@@ -102,7 +102,7 @@ export function formatScheduleFinding(finding: ScheduleFinding): string {
   return `Schedule ${finding.name} is ${findingText(finding)}`;
 }
 
-function findingText({ kind, cause, at, place, reason }: CheckGroup | ScheduleFinding): string {
+function findingText({ kind, cause, at, place, reason }: IncompatibleGroup | ScheduleFinding): string {
   const where = `${at === undefined ? "" : ` at ${at}`}${place === undefined ? "" : ` (${place})`}`;
   // If the deployment is unreachable or removed, its invocations were never replayed, so report them as "stopped" instead of
   // "incompatible".

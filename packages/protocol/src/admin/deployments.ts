@@ -1,6 +1,6 @@
 /** Admin API bodies for deployments and services. */
 
-import type { BatchRule } from "../events.ts";
+import type { EventBatchRule } from "../events.ts";
 import type { HandlerDurations, RetryPolicy, Versioning } from "../handler-options.ts";
 import type { EndpointManifest, HandlerKind, ServiceKind } from "../manifest.ts";
 import type { TriggerChange } from "./triggers.ts";
@@ -124,7 +124,7 @@ export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   readonly on?: readonly string[];
   /** The names of the events that cancel the handler's invocations. */
   readonly cancelOn?: readonly string[];
-  readonly batch?: BatchRule;
+  readonly batch?: EventBatchRule;
   readonly outputSchema?: unknown;
   readonly promises?: Readonly<Record<string, unknown>>;
   readonly workflowRetentionMs?: number;

@@ -80,7 +80,7 @@ export type IncidentCounts = {
 };
 
 /** The values of one tag among the affected invocations. */
-export type AffectedTag = {
+export type IncidentTagValues = {
   readonly name: string;
   readonly distinct: number;
   /** The most frequent values, each with the console page that lists its invocations. */
@@ -128,7 +128,7 @@ export type Incident = {
   readonly invocations?: readonly string[];
   /** The names of up to 20 affected schedules. */
   readonly schedules?: readonly string[];
-  readonly tags: readonly AffectedTag[];
+  readonly tags: readonly IncidentTagValues[];
   /** The console page that shows the affected calls. */
   readonly page?: string;
   /** The suggested actions. The most likely fix comes first. */

@@ -5,7 +5,7 @@
 
 import { OPEN_STATUSES, type InvocationStatus } from "../invocation-filter.ts";
 import type { Role } from "../roles.ts";
-import type { KnownOutcome } from "../step-outcome.ts";
+import type { ManualStepOutcome } from "../step-outcome.ts";
 import type { InvocationDetail } from "./invocations.ts";
 
 export type ActionInfo = {
@@ -31,11 +31,11 @@ export type ActionInfo = {
   /** A request body that is accepted for any invocation that the action applies to. The simulator and tests send it. */
   readonly sample: Readonly<Record<string, unknown>>;
   /** The buttons on the console's invocation page. */
-  readonly offers: readonly ActionOffer[];
+  readonly offers: readonly ActionButtonSpec[];
 };
 
 export type ActionField = {
-  readonly kind: keyof ActionValues;
+  readonly kind: keyof ActionValueTypes;
   readonly help: string;
   /** The CLI option name, without dashes. It takes precedence over a filter with the same name. */
   readonly option?: string;
@@ -47,7 +47,7 @@ export type ActionField = {
 };
 
 /** The kinds of fields, each with its type in a request. */
-export type ActionValues = {
+export type ActionValueTypes = {
   readonly text: string;
   readonly flag: boolean;
   readonly count: number;
@@ -63,7 +63,7 @@ export type ActionValues = {
   readonly step: string | number;
   readonly steps: ReadonlyArray<string | number>;
   readonly stepChoice: "keep" | "rerun";
-  readonly outcome: KnownOutcome;
+  readonly outcome: ManualStepOutcome;
   /** A new result for a command, identified by its index or by its step name. */
   readonly editedResult: ({ readonly command: number } | { readonly step: string }) & {
     readonly value: unknown;
@@ -81,7 +81,7 @@ export type ActionValues = {
  */
 export type RestartFrom = number | "failed" | "all-failed";
 
-export type ActionOffer = {
+export type ActionButtonSpec = {
   /** The button's label. */
   readonly name: string;
   readonly statuses: readonly InvocationStatus[];
@@ -456,7 +456,7 @@ export type ActionFieldKinds<Action extends InvocationAction = InvocationAction>
   [Each in Action]: {
     [Name in keyof FieldsOf<Each>]: FieldsOf<Each>[Name] extends { readonly only: "many" }
       ? never
-      : FieldsOf<Each>[Name] extends { readonly kind: infer Kind extends keyof ActionValues }
+      : FieldsOf<Each>[Name] extends { readonly kind: infer Kind extends keyof ActionValueTypes }
         ? { name: Name & string; kind: Kind }
         : never;
   }[keyof FieldsOf<Each>];
@@ -467,5 +467,5 @@ export type ActionFieldKinds<Action extends InvocationAction = InvocationAction>
  * server rejects fields that the action does not support.
  */
 export type InvocationActionRequest<Action extends InvocationAction = InvocationAction> = {
-  readonly [Field in ActionFieldKinds<Action> as Field["name"]]?: ActionValues[Field["kind"]];
+  readonly [Field in ActionFieldKinds<Action> as Field["name"]]?: ActionValueTypes[Field["kind"]];
 };

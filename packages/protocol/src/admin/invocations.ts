@@ -62,7 +62,7 @@ export type WaitInfo = {
 };
 
 /** The wait reason, with times relative to the response, such as "waiting for promise `approval` (2h so far)". */
-export type InvocationReason = { readonly kind: WaitReason; readonly text: string };
+export type WaitReasonInfo = { readonly kind: WaitReason; readonly text: string };
 
 export type InvokedBy =
   | { readonly kind: "ingress" }
@@ -117,7 +117,7 @@ export type InvocationSummary = {
   readonly nextRetryAt?: string;
   readonly lastFailure?: FailureInfo;
   /** Absent if the invocation has completed, or is running and not waiting for anything. */
-  readonly reason?: InvocationReason;
+  readonly reason?: WaitReasonInfo;
   /** What the invocation is waiting for. Limited to 100 entries in lists and 1,000 in details. */
   readonly waitingFor?: readonly WaitInfo[];
   /** The total number of waits. Present only if `waitingFor` is truncated. */

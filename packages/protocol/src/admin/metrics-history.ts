@@ -1,10 +1,10 @@
 /** The server's historical metrics, for charts. Times are in epoch milliseconds. */
 
 /** One interval, starting at `at`, with the count and the sum of its values. */
-export type HistoryPoint = readonly [at: number, count: number, sum: number];
+export type MetricPoint = readonly [at: number, count: number, sum: number];
 
 /** The median and the 99th percentile of the durations in the interval that starts at `at`, in milliseconds. */
-export type HistoryQuantiles = readonly [at: number, p50: number, p99: number];
+export type LatencyQuantiles = readonly [at: number, p50: number, p99: number];
 
 /**
  * The kinds of series:
@@ -16,7 +16,7 @@ export type HistoryQuantiles = readonly [at: number, p50: number, p99: number];
  *   sum, and an interval without a point means zero. This kind is returned only if `kinds` includes it.
  * - In bytes: "disk-free" and "disk-used".
  */
-export const SERIES_KINDS = [
+export const METRIC_SERIES_KINDS = [
   "calls",
   "failed",
   "retries",
@@ -28,19 +28,19 @@ export const SERIES_KINDS = [
   "backlog",
 ] as const;
 
-export type SeriesKind = (typeof SERIES_KINDS)[number];
+export type MetricSeriesKind = (typeof METRIC_SERIES_KINDS)[number];
 
-export type HistorySeries = {
-  readonly kind: SeriesKind;
+export type MetricSeries = {
+  readonly kind: MetricSeriesKind;
   readonly service?: string;
   readonly handler?: string;
   readonly step?: string;
   readonly key?: string;
   readonly scope?: string;
   /** Oldest first. Intervals without activity have no point. */
-  readonly points: readonly HistoryPoint[];
+  readonly points: readonly MetricPoint[];
   /** For "duration", oldest first and accurate to 5%. Intervals that earlier versions recorded have no entry. */
-  readonly quantiles?: readonly HistoryQuantiles[];
+  readonly quantiles?: readonly LatencyQuantiles[];
   /** For "backlog", the value at `now`. Absent if the period has ended. */
   readonly current?: number;
   /** The percentiles of the whole period. Present if `quantiles` is. */
@@ -76,11 +76,11 @@ export type HistoryInfo = {
   readonly now: number;
   /** Length of an interval. */
   readonly stepMs: number;
-  readonly series: readonly HistorySeries[];
+  readonly series: readonly MetricSeries[];
   readonly releases: readonly ReleaseMarker[];
 };
 
-export type HistoryFilter = {
+export type MetricsFilter = {
   /** The period to return, as a duration of up to "30d". Defaults to "24h". */
   readonly last?: string;
   /** The start of the period, as an alternative to `last`. */
@@ -90,7 +90,7 @@ export type HistoryFilter = {
   /** The maximum number of intervals, at least 2. By default, the server uses the finest step that covers the period. */
   readonly points?: number;
   /** Defaults to all kinds except "backlog". */
-  readonly kinds?: readonly SeriesKind[];
+  readonly kinds?: readonly MetricSeriesKind[];
   readonly service?: string;
   readonly handler?: string;
   readonly key?: string;

@@ -3,7 +3,7 @@
 import { capitalize } from "../format-text.ts";
 import { countNoun, formatNumber } from "../pluralize.ts";
 import { isUncheckable } from "../replay-check-verdict.ts";
-import { type CheckGroup, type TagCounts } from "./compatibility-check.ts";
+import { type IncompatibleGroup, type TagCounts } from "./compatibility-check.ts";
 import { formatIncidentTime, localizeTimes } from "./incidents.ts";
 import { formatPause, type LimitRuleInfo } from "./limit-rules.ts";
 import type { ReleaseInfo } from "./releases.ts";
@@ -89,7 +89,7 @@ export type RollBack = {
    */
   readonly delayed?: number;
   /** The in-flight invocations that are not moved, grouped by reason. */
-  readonly staying: readonly CheckGroup[];
+  readonly staying: readonly IncompatibleGroup[];
   /**
    * The invocations that have failed permanently since the release. If a failure propagated to a caller, only the caller is
    * listed.

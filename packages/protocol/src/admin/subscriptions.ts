@@ -28,7 +28,7 @@ export type SubscriptionUpdate = {
 };
 
 /** A record that has an invalid value or started no invocation, or a gap in a partition that begins at `offset`. */
-export type RecordFailure = {
+export type KafkaRecordFailure = {
   readonly topic: string;
   readonly partition: number;
   /** A decimal string, because offsets are 64-bit integers. */
@@ -65,7 +65,7 @@ export type SubscriptionDetail = SubscriptionInfo & {
     readonly skipped?: { readonly count: number; readonly firstOffset: string; readonly lastOffset: string };
   }>;
   /** The 100 most recent failures, newest first. */
-  readonly failures: readonly RecordFailure[];
+  readonly failures: readonly KafkaRecordFailure[];
 };
 
 /** The result of deleting a subscription. */

@@ -9,9 +9,9 @@ import {
 } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { checkSingleton } from "../replay/option-warnings.ts";
+import { checkSingletonOption } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import { withRecordedDurations } from "./recorded-durations.ts";
+import { withLegacyDurations } from "./legacy-durations.ts";
 import { optionalString, requireHandlerRef, toStoredString } from "./validate-arguments.ts";
 
 export interface CallAddress<Options> {
@@ -68,8 +68,8 @@ function callFlowControl(
   handler: AnyHandlerRef,
   options: (FlowControl & QueueOptions) | undefined,
 ): CallAddress<unknown>["flow"] {
-  checkSingleton(session, handler, options);
-  const queueing = readQueueOptions(withRecordedDurations(session, options));
+  checkSingletonOption(session, handler, options);
+  const queueing = readQueueOptions(withLegacyDurations(session, options));
   if (typeof queueing === "string") throw new UsageError(`${queueing}.`);
   return queueing === undefined ? requireFlowControl(options) : { ...requireFlowControl(options), queueing };
 }

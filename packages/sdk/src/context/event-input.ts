@@ -1,5 +1,5 @@
 /** Reads the input of an invocation that events started. A codec binds each value to its event, not to the handler. */
-import { EVENTS_HEADER, splitBatch, type EventHeader, type InputCommand } from "@holdfast/protocol";
+import { EVENTS_HEADER, splitEventBatch, type EventHeader, type InputCommand } from "@holdfast/protocol";
 
 import type { EventSubscription } from "../definition/event.ts";
 import { PauseError } from "../errors.ts";
@@ -8,7 +8,7 @@ import type { Session } from "../replay/session.ts";
 import type { StandardIssue, StandardResult, StandardSchema } from "../standard-schema.ts";
 
 /** Returns the events that started an invocation, or undefined if it was called. */
-export function triggerEvents({ headers }: InputCommand): readonly EventHeader[] | undefined {
+export function triggeringEvents({ headers }: InputCommand): readonly EventHeader[] | undefined {
   const header = headers.find(([name]) => name === EVENTS_HEADER);
   return header === undefined ? undefined : (JSON.parse(header[1]) as EventHeader[]);
 }
@@ -26,18 +26,18 @@ export function decodeEvents(
 ): unknown {
   if (isEventBatch(events) && !takesBatches)
     throw new PauseError("the input is a batch of events, but the handler no longer has the option batch");
-  const payloads = payloadDecoders(session, events, input).map((decode) => decode());
+  const payloads = eventDecoders(session, events, input).map((decode) => decode());
   return takesBatches ? payloads : payloads[0];
 }
 
 /** Returns a function for each event that decodes its payload. */
-export function payloadDecoders(
+export function eventDecoders(
   { environment: { codec }, start }: Session,
   events: readonly EventHeader[],
   input: Uint8Array,
 ): Array<() => unknown> {
   const lengths = events.map(([, , , bytes = 0]) => bytes);
-  const values = isEventBatch(events) ? (splitBatch(input, lengths) ?? splitEdited(input)) : [input];
+  const values = isEventBatch(events) ? (splitEventBatch(input, lengths) ?? splitEdited(input)) : [input];
   return values.map((value, index) => () => {
     const [name = "", key = ""] = events[index] ?? events.at(-1) ?? [];
     return codec.decode(value, { kind: "event", name, key, ...scopeField(start) });

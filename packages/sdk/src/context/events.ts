@@ -1,7 +1,7 @@
 /** Implements `ctx.emit` and `ctx.waitFor`. */
 import {
   decodeReceivedEvent,
-  eventProblem,
+  eventValidationError,
   expiredEventPosition,
   isFirstWarning,
   MessageType,
@@ -12,17 +12,17 @@ import {
 
 import { toMilliseconds } from "../definition/durations.ts";
 import { requireEvent } from "../definition/event.ts";
-import { EMIT_OPTIONS } from "../definition/option-names.ts";
+import { EMIT_OPTION_KEYS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
-import type { EntryFunction } from "../replay/command-tracker.ts";
+import type { StackBoundary } from "../replay/command-tracker.ts";
 import type { Operation } from "../replay/operations.ts";
-import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
+import { checkOptionNames, warnOfIdempotencyClash } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { describeIssues, type StandardSchema } from "../standard-schema.ts";
 import type { EmitOptions, WaitForOptions } from "../stream-types.ts";
 import { eventScope } from "./call-address.ts";
-import { withRecordedDurations } from "./recorded-durations.ts";
-import type { SchemaReaders } from "./schema-readers.ts";
+import { withLegacyDurations } from "./legacy-durations.ts";
+import type { ResultValidators } from "./result-validators.ts";
 import { optionalString, toStoredString } from "./validate-arguments.ts";
 
 export function emitEvent(
@@ -30,21 +30,21 @@ export function emitEvent(
   input: unknown,
   payload: unknown,
   options: EmitOptions | undefined,
-  entry: EntryFunction,
+  entry: StackBoundary,
 ): void {
   const { name, keyOf, schema } = requireEvent(input, "ctx.emit");
-  checkOptionNames(session, options, EMIT_OPTIONS, "ctx.emit");
+  checkOptionNames(session, options, EMIT_OPTION_KEYS, "ctx.emit");
   const chosen = optionalString(options?.key, "The option key");
   const key =
     chosen ??
     (keyOf === undefined ? "" : toStoredString(keyOf(payload as never), `The key of the event "${name}"`));
   const rawId = options?.id ?? options?.idempotencyKey;
   const id = optionalString(rawId, "The option id");
-  warnOfSharedKey(session, rawId, "ctx.emit");
+  warnOfIdempotencyClash(session, rawId, "ctx.emit");
   const scope = eventScope(session.start, options);
   const place = { kind: "event", name, key, ...scope } as const;
   const value = session.values.encode(payload, `event "${name}"`, place);
-  const problem = eventProblem({ name, key, id }, value.length);
+  const problem = eventValidationError({ name, key, id }, value.length);
   if (problem !== undefined) throw new UsageError(`${problem}.`);
   if (schema !== undefined && !session.notes.isReplaying)
     void warnOfInvalidPayload(session, name, schema, () => session.values.decode(value, place));
@@ -99,10 +99,10 @@ interface Topic {
  */
 export class EventWaits {
   readonly #session: Session;
-  readonly #checks: SchemaReaders;
+  readonly #checks: ResultValidators;
   readonly #topics = new Map<string, Topic>();
 
-  constructor(session: Session, checks: SchemaReaders) {
+  constructor(session: Session, checks: ResultValidators) {
     this.#session = session;
     this.#checks = checks;
   }
@@ -113,7 +113,7 @@ export class EventWaits {
     input: unknown,
     rawKey: unknown,
     options: WaitForOptions | undefined,
-    entry: EntryFunction,
+    entry: StackBoundary,
   ): Operation {
     const { name, schema } = requireEvent(input, "ctx.waitFor");
     const key = toStoredString(
@@ -121,10 +121,10 @@ export class EventWaits {
       "The key passed to ctx.waitFor",
       'ctx.waitFor(event, key), with "" if the event has no key',
     );
-    const problem = eventProblem({ name, key });
+    const problem = eventValidationError({ name, key });
     if (problem !== undefined) throw new UsageError(`${problem}.`);
     const scope = eventScope(session.start, options);
-    const lookBack: Duration | undefined = withRecordedDurations(session, options?.lookBack ?? undefined);
+    const lookBack: Duration | undefined = withLegacyDurations(session, options?.lookBack ?? undefined);
     const lookBackMs = toMilliseconds(lookBack, "lookBack") ?? 0;
     const topic = this.#topic({ event: name, key, scope: scope.scope ?? "" }, lookBackMs);
     if (lookBackMs > topic.lookBackMs)
@@ -157,7 +157,7 @@ export class EventWaits {
     return topic;
   }
 
-  #request(topic: Topic, entry: EntryFunction): void {
+  #request(topic: Topic, entry: StackBoundary): void {
     const { namedSignals } = this.#session;
     const { label, address, after, lookBackMs } = topic;
     if (!namedSignals.needs(label)) return;

@@ -33,31 +33,31 @@ import type {
 } from "../context.ts";
 import type { DefinedHandler } from "../definition/definition.ts";
 import { waitMs } from "../definition/durations.ts";
-import { CALL_OPTIONS, SEND_OPTIONS, WAIT_FOR_OPTIONS } from "../definition/option-names.ts";
+import { CALL_OPTION_KEYS, SEND_OPTION_KEYS, WAIT_FOR_OPTION_KEYS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
 import { cleanupSession } from "../replay/cleanup-session.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import type { Operation, ResultReader } from "../replay/operations.ts";
-import { checkOptionNames, warnOfSharedKey } from "../replay/option-warnings.ts";
-import { inputLocation, readWithoutValue, scopeField } from "../replay/session-codec.ts";
+import { checkOptionNames, warnOfIdempotencyClash } from "../replay/option-warnings.ts";
+import { inputLocation, readVoidResult, scopeField } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
 import type { StandardSchema } from "../standard-schema.ts";
 import type { EmitOptions, StreamOptions, StreamWriter, WaitForOptions } from "../stream-types.ts";
 import { splitCallArgs, requireFlowControl } from "./call-address.ts";
-import { triggerEvents } from "./event-input.ts";
+import { triggeringEvents } from "./event-input.ts";
 import { emitEvent, EventWaits } from "./events.ts";
 import { HandlerLog } from "./handler-log.ts";
+import { withLegacyDurations } from "./legacy-durations.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { race } from "./race.ts";
 import { SeededRandom, randomValueName } from "./random.ts";
-import { withRecordedDurations } from "./recorded-durations.ts";
+import { ResultValidators } from "./result-validators.ts";
 import { parseRunOptions } from "./run-options.ts";
-import { SchemaReaders } from "./schema-readers.ts";
-import { SinceDecisions } from "./since.ts";
-import { KeyState } from "./state.ts";
+import { VersionMarkers } from "./since.ts";
+import { ObjectStateStore } from "./state.ts";
 import { readRawInput } from "./stored-input.ts";
-import { handlerStream } from "./stream.ts";
+import { createStreamWriter } from "./stream.ts";
 import { TimedWaits } from "./timed-waits.ts";
 import {
   requireAwakeableId,
@@ -107,9 +107,9 @@ export class HandlerContext implements Context {
   #rawInput: Uint8Array | undefined = undefined;
   #state: OpenState | undefined = undefined;
   #log: Log | undefined = undefined;
-  #checked: SchemaReaders | undefined = undefined;
+  #checked: ResultValidators | undefined = undefined;
   #eventWaits: EventWaits | undefined = undefined;
-  #since: SinceDecisions | undefined = undefined;
+  #since: VersionMarkers | undefined = undefined;
 
   constructor(session: Session, handler: DefinedHandler, input: InputCommand, root?: HandlerContext) {
     this.#root = root ?? this;
@@ -178,7 +178,7 @@ export class HandlerContext implements Context {
   }
 
   get events(): Context["events"] {
-    return (triggerEvents(this.#input) ?? []).map(([name, key, id]) => ({ name, key, id }));
+    return (triggeringEvents(this.#input) ?? []).map(([name, key, id]) => ({ name, key, id }));
   }
 
   get abortSignal(): AbortSignal {
@@ -197,10 +197,10 @@ export class HandlerContext implements Context {
   }
 
   get state(): OpenState {
-    this.#state ??= new KeyState(
+    this.#state ??= new ObjectStateStore(
       this.#session,
       this.#handler.kind !== "shared",
-      this.#root === this ? undefined : (this.#root.state as KeyState),
+      this.#root === this ? undefined : (this.#root.state as ObjectStateStore),
     );
     return this.#state;
   }
@@ -253,8 +253,8 @@ export class HandlerContext implements Context {
     );
     const headers = toHeaders(options?.headers);
     const idempotencyKey = parseIdempotencyKey(options?.idempotencyKey, "idempotencyKey");
-    warnOfSharedKey(session, options?.idempotencyKey, "ctx.call");
-    checkOptionNames(session, options, CALL_OPTIONS, "ctx.call");
+    warnOfIdempotencyClash(session, options?.idempotencyKey, "ctx.call");
+    checkOptionNames(session, options, CALL_OPTION_KEYS, "ctx.call");
     const idId = session.nextCompletionId(this.call);
     const build = (completionId: number) =>
       ({
@@ -274,7 +274,7 @@ export class HandlerContext implements Context {
     let invocationId: string | undefined;
     const readId: ResultReader<unknown> = (result) => {
       if (result.kind === "invocation-id") invocationId = result.id;
-      return readWithoutValue(result);
+      return readVoidResult(result);
     };
     const idAwaited = { kind: "completion", id: idId } as const;
     const calleeId = session.expect("call id", `${service}/${name}`, idAwaited, readId);
@@ -314,11 +314,11 @@ export class HandlerContext implements Context {
       `input of ${service}/${name}`,
       inputLocation(address, flow),
     );
-    checkOptionNames(session, options, SEND_OPTIONS, "ctx.send");
+    checkOptionNames(session, options, SEND_OPTION_KEYS, "ctx.send");
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
     const headers = toHeaders(options?.headers);
     const idempotencyKey = parseIdempotencyKey(options?.id, "id");
-    warnOfSharedKey(session, options?.id, "ctx.send");
+    warnOfIdempotencyClash(session, options?.id, "ctx.send");
     const build = (invocationIdCompletionId: number) =>
       ({
         type: MessageType.OneWayCall,
@@ -332,7 +332,7 @@ export class HandlerContext implements Context {
         ...flow,
         invocationIdCompletionId,
       }) as const;
-    return session.request("send", `${service}/${name}`, build, readWithoutValue, this.send);
+    return session.request("send", `${service}/${name}`, build, readVoidResult, this.send);
   }
 
   #reschedule(target: string, delay: Duration): Promise<boolean> {
@@ -348,7 +348,7 @@ export class HandlerContext implements Context {
   #startAfter(delay: Duration | undefined, what: string): { invokeAt: number; afterMs?: number } {
     if (delay === undefined) return { invokeAt: 0 };
     const now = this.#session.environment.now();
-    const afterMs = waitMs(withRecordedDurations(this.#session, delay), what, now);
+    const afterMs = waitMs(withLegacyDurations(this.#session, delay), what, now);
     return { invokeAt: now + afterMs, afterMs };
   }
 
@@ -470,14 +470,14 @@ export class HandlerContext implements Context {
     options?: WaitForOptions & { readonly timeout?: Duration },
   ): Promise<never> {
     const session = enter(this, "ctx.waitFor");
-    checkOptionNames(session, options, WAIT_FOR_OPTIONS, "ctx.waitFor");
+    checkOptionNames(session, options, WAIT_FOR_OPTION_KEYS, "ctx.waitFor");
     this.#root.#eventWaits ??= new EventWaits(this.#root.#session, this.#checks());
     const operation = this.#root.#eventWaits.wait(session, event, key, options, this.waitFor);
     return this.#waits.within(operation, options?.timeout, this.waitFor) as Promise<never>;
   }
 
   stream<Item>(name: string, options?: StreamOptions): StreamWriter<Item> {
-    return handlerStream(requireSession(this, "ctx.stream"), name, options);
+    return createStreamWriter(requireSession(this, "ctx.stream"), name, options);
   }
 
   sendSignal(invocationId: string, name: string, value?: unknown): void {
@@ -492,7 +492,7 @@ export class HandlerContext implements Context {
 
   since(name: string): boolean {
     enter(this, "ctx.since");
-    this.#root.#since ??= new SinceDecisions(this.#root.#session);
+    this.#root.#since ??= new VersionMarkers(this.#root.#session);
     return this.#root.#since.answer(toStoredString(name, "The name passed to ctx.since"));
   }
 
@@ -533,8 +533,8 @@ export class HandlerContext implements Context {
     > as NamedPromise<never, never>;
   }
 
-  #checks(): SchemaReaders {
-    this.#root.#checked ??= new SchemaReaders(this.#root.#session);
+  #checks(): ResultValidators {
+    this.#root.#checked ??= new ResultValidators(this.#root.#session);
     return this.#root.#checked;
   }
 

@@ -14,7 +14,7 @@ import { AttemptOver, failureToError, toFailure } from "../replay/error-conversi
 import { neverSettles, type Operation } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import type { PromiseReaders } from "./schema-readers.ts";
+import type { PromiseValidators } from "./result-validators.ts";
 import type { TimedWaits } from "./timed-waits.ts";
 
 export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
@@ -22,9 +22,9 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   readonly #waits: TimedWaits;
   readonly #name: string;
   readonly #place: ValuePlace;
-  readonly #checked: PromiseReaders;
+  readonly #checked: PromiseValidators;
 
-  constructor(session: Session, waits: TimedWaits, name: string, checked: PromiseReaders) {
+  constructor(session: Session, waits: TimedWaits, name: string, checked: PromiseValidators) {
     this.#session = session;
     this.#waits = waits;
     this.#name = name.toWellFormed();

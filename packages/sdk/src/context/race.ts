@@ -5,10 +5,10 @@
 import { MessageType } from "@holdfast/protocol";
 
 import type { RaceOptions } from "../context.ts";
-import { RACE_OPTIONS } from "../definition/option-names.ts";
+import { RACE_OPTION_KEYS } from "../definition/option-names.ts";
 import { CancelledError, formatValue, UsageError } from "../errors.ts";
-import type { EntryFunction } from "../replay/command-tracker.ts";
-import { discountUses, suppressUnhandled, promiseLink } from "../replay/derived-promise.ts";
+import type { StackBoundary } from "../replay/command-tracker.ts";
+import { discountRaceUses, suppressUnhandled, promiseOrigin } from "../replay/derived-promise.ts";
 import { DurablePromise, type Operation } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { RunStep } from "../replay/run-step.ts";
@@ -24,9 +24,9 @@ export function race(
   session: Session,
   input: unknown,
   options: RaceOptions | undefined,
-  entry: EntryFunction,
+  entry: StackBoundary,
 ): Promise<unknown> {
-  checkOptionNames(session, options, RACE_OPTIONS, "ctx.race");
+  checkOptionNames(session, options, RACE_OPTION_KEYS, "ctx.race");
   const values = Symbol.iterator in Object(input) ? [...(input as Iterable<unknown>)] : [];
   for (const value of values) if (value instanceof Promise) suppressUnhandled(value);
   if (session.isStopped) return session.refused("sleep", "").promise;
@@ -49,7 +49,7 @@ function toContestant(value: unknown, index: number): Contestant {
   const promise = (
     value instanceof DurableNamedPromise ? value.then((same) => same) : value
   ) as Promise<unknown>;
-  const link = promiseLink(promise);
+  const link = promiseOrigin(promise);
   const operation =
     promise instanceof DurablePromise ? promise.operation : (link?.source as Operation | undefined);
   if (promise !== value) suppressUnhandled(promise);
@@ -64,9 +64,9 @@ function toContestant(value: unknown, index: number): Contestant {
 async function run(
   session: Session,
   contestants: readonly Contestant[],
-  cancelledBy: EntryFunction | undefined,
+  cancelledBy: StackBoundary | undefined,
 ): Promise<unknown> {
-  for (const { promise } of contestants) discountUses(promise);
+  for (const { promise } of contestants) discountRaceUses(promise);
   let first = earliest(session, contestants);
   if (first === undefined) {
     // The session delivers one result at a time, so the losers are paused before a second one can arrive.
@@ -111,7 +111,7 @@ function earliest({ namedSignals }: Session, contestants: readonly Contestant[])
 }
 
 /** A call is cancelled even if it has a result, because a replay may know of the result earlier than the first run did. */
-function cancel(session: Session, { kind, awaits, step }: Operation, entry: EntryFunction): void {
+function cancel(session: Session, { kind, awaits, step }: Operation, entry: StackBoundary): void {
   (step as RunStep | undefined)?.cancel(
     new CancelledError("Cancelled, because another operation won the race", "race"),
   );

@@ -3,24 +3,24 @@ import type { StepRole } from "@holdfast/protocol";
 
 import type { RunOptions } from "../context.ts";
 import { requireBoolean } from "../definition/execution-options.ts";
-import { RUN_OPTIONS } from "../definition/option-names.ts";
+import { RUN_OPTION_KEYS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { StepOptions } from "../replay/run-step.ts";
 import type { Session } from "../replay/session.ts";
 import { requireSchema } from "../standard-schema.ts";
-import { withRecordedDurations } from "./recorded-durations.ts";
-import type { SchemaReaders } from "./schema-readers.ts";
+import { withLegacyDurations } from "./legacy-durations.ts";
+import type { ResultValidators } from "./result-validators.ts";
 import { parseStepOptions } from "./validate-arguments.ts";
 
 export function parseRunOptions(
   session: Session,
   name: string,
   input: RunOptions<unknown>,
-  checks: () => SchemaReaders,
+  checks: () => ResultValidators,
 ): StepOptions {
-  checkOptionNames(session, input, RUN_OPTIONS, "ctx.run");
-  const checked = parseStepOptions(withRecordedDurations(session, input));
+  checkOptionNames(session, input, RUN_OPTION_KEYS, "ctx.run");
+  const checked = parseStepOptions(withLegacyDurations(session, input));
   const role = parseRole(checked);
   const { lostEntries, isTrial } = session.start;
   if (role === "at-most-once" && lostEntries === undefined && isTrial !== true && !session.peekRecorded())

@@ -17,7 +17,7 @@ import type { Session } from "../replay/session.ts";
 
 const NAME_LENGTH_MAX = 200;
 
-export class SinceDecisions {
+export class VersionMarkers {
   readonly #session: Session;
 
   constructor(session: Session) {

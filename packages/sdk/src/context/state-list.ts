@@ -1,13 +1,13 @@
 /** Implements `ctx.state.list`. */
 import { decodeListRange, MessageType, type ListRange, type NotificationResult } from "@holdfast/protocol";
 
-import { LIST_READ_OPTIONS } from "../definition/option-names.ts";
+import { LIST_READ_OPTION_KEYS } from "../definition/option-names.ts";
 import { formatValue, UsageError } from "../errors.ts";
-import type { EntryFunction } from "../replay/command-tracker.ts";
+import type { StackBoundary } from "../replay/command-tracker.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { CachedItem, type CachedRange } from "../replay/list-cache.ts";
+import { CachedListItem, type CachedListRange } from "../replay/list-cache.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
-import { readWithoutValue } from "../replay/session-codec.ts";
+import { readVoidResult } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
 import type { List, ListRead } from "../stream-types.ts";
 
@@ -36,7 +36,7 @@ export class StateList implements List {
 
   read(options?: ListRead): Promise<unknown[]> {
     this.#session.assertOutsideStep("list.read");
-    checkOptionNames(this.#session, options, LIST_READ_OPTIONS, "list.read");
+    checkOptionNames(this.#session, options, LIST_READ_OPTION_KEYS, "list.read");
     const { listCache } = this.#session.environment;
     const key = JSON.stringify(this.#place);
     // The engine omits the items of this range, so the read keeps it even if the cache drops it in the meantime.
@@ -45,7 +45,7 @@ export class StateList implements List {
     const read = (range: ListRange): unknown[] => {
       const { from, to, hash } = range;
       const known = cached?.items.slice(from - cached.from, to - range.items.length - cached.from) ?? [];
-      const received = range.items.map((bytes) => new CachedItem(bytes, decode));
+      const received = range.items.map((bytes) => new CachedListItem(bytes, decode));
       const items = received.length < to - from ? [...known, ...received] : received;
       if (received.length > 0) listCache.set(key, { from, hash, items });
       return items.map((item) => item.copy(decode));
@@ -65,16 +65,16 @@ export class StateList implements List {
 
   #request<Value>(
     selection: Selection,
-    cached: CachedRange | undefined,
+    cached: CachedListRange | undefined,
     read: (range: ListRange) => Value,
-    entry: EntryFunction,
+    entry: StackBoundary,
   ): Promise<Value> {
     const { from: cachedFrom = 0, hash: cachedHash = 0, items = [] } = cached ?? {};
     const cache = { cachedFrom, cachedTo: cachedFrom + items.length, cachedHash };
     const build = (completionId: number) =>
       ({ type: MessageType.ReadList, key: this.#name, ...selection, ...cache, completionId }) as const;
     const reader = (result: NotificationResult): Value =>
-      result.kind === "value" ? read(decodeListRange(result.value)) : (readWithoutValue(result) as never);
+      result.kind === "value" ? read(decodeListRange(result.value)) : (readVoidResult(result) as never);
     return this.#session.request("state", this.#name, build, reader, entry).promise;
   }
 }

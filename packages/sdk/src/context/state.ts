@@ -4,7 +4,7 @@ import { MessageType } from "@holdfast/protocol";
 import type { OpenState } from "../context.ts";
 import { AttemptOver } from "../replay/error-conversion.ts";
 import { neverSettles } from "../replay/operations.ts";
-import { readWithoutValue } from "../replay/session-codec.ts";
+import { readVoidResult } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
 import type { List } from "../stream-types.ts";
 import { StateList } from "./state-list.ts";
@@ -17,13 +17,13 @@ interface Cache {
   isComplete: boolean;
 }
 
-export class KeyState implements OpenState {
+export class ObjectStateStore implements OpenState {
   readonly #session: Session;
   readonly #cache: Cache;
   /** True for exclusive handlers. No other handler can change the state concurrently, so a fetched value stays valid. */
   readonly #isExclusive: boolean;
 
-  constructor(session: Session, isExclusive: boolean, sharesCacheWith?: KeyState) {
+  constructor(session: Session, isExclusive: boolean, sharesCacheWith?: ObjectStateStore) {
     const { state, partialState } = session.start;
     this.#cache =
       sharesCacheWith === undefined
@@ -51,7 +51,7 @@ export class KeyState implements OpenState {
     session.assertOutsideStep("ctx.state.keys");
     if (!this.#isEager(MessageType.GetEagerStateKeys, false)) {
       const build = (completionId: number) => ({ type: MessageType.GetLazyStateKeys, completionId }) as const;
-      return session.request("state", "keys", build, readWithoutValue, this.keys).promise as Promise<
+      return session.request("state", "keys", build, readVoidResult, this.keys).promise as Promise<
         readonly string[]
       >;
     }

@@ -6,7 +6,7 @@ import {
   requireRawBytes,
   SCHEDULE_HEADER,
   scheduleJson,
-  VERIFIED_HEADER,
+  WEBHOOK_VERIFIED_HEADER,
 } from "@holdfast/protocol";
 
 import type { DefinedHandler } from "../definition/definition.ts";
@@ -15,7 +15,7 @@ import { inputLocation } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
 
 export function isVerifiedInput({ headers }: InputCommand): boolean {
-  return headers.some(([name]) => name === VERIFIED_HEADER);
+  return headers.some(([name]) => name === WEBHOOK_VERIFIED_HEADER);
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Implements `ctx.stream`. */
 import { MessageType } from "@holdfast/protocol";
 
-import { STREAM_OPTIONS } from "../definition/option-names.ts";
+import { STREAM_OPTION_KEYS } from "../definition/option-names.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
 import { itemEncoder, streamAddress } from "../replay/stream-address.ts";
@@ -10,8 +10,8 @@ import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 const INSIDE_STEP =
   "Write through the step's argument: ctx.run(name, (step) => step.stream(name).write(item)).";
 
-export function handlerStream(session: Session, name: string, options?: StreamOptions): StreamWriter {
-  checkOptionNames(session, options, STREAM_OPTIONS, "ctx.stream");
+export function createStreamWriter(session: Session, name: string, options?: StreamOptions): StreamWriter {
+  checkOptionNames(session, options, STREAM_OPTION_KEYS, "ctx.stream");
   const address = streamAddress(session.start, name, options);
   const encode = itemEncoder(session.values, address);
   const write = (item: unknown): void => {

@@ -4,11 +4,11 @@ import { MessageType, type Duration } from "@holdfast/protocol";
 import type { Wait } from "../context.ts";
 import { toEpochMs, waitMs, roundUpMs } from "../definition/durations.ts";
 import { isTerminalError, safeString } from "../errors.ts";
-import type { EntryFunction } from "../replay/command-tracker.ts";
+import type { StackBoundary } from "../replay/command-tracker.ts";
 import { derivePromise } from "../replay/derived-promise.ts";
 import type { Operation } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
-import { withRecordedDurations } from "./recorded-durations.ts";
+import { withLegacyDurations } from "./legacy-durations.ts";
 
 export class TimedWaits {
   readonly #session: Session;
@@ -20,18 +20,18 @@ export class TimedWaits {
   sleep(
     duration: Duration,
     name: string | undefined,
-    entry: EntryFunction,
+    entry: StackBoundary,
     what: "ctx.sleep" | "timeout" = "ctx.sleep",
   ): Operation<void> {
     const now = this.#session.environment.now();
-    const ms = waitMs(withRecordedDurations(this.#session, duration), what, now);
+    const ms = waitMs(withLegacyDurations(this.#session, duration), what, now);
     return this.#sleep(ms, now, safeString(duration), name, entry);
   }
 
   sleepUntil(
     moment: Date | string | number,
     name: string | undefined,
-    entry: EntryFunction,
+    entry: StackBoundary,
   ): Operation<void> {
     const now = this.#session.environment.now();
     const ms = roundUpMs(toEpochMs(moment, "ctx.sleepUntil") - now);
@@ -44,7 +44,7 @@ export class TimedWaits {
     now: number,
     shownAs: string,
     name: string | undefined,
-    entry: EntryFunction,
+    entry: StackBoundary,
   ): Operation<void> {
     const named = name === undefined ? {} : { name };
     const build = (completionId: number) =>
@@ -53,7 +53,7 @@ export class TimedWaits {
   }
 
   /** Returns the operation's own promise if there is no timeout, and the promise of `settle` otherwise. */
-  within(operation: Operation, timeout: Duration | undefined, entry: EntryFunction): Promise<unknown> {
+  within(operation: Operation, timeout: Duration | undefined, entry: StackBoundary): Promise<unknown> {
     return timeout === undefined || timeout === null
       ? operation.promise
       : this.settle(operation, timeout, entry);
@@ -63,7 +63,7 @@ export class TimedWaits {
   settle<Value>(
     operation: Operation<Value>,
     timeout: Duration | undefined,
-    entry: EntryFunction,
+    entry: StackBoundary,
   ): Promise<Wait<Value>> {
     if (timeout === undefined || timeout === null)
       return operation.promise.then(fulfilled, (error: unknown) => rejected<Value>(operation, error));

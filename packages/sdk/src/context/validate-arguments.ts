@@ -5,7 +5,7 @@
 import { parseAwakeableId, type AnyHandlerRef, type Header } from "@holdfast/protocol";
 
 import type { RunOptions } from "../context.ts";
-import { intervalMs, waitMs } from "../definition/durations.ts";
+import { retryIntervalMs, waitMs } from "../definition/durations.ts";
 import { stepRetryPolicy } from "../definition/retry-policy.ts";
 import { formatValue, TerminalError, UsageError } from "../errors.ts";
 
@@ -80,7 +80,7 @@ export function parseStepOptions(options: RunOptions<unknown>): RunOptions<unkno
   }
   if (retry !== undefined) stepRetryPolicy(retry);
   if (timeout !== undefined) waitMs(timeout, "timeout of undo", 0);
-  intervalMs(stopTimeout, "stopTimeout of undo");
+  retryIntervalMs(stopTimeout, "stopTimeout of undo");
   return undo === input.undo ? input : { ...input, undo };
 }
 

@@ -5,7 +5,7 @@
  */
 import { encodeValue, type Failure, isSameBytes, type Result, type SchemaNote } from "@holdfast/protocol";
 
-import { declaredFields } from "../definition/declared-fields.ts";
+import { schemaFieldLookup } from "../definition/schema-field-lookup.ts";
 import { schemaTraits, type SchemaTraits } from "../definition/schema-traits.ts";
 import { CancelledError, PauseError, asTerminalError, type TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
@@ -25,7 +25,7 @@ import {
   type StandardResult,
   type StandardSchema,
 } from "../standard-schema.ts";
-import { addNewFields, shapeIssues } from "./schema-change.ts";
+import { backfillFields, schemaShapeIssues } from "./schema-evolution.ts";
 
 export interface StoredValue {
   readonly schema: StandardSchema;
@@ -65,7 +65,7 @@ export function validateStored(session: Session, stored: StoredValue): unknown {
 }
 
 /** Pauses the invocation, because a previously accepted value does not match the schema in the current code. */
-export function pauseForMismatch(
+export function pauseOnSchemaMismatch(
   session: Session,
   what: string,
   issues: readonly StandardIssue[],
@@ -263,7 +263,7 @@ class Validation {
   #recreate(checked: StandardResult<unknown>): unknown {
     if (checked.issues === undefined) return checked.value;
     if (this.#session.isCancelAhead) return this.#stored.decode();
-    return pauseForMismatch(this.#session, this.#stored.what, checked.issues);
+    return pauseOnSchemaMismatch(this.#session, this.#stored.what, checked.issues);
   }
 
   #isOtherThan(note: SchemaNote): boolean {
@@ -297,14 +297,14 @@ class Validation {
     const isOtherSchema = this.#isOtherThan(note);
     const recorded = this.#recorded(result);
     if (checked.issues !== undefined) {
-      const mismatches = shapeIssues(checked.issues, this.#stored.decode(), isOtherSchema);
-      if (mismatches.length > 0) return pauseForMismatch(session, what, mismatches);
+      const mismatches = schemaShapeIssues(checked.issues, this.#stored.decode(), isOtherSchema);
+      if (mismatches.length > 0) return pauseOnSchemaMismatch(session, what, mismatches);
       return this.#keep(recorded, describeIssues(checked.issues));
     }
     if (!isOtherSchema) return recorded;
-    const isDeclared = declaredFields(schema);
-    const { value, added, omitted, mismatches } = addNewFields(recorded, checked.value, isDeclared);
-    if (mismatches.length > 0) return pauseForMismatch(session, what, mismatches);
+    const isDeclared = schemaFieldLookup(schema);
+    const { value, added, omitted, mismatches } = backfillFields(recorded, checked.value, isDeclared);
+    if (mismatches.length > 0) return pauseOnSchemaMismatch(session, what, mismatches);
     if (omitted.length > 0)
       session.warn(
         `${what} keeps its recorded value, without the undeclared fields that its schema now adds: ${describeIssues(omitted)}`,

@@ -7,7 +7,7 @@ import {
   stringifyRequest,
   warnOfUnknownOptions,
   type AnyHandlerRef,
-  type ServerSchemas,
+  type ServerSideSchemas,
   type DeclaredSchedule,
   type HandlerKind,
   type HandlerManifest,
@@ -20,14 +20,14 @@ import { formatValue } from "../errors.ts";
 import { requireSchema, type SchemaRecord, type StandardSchema } from "../standard-schema.ts";
 import { parseEvents, parseSubscription, type BatchOptions, type EventSubscription } from "./event.ts";
 import { type ExecutionOptions, manifestOptions, withoutUndefined } from "./execution-options.ts";
-import { failureManifest } from "./failure-options.ts";
+import { failureOptionsManifest } from "./failure-options.ts";
 import { listFormerNames } from "./former-names.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
 import { toJsonSchema } from "./json-schema.ts";
-import { HANDLER_OPTIONS } from "./option-names.ts";
+import { HANDLER_OPTION_KEYS } from "./option-names.ts";
 import { isRawSchema } from "./raw-input.ts";
 import { fnv1aHash, schemaTraits } from "./schema-traits.ts";
-import { toServerSchema } from "./server-schema.ts";
+import { toServerSchema } from "./server-validation-schema.ts";
 import { inferTagPaths, type TagsFunction } from "./tag-paths.ts";
 import { checkWebhookOptions, webhookManifest, type WebhookOptions } from "./webhook-options.ts";
 
@@ -115,10 +115,10 @@ export function defineHandler(
   if (place.kind === "run")
     warnOfUnknownOptions(
       spec,
-      { ...HANDLER_OPTIONS, key: true, promises: true, state: true },
+      { ...HANDLER_OPTION_KEYS, key: true, promises: true, state: true },
       `workflow "${service}"`,
     );
-  else warnOfUnknownOptions(spec, HANDLER_OPTIONS, `handler ${what}`);
+  else warnOfUnknownOptions(spec, HANDLER_OPTION_KEYS, `handler ${what}`);
   checkWebhookOptions(spec, place.kind, what);
   const input = requireSchema(spec.input, `input of ${what}`);
   const subscription = parseSubscription(what, place.kind, spec, isRawSchema(input));
@@ -276,7 +276,7 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
   return {
     ...webhookManifest(handler, service.options),
     ...manifestOptions(handler.options),
-    ...failureManifest(handler, service),
+    ...failureOptionsManifest(handler, service),
     ...(handler.isRaw ? { isRaw: true } : {}),
     name: handler.name,
     kind: handler.kind,
@@ -305,7 +305,7 @@ function declaredSchedule(schedule: HandlerSchedule): DeclaredSchedule {
   return JSON.parse(stringifyRequest(scheduleJson(schedule))) as DeclaredSchedule;
 }
 
-function serverSchemas({ kind, input, promises = {} }: DefinedHandler): ServerSchemas | undefined {
+function serverSchemas({ kind, input, promises = {} }: DefinedHandler): ServerSideSchemas | undefined {
   const inputSchema = toServerSchema(input);
   const settled = Object.entries(kind === "run" ? promises : {}).flatMap(([name, schema]) => {
     const serverSide = toServerSchema(schema);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { Duration } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { DURATION_MS_MAX, toEpochMs, intervalMs, toMilliseconds, waitMs } from "./durations.ts";
+import { DURATION_MS_MAX, toEpochMs, retryIntervalMs, toMilliseconds, waitMs } from "./durations.ts";
 
 const NOW = Date.parse("2027-01-15T08:00:00Z");
 
@@ -78,13 +78,13 @@ test("an instant is a Date, an ISO string that is independent of the local time 
 test("an option requires a unit, a retry interval does not, and neither may be negative", () => {
   assert.equal(toMilliseconds("1.5s", "timeout"), 1_500);
   assert.equal(toMilliseconds(undefined, "timeout"), undefined);
-  assert.equal(intervalMs(250.5 as never, "retry.initial"), 251);
-  assert.equal(intervalMs("2s", "retry.initial"), 2_000);
+  assert.equal(retryIntervalMs(250.5 as never, "retry.initial"), 251);
+  assert.equal(retryIntervalMs("2s", "retry.initial"), 2_000);
   assert.throws(
     () => toMilliseconds(30 as never, "journalRetention"),
     /^UsageError: journalRetention: 30 is not/,
   );
   assert.throws(() => toMilliseconds("-1d", "journalRetention"), UsageError);
-  assert.throws(() => intervalMs(-1 as never, "retry.initial"), UsageError);
-  assert.throws(() => intervalMs(Number.NaN as never, "retry.initial"), UsageError);
+  assert.throws(() => retryIntervalMs(-1 as never, "retry.initial"), UsageError);
+  assert.throws(() => retryIntervalMs(Number.NaN as never, "retry.initial"), UsageError);
 });

@@ -22,12 +22,12 @@ export function toMilliseconds(duration: Duration, option: string): number;
 export function toMilliseconds(duration: Duration | undefined, option: string): number | undefined;
 export function toMilliseconds(duration: Duration | undefined, option: string): number | undefined {
   if (duration === undefined || duration === null) return undefined;
-  const ms = signedMs(duration);
+  const ms = signedDurationMs(duration);
   return ms === undefined || ms < 0 ? throwInvalid(duration, option) : roundUpMs(ms);
 }
 
 /** Like `toMilliseconds`, but for retry intervals, where a bare number is accepted as milliseconds. */
-export function intervalMs(interval: Duration | undefined, option: string): number | undefined {
+export function retryIntervalMs(interval: Duration | undefined, option: string): number | undefined {
   const input: unknown = interval;
   return typeof input === "number" && input >= 0 ? roundUpMs(input) : toMilliseconds(interval, option);
 }
@@ -42,7 +42,11 @@ export function intervalMs(interval: Duration | undefined, option: string): numb
 export function waitMs(wait: Duration, what: string, now: number): number {
   const input: unknown = wait;
   const ms =
-    typeof input === "number" ? input : isInstance(input, Date) ? input.getTime() - now : signedMs(input);
+    typeof input === "number"
+      ? input
+      : isInstance(input, Date)
+        ? input.getTime() - now
+        : signedDurationMs(input);
   return ms === undefined || Number.isNaN(ms) ? throwInvalid(input, what) : roundUpMs(ms);
 }
 
@@ -74,7 +78,7 @@ function isoMs(text: string): number | undefined {
 }
 
 /** Parses an optionally signed duration into milliseconds. Returns undefined for anything else, including a bare number. */
-export function signedMs(duration: unknown): number | undefined {
+export function signedDurationMs(duration: unknown): number | undefined {
   const known = parsed.get(duration);
   if (known !== undefined) return known;
   const text = safeString(duration).trim();

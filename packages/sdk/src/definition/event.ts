@@ -1,10 +1,10 @@
 /** Defines events, and the options with which a handler subscribes to them. */
 import {
-  BATCH_SIZE_MAX,
+  EVENT_BATCH_SIZE_MAX,
   EVENT_NAME_PATTERN,
   EVENT_NAME_RULE,
   warnOfUnknownOptions,
-  type BatchRule,
+  type EventBatchRule,
   type Duration,
   type EventRef,
   type HandlerKind,
@@ -37,7 +37,7 @@ export interface BatchOptions {
 /** A handler's validated `on` and `batch` options. */
 export interface EventSubscription {
   readonly events: readonly EventDefinition[];
-  readonly batch: BatchRule | undefined;
+  readonly batch: EventBatchRule | undefined;
 }
 
 /**
@@ -104,9 +104,9 @@ export function parseSubscription(
     throw new UsageError(`${what} cannot take batches, because a workflow runs once per key.`);
   const withinMs = toMilliseconds(batch.within, "batch.within");
   const { size } = batch;
-  if (Number.isInteger(size) && size >= 1 && size <= BATCH_SIZE_MAX && withinMs !== undefined)
+  if (Number.isInteger(size) && size >= 1 && size <= EVENT_BATCH_SIZE_MAX && withinMs !== undefined)
     return { events, batch: { size, withinMs } };
   throw new UsageError(
-    `The option batch of ${what} requires a size from 1 to ${BATCH_SIZE_MAX} and a duration, e.g. { size: 100, within: "5s" }.`,
+    `The option batch of ${what} requires a size from 1 to ${EVENT_BATCH_SIZE_MAX} and a duration, e.g. { size: 100, within: "5s" }.`,
   );
 }

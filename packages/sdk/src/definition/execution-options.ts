@@ -11,7 +11,7 @@ import {
 
 import type { RetryOptions } from "../context.ts";
 import { formatValue, UsageError } from "../errors.ts";
-import { intervalMs, toMilliseconds } from "./durations.ts";
+import { retryIntervalMs, toMilliseconds } from "./durations.ts";
 import type { FailureOptions } from "./failure-options.ts";
 import { parseAttempts, parseBackoffFactor, requireRetryOptions } from "./retry-policy.ts";
 
@@ -111,9 +111,9 @@ function parseVersioning(input: Versioning | undefined): Versioning | undefined 
 function manifestRetryPolicy(retry: AttemptRetryOptions): Partial<RetryPolicy> {
   requireRetryOptions(retry);
   return withoutUndefined({
-    initialIntervalMs: intervalMs(retry.initial, "retry.initial"),
+    initialIntervalMs: retryIntervalMs(retry.initial, "retry.initial"),
     factor: finite(parseBackoffFactor(retry)),
-    maxIntervalMs: intervalMs(retry.max, "retry.max"),
+    maxIntervalMs: retryIntervalMs(retry.max, "retry.max"),
     maxAttempts: finite(parseAttempts(retry)),
     onMaxAttempts: retry.whenExhausted ?? undefined,
   });

@@ -1,9 +1,9 @@
 /** The options `timeout` and `onFailure`, and their representation in the manifest. */
 import {
-  failureTargetProblem,
+  failureHandlerProblem,
   type CancelReason,
   type Duration,
-  type FailureTarget,
+  type OnFailureTarget,
   type HandlerManifest,
   type HandlerRef,
   type ServiceManifest,
@@ -55,7 +55,7 @@ type DefinedHandler = Pick<HandlerManifest, "name" | "kind"> & { readonly option
 type Definition = Omit<DefinedHandler, "kind"> & { readonly handlers: ReadonlyMap<string, DefinedHandler> };
 
 /** A failure handler inherits neither option from a service whose failures it handles. */
-export function failureManifest(
+export function failureOptionsManifest(
   { name, options }: DefinedHandler,
   service: Definition,
 ): Pick<HandlerManifest, "timeoutMs" | "onFailure"> {
@@ -76,7 +76,7 @@ function failureTarget(
   option: FailureOptions["onFailure"],
   { name, handlers }: Definition,
   subject: string,
-): FailureTarget {
+): OnFailureTarget {
   const own = typeof option === "string" ? handlers.get(option) : undefined;
   if (own !== undefined) return { service: name, handler: own.name, kind: own.kind };
   if (typeof option === "object" && typeof option?.handler === "string")
@@ -96,7 +96,7 @@ export function checkFailureHandlers(services: readonly ServiceManifest[]): read
       const target =
         owner === undefined ? onFailure : owner.handlers.find((each) => each.name === onFailure.handler);
       const problem =
-        target === undefined ? "does not exist. Correct the name" : failureTargetProblem(kind, target);
+        target === undefined ? "does not exist. Correct the name" : failureHandlerProblem(kind, target);
       if (problem !== undefined)
         throw new UsageError(
           `onFailure of "${service.name}/${name}" names ${onFailure.service}/${onFailure.handler}, which ${problem}.`,

@@ -1,5 +1,5 @@
 /** The names of the options that definitions and `ctx` methods accept. */
-import { FLOW_OPTIONS, type OptionNames } from "@holdfast/protocol";
+import { FLOW_CONTROL_OPTIONS, type OptionNames } from "@holdfast/protocol";
 
 import type {
   CallOptions,
@@ -19,7 +19,7 @@ const ATTEMPT_RETRY: OptionNames<AttemptRetryOptions> = { ...RETRY, whenExhauste
 const UNDO: OptionNames<UndoOptions<unknown>> = { run: true, retry: RETRY, timeout: true, stopTimeout: true };
 const BATCH: OptionNames<BatchOptions> = { size: true, within: true };
 
-export const SERVICE_OPTIONS: OptionNames<ExecutionOptions> = {
+export const SERVICE_OPTION_KEYS: OptionNames<ExecutionOptions> = {
   retry: ATTEMPT_RETRY,
   inactivityTimeout: true,
   abortTimeout: true,
@@ -39,10 +39,10 @@ export const SERVICE_OPTIONS: OptionNames<ExecutionOptions> = {
   metadata: true,
 };
 
-export const HANDLER_OPTIONS: OptionNames<
+export const HANDLER_OPTION_KEYS: OptionNames<
   HandlerSpec<unknown, unknown, unknown, unknown> & { batch: unknown }
 > = {
-  ...SERVICE_OPTIONS,
+  ...SERVICE_OPTION_KEYS,
   input: true,
   output: true,
   tags: true,
@@ -55,7 +55,7 @@ export const HANDLER_OPTIONS: OptionNames<
   responseType: true,
 };
 
-export const RUN_OPTIONS: OptionNames<RunOptions<unknown>> = {
+export const RUN_OPTION_KEYS: OptionNames<RunOptions<unknown>> = {
   retry: RETRY,
   timeout: true,
   stopTimeout: true,
@@ -66,39 +66,39 @@ export const RUN_OPTIONS: OptionNames<RunOptions<unknown>> = {
   output: true,
 };
 
-export const CALL_OPTIONS: OptionNames<CallOptions> = {
-  ...FLOW_OPTIONS,
+export const CALL_OPTION_KEYS: OptionNames<CallOptions> = {
+  ...FLOW_CONTROL_OPTIONS,
   idempotencyKey: true,
   headers: true,
 };
 
-export const SEND_OPTIONS: OptionNames<SendOptions> = {
-  ...FLOW_OPTIONS,
+export const SEND_OPTION_KEYS: OptionNames<SendOptions> = {
+  ...FLOW_CONTROL_OPTIONS,
   delay: true,
   id: true,
   headers: true,
 };
 
-export const EMIT_OPTIONS: OptionNames<EmitOptions> = {
+export const EMIT_OPTION_KEYS: OptionNames<EmitOptions> = {
   id: true,
   idempotencyKey: true,
   key: true,
   scope: true,
 };
 
-export const WAIT_FOR_OPTIONS: OptionNames<WaitForOptions & { timeout: unknown }> = {
+export const WAIT_FOR_OPTION_KEYS: OptionNames<WaitForOptions & { timeout: unknown }> = {
   lookBack: true,
   scope: true,
   timeout: true,
 };
 
-export const STREAM_OPTIONS: OptionNames<StreamOptions> = {
+export const STREAM_OPTION_KEYS: OptionNames<StreamOptions> = {
   scope: true,
   retention: true,
   bytesMax: true,
   keepFailed: true,
 };
 
-export const LIST_READ_OPTIONS: OptionNames<ListRead> = { from: true, limit: true, last: true };
+export const LIST_READ_OPTION_KEYS: OptionNames<ListRead> = { from: true, limit: true, last: true };
 
-export const RACE_OPTIONS: OptionNames<RaceOptions> = { cancelLosers: true };
+export const RACE_OPTION_KEYS: OptionNames<RaceOptions> = { cancelLosers: true };

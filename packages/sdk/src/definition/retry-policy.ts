@@ -1,7 +1,7 @@
 /** Validates user-supplied retry options and converts them to the numbers that the engine expects. */
 import type { RetryOptions } from "../context.ts";
 import { isInstance, isRetryableError, formatValue, safeString, UsageError } from "../errors.ts";
-import { DURATION_MS_MAX, intervalMs, signedMs, roundUpMs } from "./durations.ts";
+import { DURATION_MS_MAX, retryIntervalMs, signedDurationMs, roundUpMs } from "./durations.ts";
 
 /** The retry policy of a step. */
 export interface StepRetryPolicy {
@@ -21,9 +21,9 @@ export function stepRetryPolicy(retry: RetryOptions): StepRetryPolicy {
   requireRetryOptions(retry);
   return {
     attempts: parseAttempts(retry) ?? Number.POSITIVE_INFINITY,
-    initialMs: intervalMs(retry.initial, "retry.initial") ?? INITIAL_MS,
+    initialMs: retryIntervalMs(retry.initial, "retry.initial") ?? INITIAL_MS,
     factor: parseBackoffFactor(retry) ?? FACTOR,
-    maxMs: intervalMs(retry.max, "retry.max") ?? MAX_MS,
+    maxMs: retryIntervalMs(retry.max, "retry.max") ?? MAX_MS,
   };
 }
 
@@ -76,7 +76,9 @@ export function retryAfterMs(
   const input: unknown = error.retryAfter;
   if (input === undefined || input === null) return undefined;
   const ms =
-    typeof input === "number" ? input : (parseSeconds(input) ?? signedMs(input) ?? parseTime(input) - now);
+    typeof input === "number"
+      ? input
+      : (parseSeconds(input) ?? signedDurationMs(input) ?? parseTime(input) - now);
   if (!Number.isNaN(ms) && ms <= DURATION_MS_MAX) return roundUpMs(ms);
   warn(
     `Ignoring the invalid retryAfter of a RetryableError: ${formatValue(input)}. ` +

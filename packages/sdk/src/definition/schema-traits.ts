@@ -44,7 +44,7 @@ export function schemaTraits(schema: StandardSchema): SchemaTraits {
 }
 
 /** Returns true if the issue comes from a function such as `refine`, whose result may depend on more than the value. */
-export function isCustomIssue(issue: StandardIssue): boolean {
+export function isRefinementIssue(issue: StandardIssue): boolean {
   const field = (name: string): unknown => Reflect.get(issue, name);
   // Treat a date bound like a user-defined check, because it is usually computed from the clock when the process starts.
   if (OWN_CHECKS.has(field("code") ?? field("type")) || field("origin") === "date") return true;
@@ -54,7 +54,7 @@ export function isCustomIssue(issue: StandardIssue): boolean {
     Array.isArray(branches) &&
     branches.some((branch: object) => {
       const issues = [Reflect.get(branch, "issues") ?? branch].flat() as StandardIssue[];
-      return issues.length > 0 && issues.every(isCustomIssue);
+      return issues.length > 0 && issues.every(isRefinementIssue);
     })
   );
 }

@@ -3,7 +3,7 @@ import {
   readAbandonedSteps,
   toStopDetails,
   decodeValue,
-  detectEngineStop,
+  detectKillOrCancel,
   FAILURE_HEADER,
   isStoredBytes,
   toRawBytes,
@@ -12,7 +12,7 @@ import {
   type InputCommand,
 } from "@holdfast/protocol";
 
-import { decodeEvents, triggerEvents, isEventBatch } from "../context/event-input.ts";
+import { decodeEvents, triggeringEvents, isEventBatch } from "../context/event-input.ts";
 import { bypassesCodec, decodeScheduledInput } from "../context/stored-input.ts";
 import type { DefinedHandler, Definition } from "../definition/definition.ts";
 import type { FailedInvocation } from "../definition/failure-options.ts";
@@ -52,7 +52,7 @@ function decodeOriginal(
   header: FailureHeader,
   input: InputCommand,
 ): unknown {
-  const events = triggerEvents(input);
+  const events = triggeringEvents(input);
   if (events !== undefined)
     return decodeEvents(session, header.takesBatches === true || isEventBatch(events), events, input.value);
   const decode = (): unknown =>
@@ -68,7 +68,7 @@ function describeFailure(failure: Failure): FailedInvocation["failure"] {
   const { name, message, code, status, data } = failureToError(failure);
   const { cancelReason } = toStopDetails(failure);
   const fallback =
-    detectEngineStop(failure) ?? (cancelReason === undefined ? "invocation-failed" : "cancelled");
+    detectKillOrCancel(failure) ?? (cancelReason === undefined ? "invocation-failed" : "cancelled");
   return {
     name,
     message,

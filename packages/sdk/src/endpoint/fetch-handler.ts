@@ -29,7 +29,7 @@ import {
 import { toDefinitions } from "../definition/definition.ts";
 import {
   systemEnvironment,
-  SESSION_OPTIONS,
+  SESSION_OPTION_KEYS,
   type Environment,
   type SessionOptions,
 } from "../replay/environment.ts";
@@ -39,7 +39,7 @@ import { endpointManifest, rejectOlderServer } from "./manifest.ts";
 import { discoveryManifest, withReleaseName } from "./release-name.ts";
 import { matchesSignedBody, RequestVerifier } from "./request-verifier.ts";
 import { streamAttempt } from "./response-stream.ts";
-import { unauthorizedBody } from "./signature-rules.ts";
+import { unauthorizedBody } from "./signature-claims.ts";
 
 export { FRAMES_MEDIA_TYPE };
 
@@ -71,7 +71,7 @@ export interface FetchHandlerOptions extends SessionOptions {
 }
 
 const OPTIONS: OptionNames<FetchHandlerOptions> = {
-  ...SESSION_OPTIONS,
+  ...SESSION_OPTION_KEYS,
   release: true,
   basePath: true,
   bodyBytesMax: true,

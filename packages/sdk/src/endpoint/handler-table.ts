@@ -3,28 +3,28 @@ import {
   decodeValue,
   type EngineMessage,
   type EngineSessionPort,
-  findRoundedInteger,
+  findLossyInteger,
   INPUT_REJECTED,
   type InputCommand,
   type Interceptor,
   missingHandlerFinding,
-  roundedIntegerMessage,
+  precisionLossMessage,
   type SdkSessionPort,
   type StartMessage,
   type Verdict,
-  VERIFY_SUFFIX,
+  WEBHOOK_VERIFY_SUFFIX,
 } from "@holdfast/protocol";
 
 import type { Log } from "../context.ts";
-import { decodeEvents, triggerEvents, isEventBatch, eventInputSchema } from "../context/event-input.ts";
+import { decodeEvents, triggeringEvents, isEventBatch, eventInputSchema } from "../context/event-input.ts";
 import { HandlerContext } from "../context/handler-context.ts";
 import { bypassesCodec, decodeScheduledInput } from "../context/stored-input.ts";
-import { validateStored, pauseForMismatch } from "../context/validate-stored-value.ts";
+import { validateStored, pauseOnSchemaMismatch } from "../context/validate-stored-value.ts";
 import { withFormerNames, type DefinedHandler, type Definition } from "../definition/definition.ts";
 import { schemaTraits } from "../definition/schema-traits.ts";
 import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError } from "../errors.ts";
-import { guardRejections } from "../replay/async-contexts.ts";
+import { catchUnhandledRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/command-tracker.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
 import { markIncompatible } from "../replay/error-conversion.ts";
@@ -34,11 +34,11 @@ import { type HandlerProgram, Session } from "../replay/session.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 import { decodeFailedInvocation, readFailureHeader } from "./failure-handler-input.ts";
 import { InterceptedAttempt } from "./intercepted-attempt.ts";
-import { failInvalidEvents, undecodableBatchError } from "./invalid-batch.ts";
+import { failInvalidEvents, undecodableBatchError } from "./invalid-event-batch.ts";
 import { NonDurableWaitMonitor } from "./non-durable-waits.ts";
 import { openReplayCheck, runReplayCheck, type ReplayCheck } from "./replay-check.ts";
 import { reportTags } from "./report-tags.ts";
-import { openVerification, requireVerified } from "./webhook-verification.ts";
+import { openWebhookCheck, requireVerifiedWebhook } from "./webhook-verification.ts";
 
 // Warns when a handler's input contains an integer that was rounded. The call still proceeds, because many inputs have a
 // 64-bit id that the handler never reads, and in-flight invocations must replay with their original values.
@@ -53,15 +53,15 @@ function warnOfRoundedInput(
 ): void {
   // A custom codec may preserve every digit.
   if (isReplaying || environment.codec.decode !== decodeValue || warnedHandlers.has(handler)) return;
-  const rounded = findRoundedInteger(input);
+  const rounded = findLossyInteger(input);
   if (rounded === undefined) return;
   warnedHandlers.add(handler);
-  context.log.warn(`${roundedIntegerMessage("The input", rounded)} This is logged once for each handler.`);
+  context.log.warn(`${precisionLossMessage("The input", rounded)} This is logged once for each handler.`);
 }
 
 export class HandlerTable {
   readonly #programs = new Map<string, Map<string, ReplayCheck["program"]>>();
-  /** Keyed by "service/handler", followed by `VERIFY_SUFFIX`. */
+  /** Keyed by "service/handler", followed by `WEBHOOK_VERIFY_SUFFIX`. */
   readonly #verifiers = new Map<string, Verifier>();
   readonly #hooks: InterceptorHooks | undefined;
   readonly #outsideWaits = new NonDurableWaitMonitor();
@@ -69,7 +69,7 @@ export class HandlerTable {
   constructor(served: readonly Definition[], interceptors?: readonly Interceptor[]) {
     const definitions = withFormerNames(served);
     this.#hooks = collectHooks(interceptors);
-    guardRejections();
+    catchUnhandledRejections();
     for (const { name, handlers, options: defaults } of definitions) {
       const programs = [...handlers.values()].map(
         (handler: DefinedHandler) => [handler.name, toProgram(definitions, handler, defaults)] as const,
@@ -77,7 +77,7 @@ export class HandlerTable {
       this.#programs.set(name, new Map(programs));
       for (const { name: handler, options } of handlers.values())
         if (options.verify !== undefined)
-          this.#verifiers.set(`${name}/${handler}${VERIFY_SUFFIX}`, options.verify);
+          this.#verifiers.set(`${name}/${handler}${WEBHOOK_VERIFY_SUFFIX}`, options.verify);
     }
   }
 
@@ -95,8 +95,8 @@ export class HandlerTable {
         return new InterceptedAttempt(start, engine, environment, program, this.#hooks);
       return new Session(start, engine, environment, program ?? missingHandler(start));
     }
-    if (start.handler.endsWith(VERIFY_SUFFIX))
-      return openVerification(
+    if (start.handler.endsWith(WEBHOOK_VERIFY_SUFFIX))
+      return openWebhookCheck(
         start,
         engine,
         environment,
@@ -147,11 +147,11 @@ function toProgram(
     isExclusive: handler.kind === "exclusive",
     input: handler.input,
     invoke(session, input): unknown {
-      if (handler.options.verify !== undefined) requireVerified(session, input);
+      if (handler.options.verify !== undefined) requireVerifiedWebhook(session, input);
       const { service, handler: name } = session.start;
       const place = inputLocation(session.start, session.start);
       const failed = readFailureHeader(input);
-      const events = failed === undefined ? triggerEvents(input) : undefined;
+      const events = failed === undefined ? triggeringEvents(input) : undefined;
       const decode = (): unknown =>
         failed === undefined
           ? decodeInput(session, handler, input, place)
@@ -176,7 +176,12 @@ function toProgram(
           if (!hasStarted && !isEventBatch(events) && !mayHaveBeenValid(session, schema))
             return invalidInputError(handler, issues);
           if (!session.isCancelAhead)
-            pauseForMismatch(session, what, issues, schemaAdvice(schema, hasStarted, isEventBatch(events)));
+            pauseOnSchemaMismatch(
+              session,
+              what,
+              issues,
+              schemaAdvice(schema, hasStarted, isEventBatch(events)),
+            );
           // An older SDK recorded no note, so the schema's original output is unknown. The unvalidated input is the best
           // approximation of the value that the recorded steps used.
           return hasStarted ? { value: decode() } : new CancelledError();
@@ -225,7 +230,7 @@ function decodeInput(
   input: InputCommand,
   place: ValuePlace,
 ): unknown {
-  const events = triggerEvents(input);
+  const events = triggeringEvents(input);
   try {
     if (events !== undefined)
       return decodeEvents(session, handler.subscription?.batch !== undefined, events, input.value);

@@ -12,7 +12,7 @@ import {
 import { toDefinitions } from "../definition/definition.ts";
 import {
   systemEnvironment,
-  SESSION_OPTIONS,
+  SESSION_OPTION_KEYS,
   type Environment,
   type SessionOptions,
 } from "../replay/environment.ts";
@@ -34,7 +34,7 @@ export function inProcessEndpoint(
   { release, ...options }: SessionOptions & { readonly release?: string | undefined } = {},
   overrides: Partial<Environment> = {},
 ): HandlerEndpoint {
-  warnOfUnknownOptions(options, { ...SESSION_OPTIONS, release: true }, "inProcessEndpoint");
+  warnOfUnknownOptions(options, { ...SESSION_OPTION_KEYS, release: true }, "inProcessEndpoint");
   const defined = toDefinitions(definitions);
   const programs = new HandlerTable(defined, options.interceptors);
   const environment = systemEnvironment(options, overrides);

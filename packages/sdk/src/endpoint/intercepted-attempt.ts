@@ -8,7 +8,7 @@
 import {
   type AttemptInfo,
   type AttemptOutcome,
-  type AttemptTrace,
+  type AttemptTraceContext,
   endsAttempt,
   type EngineMessage,
   type EngineSessionPort,
@@ -66,7 +66,7 @@ function attemptInfo(start: StartMessage, input: InputCommand | undefined): Atte
 }
 
 /** Returns the trace of this invocation alone, for a server that does not know about the interceptors. */
-function ownTrace(id: string, headers: ReadonlyMap<string, string>): AttemptTrace {
+function ownTrace(id: string, headers: ReadonlyMap<string, string>): AttemptTraceContext {
   const [traceparent, traceId] = TRACE_PARENT.exec(headers.get("traceparent") ?? "") ?? [];
   if (traceId !== undefined)
     return { traceId, traceparent, tracestate: headers.get("tracestate"), isNewTrace: false };

@@ -13,8 +13,8 @@ import {
 } from "@holdfast/protocol";
 
 import type { Operation } from "../replay/operations.ts";
-import { formatCommand } from "./incompatibilities.ts";
-import type { ObservedSession } from "./observed-session.ts";
+import type { ReplayCheckSession } from "./replay-check-session.ts";
+import { formatCommand } from "./replay-findings.ts";
 import type { SimulatedEngine } from "./simulated-engine.ts";
 
 /** Allows for the delay between issuing a sleep command and recording it. */
@@ -25,7 +25,7 @@ export type ThrownErrorInfo = Omit<LookAheadFailure, "timers" | "followsTimeout"
 export class LookAheadRun {
   /** The number of timers that have woken the handler. */
   timers = 0;
-  readonly #session: ObservedSession;
+  readonly #session: ReplayCheckSession;
   readonly #engine: SimulatedEngine;
   readonly #journal: readonly EngineMessage[];
   readonly #waits = new Set<string>();
@@ -37,7 +37,7 @@ export class LookAheadRun {
   #hasNewStep = false;
   readonly #hasOpenStep: boolean;
 
-  constructor(session: ObservedSession, engine: SimulatedEngine, journal: readonly EngineMessage[]) {
+  constructor(session: ReplayCheckSession, engine: SimulatedEngine, journal: readonly EngineMessage[]) {
     this.#session = session;
     this.#engine = engine;
     this.#journal = journal;

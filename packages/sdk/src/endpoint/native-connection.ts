@@ -27,7 +27,7 @@ import {
 import type { Environment } from "../replay/environment.ts";
 import { messageTooLarge } from "../replay/error-conversion.ts";
 import { createTickQueue } from "../replay/microtask-drain.ts";
-import { whenAllFinished } from "../replay/step-executions.ts";
+import { whenStepsFinished } from "../replay/step-executions.ts";
 import type { HandlerTable } from "./handler-table.ts";
 
 /** The transport of the connection. */
@@ -316,7 +316,7 @@ export class NativeConnection {
     const blocking = left.blocking(session.invocationId, now);
     if (blocking.length === 0) return false;
     const ms = Math.max(...blocking.map(({ blocksUntil }) => blocksUntil)) - now;
-    const abort = whenAllFinished(blocking, ms, timers, () => this.#send(session, failure));
+    const abort = whenStepsFinished(blocking, ms, timers, () => this.#send(session, failure));
     session.sdk = { receive: () => {}, abort };
     return true;
   }

@@ -11,10 +11,10 @@ import {
 import { isError, isPauseError, toReadableError, asTerminalError, safeString } from "../errors.ts";
 import { errorText, errorStack, firstUserFrame } from "../replay/error-conversion.ts";
 import type { SchemaMismatch } from "../replay/schema-notes.ts";
-import { NO_BASELINE_HINT, frameLocation } from "./incompatibilities.ts";
 import type { ThrownErrorInfo } from "./look-ahead.ts";
+import { NO_BASELINE_HINT, stackFrameLocation } from "./replay-findings.ts";
 
-export interface CheckFailure {
+export interface ReplayFailure {
   readonly thrown: ThrownErrorInfo;
   /** False if the handler never sees the error, because the failure is a command that the server would reject. */
   readonly isThrown: boolean;
@@ -29,12 +29,12 @@ const MESSAGE_LENGTH_MAX = 1_000;
 const MISTAKES: ReadonlySet<string> = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError"]);
 
 /** Describes an error that the handler threw. */
-export function thrownFailure(thrown: unknown): CheckFailure {
+export function thrownFailure(thrown: unknown): ReplayFailure {
   const terminal = asTerminalError(toReadableError(thrown));
   const error = terminal ?? toReadableError(thrown);
   const name = isError(error) ? safeString(error.name) : "an error";
   const message = truncateText(errorText(error), MESSAGE_LENGTH_MAX);
-  const place = frameLocation(firstUserFrame(errorStack(error)));
+  const place = stackFrameLocation(firstUserFrame(errorStack(error)));
   const described = {
     thrown: { name, message, ...place, isTerminal: terminal !== undefined },
     isThrown: true,
@@ -57,7 +57,7 @@ export function thrownFailure(thrown: unknown): CheckFailure {
 }
 
 /** Describes an error from the handler, or from the SDK when it rejects the input. */
-export function handlerFailure(error: unknown, isCalled: boolean): CheckFailure {
+export function handlerFailure(error: unknown, isCalled: boolean): ReplayFailure {
   const failed = thrownFailure(error);
   if (isCalled || asTerminalError(error)?.code !== INPUT_REJECTED) return failed;
   return withSchema(failed, { what: "the input", detail: failed.thrown.message ?? "" });
@@ -68,12 +68,12 @@ export function attemptFailure(
   { message }: ErrorMessage,
   error: unknown,
   mismatch: SchemaMismatch | undefined,
-): CheckFailure {
+): ReplayFailure {
   const failed = thrownFailure(error ?? message);
   return mismatch === undefined ? failed : withSchema(failed, mismatch);
 }
 
-function withSchema(failed: CheckFailure, { what, detail }: Omit<SchemaMismatch, "message">): CheckFailure {
+function withSchema(failed: ReplayFailure, { what, detail }: Omit<SchemaMismatch, "message">): ReplayFailure {
   const reason = `${what} does not match the new schema`;
   const certain: ReplayFinding = { kind: "stops", cause: "schema", reason, edit: SCHEMA_FIX_HINT, detail };
   return { ...failed, certain, alone: certain };
@@ -83,10 +83,10 @@ function withSchema(failed: CheckFailure, { what, detail }: Omit<SchemaMismatch,
  * Describes a call that the callee would reject with status 400. If the call is a send, the calling handler never sees that
  * failure.
  */
-export function rejectedCall(
+export function invalidCallFailure(
   { service, handler }: { service: string; handler: string },
   detail: string,
-): CheckFailure {
+): ReplayFailure {
   const reason = `the new code calls ${service}/${handler} with an input that does not match that handler's schema`;
   const edit = `Update the call. ${SCHEMA_FIX_HINT}`;
   const certain: ReplayFinding = { kind: "stops", cause: "schema", reason, edit, detail };
@@ -94,7 +94,13 @@ export function rejectedCall(
   return { thrown, isThrown: false, certain, alone: certain };
 }
 
-export function missingCallee({ service, handler }: { service: string; handler: string }): CheckFailure {
+export function missingCalleeFailure({
+  service,
+  handler,
+}: {
+  service: string;
+  handler: string;
+}): ReplayFailure {
   const reason = `the new code calls ${service}/${handler}, but does not define that handler`;
   const edit = "Keep the handler under this name, or update the call";
   const certain: ReplayFinding = { kind: "stops", cause: "handler-gone", reason, edit };

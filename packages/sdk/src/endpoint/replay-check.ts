@@ -9,7 +9,7 @@ import {
   isCommandType,
   MessageType,
   sinceSubject,
-  verdictMessage,
+  encodeReplayVerdict,
   removedWaitFinding,
   type CallCommand,
   type Command,
@@ -34,29 +34,29 @@ import { inputLocation } from "../replay/session-codec.ts";
 import type { HandlerProgram } from "../replay/session.ts";
 import { OrphanedExecutions } from "../replay/step-executions.ts";
 import { describeIssues, validate, type StandardSchema } from "../standard-schema.ts";
-import {
-  inconclusiveFinding,
-  DISPLACED_SLEEP,
-  HANDLER_HANGS,
-  isFinalCommand,
-  MISSING_STORED_DATA,
-  HANDLER_LOOPS,
-  mismatchFinding,
-  rejectedValues,
-  selfDeadlock,
-  unconfirmedWait,
-  undecodableValue,
-} from "./incompatibilities.ts";
 import { LookAheadRun, listWaitIds } from "./look-ahead.ts";
-import { ObservedSession } from "./observed-session.ts";
 import {
   thrownFailure,
   handlerFailure,
   attemptFailure,
-  missingCallee,
-  rejectedCall,
-  type CheckFailure,
+  missingCalleeFailure,
+  invalidCallFailure,
+  type ReplayFailure,
 } from "./replay-check-failures.ts";
+import { ReplayCheckSession } from "./replay-check-session.ts";
+import {
+  inconclusiveFinding,
+  MOVED_SLEEP_FINDING,
+  HANG_FINDING,
+  isFinalCommand,
+  MISSING_DATA_FINDING,
+  LOOP_FINDING,
+  mismatchFinding,
+  invalidValuesFinding,
+  deadlockFinding,
+  unconfirmedWaitFinding,
+  undecodableFinding,
+} from "./replay-findings.ts";
 import { SimulatedEngine } from "./simulated-engine.ts";
 
 /** How long a handler may wait for something that does not come from `ctx`, in milliseconds. */
@@ -79,7 +79,7 @@ export function openReplayCheck(
   const respond = async (): Promise<void> => {
     if (waitForTurn !== undefined) await waitForTurn();
     const verdict = isAborted ? undefined : await decide(journal);
-    if (verdict !== undefined && !isAborted) engine.receive(verdictMessage(verdict));
+    if (verdict !== undefined && !isAborted) engine.receive(encodeReplayVerdict(verdict));
   };
   return {
     receive(message): void {
@@ -107,7 +107,7 @@ export async function runReplayCheck(
 ): Promise<Verdict> {
   const replay = new Replay(check, journal);
   const verdict = await replay.verdict;
-  if (replay.decodeError !== undefined) return undecodableValue(verdict, replay.decodeError);
+  if (replay.decodeError !== undefined) return undecodableFinding(verdict, replay.decodeError);
   return replay.since.size === 0 ? verdict : { ...verdict, since: [...replay.since] };
 }
 
@@ -117,7 +117,7 @@ class Replay implements EngineSessionPort {
   decodeError: unknown = undefined;
   readonly #check: ReplayCheck;
   readonly #engine: SimulatedEngine;
-  readonly #session: ObservedSession;
+  readonly #session: ReplayCheckSession;
   readonly #lookAhead: LookAheadRun;
   readonly #stopTimer: () => void;
   #resolve!: (verdict: Verdict) => void;
@@ -125,7 +125,7 @@ class Replay implements EngineSessionPort {
   #newCommands = 0;
   #deadlock: LookAheadResult["doubt"] = undefined;
   /** The first failure of the handler. `isEarly` is true if the journal still had commands to replay at that point. */
-  #failed: (CheckFailure & { readonly isEarly: boolean }) | undefined = undefined;
+  #failed: (ReplayFailure & { readonly isEarly: boolean }) | undefined = undefined;
 
   constructor(check: ReplayCheck, journal: readonly EngineMessage[]) {
     const { start, program, environment } = check;
@@ -150,8 +150,8 @@ class Replay implements EngineSessionPort {
       onMismatch: (mismatch) => (this.#mismatch ??= mismatch),
       wake: () => this.#failed === undefined && this.#lookAhead.wake(),
     };
-    this.#stopTimer = timers.set(TIMEOUT_MS, () => this.#cutOff(HANDLER_HANGS));
-    this.#session = new ObservedSession(
+    this.#stopTimer = timers.set(TIMEOUT_MS, () => this.#cutOff(HANG_FINDING));
+    this.#session = new ReplayCheckSession(
       { ...start, stepDelays: [] },
       this,
       isolated,
@@ -188,7 +188,7 @@ class Replay implements EngineSessionPort {
     };
   }
 
-  #fail(failed: CheckFailure): void {
+  #fail(failed: ReplayFailure): void {
     this.#failed ??= { ...failed, isEarly: this.#session.peekRecorded() !== undefined };
   }
 
@@ -219,7 +219,7 @@ class Replay implements EngineSessionPort {
 
   #accept(command: Command): void {
     if ((this.#newCommands += 1) > NEW_COMMANDS_MAX) {
-      this.#cutOff(HANDLER_LOOPS);
+      this.#cutOff(LOOP_FINDING);
       // Only an exception can break out of a loop that has no `await`.
       throw new Error("the replay check has ended");
     }
@@ -238,14 +238,15 @@ class Replay implements EngineSessionPort {
       "handler" in command &&
       services.get(command.service)?.has(command.handler) === false
     )
-      this.#fail(missingCallee(command));
+      this.#fail(missingCalleeFailure(command));
   }
 
   #checkLock(call: CallCommand): void {
     const { start, program, services } = this.#check;
     const isOwnKey = call.service === start.service && call.key === start.key;
     const bothLock = program.isExclusive && services.get(call.service)?.get(call.handler)?.isExclusive;
-    if (start.lookAhead !== undefined && isOwnKey && bothLock === true) this.#deadlock ??= selfDeadlock(call);
+    if (start.lookAhead !== undefined && isOwnKey && bothLock === true)
+      this.#deadlock ??= deadlockFinding(call);
   }
 
   /**
@@ -261,9 +262,10 @@ class Replay implements EngineSessionPort {
       const result = validate(schema, input);
       // An asynchronous schema may depend on external systems, so the replay check does not wait for it.
       if (result instanceof Promise) result.catch(() => {});
-      else if (result.issues !== undefined) this.#fail(rejectedCall(command, describeIssues(result.issues)));
+      else if (result.issues !== undefined)
+        this.#fail(invalidCallFailure(command, describeIssues(result.issues)));
     } catch (error) {
-      this.#fail(rejectedCall(command, errorText(error)));
+      this.#fail(invalidCallFailure(command, errorText(error)));
     }
   }
 
@@ -310,22 +312,23 @@ class Replay implements EngineSessionPort {
     // code.
     if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
       return failed.certain;
-    if (failed === undefined && this.#engine.lacksData) return MISSING_STORED_DATA;
+    if (failed === undefined && this.#engine.lacksData) return MISSING_DATA_FINDING;
     const forecast = this.#lookAhead.result(hasEnded, failed?.thrown);
     if (awaitedBefore !== undefined) {
       const waits = listWaitIds(awaitedBefore);
       const finding = removedWaitFinding(forecast, { current: waits, waits, untaken: forecast.untaken });
       if (finding !== undefined && failed?.alone.kind !== "stops") return finding;
     }
-    if (failed === undefined && this.#lookAhead.hasDisplacedSleep(hasEnded)) return DISPLACED_SLEEP;
+    if (failed === undefined && this.#lookAhead.hasDisplacedSleep(hasEnded)) return MOVED_SLEEP_FINDING;
     let problem: ReplayFinding | undefined = failed?.alone;
     const isCancelled = session.isCancelAhead || session.isCancelDelivered;
     const { rejected = [] } = session.notes;
-    if (rejected.length > 0 && !isCancelled && problem?.kind !== "stops") problem = rejectedValues(rejected);
+    if (rejected.length > 0 && !isCancelled && problem?.kind !== "stops")
+      problem = invalidValuesFinding(rejected);
     // A cancelled invocation terminates regardless of what its code throws.
     if (failed?.isThrown === true && isCancelled) problem = undefined;
     else if (lookAhead !== undefined)
-      problem ??= unconfirmedWait(forecast, awaitedBefore && listWaitIds(awaitedBefore));
+      problem ??= unconfirmedWaitFinding(forecast, awaitedBefore && listWaitIds(awaitedBefore));
     const doubt = (session.positions.doubt && inconclusiveFinding(session.positions.doubt)) ?? this.#deadlock;
     return { ...(problem ?? doubt ?? COMPATIBLE), outlook: { ...forecast, ...(doubt && { doubt }) } };
   }

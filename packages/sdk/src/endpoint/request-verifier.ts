@@ -9,21 +9,21 @@ import {
 import {
   INVALID_SIGNATURE,
   identityKeyBytes,
-  SignatureRules,
+  ClaimsValidator,
   type SignatureRejection,
-} from "./signature-rules.ts";
+} from "./signature-claims.ts";
 
 const ALGORITHM = "Ed25519";
 
 export class RequestVerifier {
-  readonly #rules: SignatureRules;
+  readonly #rules: ClaimsValidator;
   /** Keys are imported on the first request, because some runtimes do not allow asynchronous work before then. */
   readonly #keys = new Map<string, Promise<CryptoKey>>();
 
   /** Throws if a key is malformed. */
   constructor(keys: readonly string[], authorities: readonly string[] | undefined, now: () => number) {
     for (const key of keys) identityKeyBytes(key);
-    this.#rules = new SignatureRules(keys, authorities, now);
+    this.#rules = new ClaimsValidator(keys, authorities, now);
   }
 
   /** Verifies only the header. The caller verifies the body with `matchesSignedBody`. */

@@ -10,12 +10,12 @@ import {
   encodeListRange,
   type EngineMessage,
   type EventLookup,
-  type EventQuery,
+  type EventWaitQuery,
   eventQueryKey,
   formatInvocationId,
   isNotificationType,
   type ListTail,
-  type LookAhead,
+  type ReplayLookAhead,
   MessageType,
   type NotificationResult,
   RAW_INVOCATION_ID_BYTES,
@@ -78,7 +78,7 @@ export class SimulatedEngine {
   lacksData = false;
   /** See `LookAheadResult` for these two fields. */
   hasReadRetained = false;
-  readonly eventQueries: EventQuery[] = [];
+  readonly eventQueries: EventWaitQuery[] = [];
   /** The recorded commands that have no result yet, by completion id. */
   readonly recordedOpen: Map<number, Command> = new Map();
   /** The due times of pending timers, by completion id. */
@@ -96,7 +96,7 @@ export class SimulatedEngine {
   #timersFired = 0;
 
   /** Without `lookAhead` the engine completes nothing. */
-  constructor(lookAhead: LookAhead | undefined, journal: readonly EngineMessage[], now: () => number) {
+  constructor(lookAhead: ReplayLookAhead | undefined, journal: readonly EngineMessage[], now: () => number) {
     this.now = lookAhead?.now ?? now();
     this.#isEnabled = lookAhead !== undefined;
     this.#promises = lookAhead?.promises && new Map(lookAhead.promises);

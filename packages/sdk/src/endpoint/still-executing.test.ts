@@ -6,7 +6,7 @@ import { decodeAtWorkFrame, FrameDecoder, FrameType, FrameWriter, MessageType } 
 
 import { toDefinitions } from "../definition/definition.ts";
 import { systemEnvironment } from "../replay/environment.ts";
-import { Execution, OrphanedExecutions } from "../replay/step-executions.ts";
+import { StepExecution, OrphanedExecutions } from "../replay/step-executions.ts";
 import { service } from "../services/service.ts";
 import { INPUT, startMessage } from "../testing/messages.ts";
 import { HandlerTable } from "./handler-table.ts";
@@ -43,7 +43,7 @@ test("reports step functions that are still executing before it reports the atte
   });
   const execution = { group: SLOW, invocationId: SLOW, completionId: 1, attempt: 1, fencingToken: 1 };
   const startedBy = { environment: {}, listenerFailed: assert.ifError };
-  left.add(new Execution({ ...execution, startedBy, startedAt: 0, stopTimeoutMs: 0 }), 0);
+  left.add(new StepExecution({ ...execution, startedBy, startedAt: 0, stopTimeoutMs: 0 }), 0);
   for (const [index, invocationId] of [QUICK, SLOW].entries()) {
     const writer = new FrameWriter();
     writer.appendMessage(index + 1, startMessage({ invocationId, service: "failing", handler: "go" }));

@@ -2,10 +2,10 @@
 import {
   MessageType,
   RECEIVED_AT_HEADER,
-  URL_HEADER,
-  VERIFY_SUFFIX,
-  verificationMessage,
-  toVerification,
+  WEBHOOK_URL_HEADER,
+  WEBHOOK_VERIFY_SUFFIX,
+  encodeWebhookVerdict,
+  toWebhookVerdict,
   type EngineSessionPort,
   type InputCommand,
   type SdkSessionPort,
@@ -21,7 +21,7 @@ import { AttemptOver, markIncompatible, errorText } from "../replay/error-conver
 import type { Session } from "../replay/session.ts";
 
 /** Opens the SDK side of a verification. `verify` is undefined if the handler no longer has a verifier. */
-export function openVerification(
+export function openWebhookCheck(
   start: StartMessage,
   engine: EngineSessionPort,
   { log }: Environment,
@@ -35,11 +35,11 @@ export function openVerification(
     } catch (error) {
       // The error is not sent to the server, because a custom verifier may have put a secret into it.
       const { invocationId, service, key, attempt } = start;
-      const handler = start.handler.slice(0, -VERIFY_SUFFIX.length);
+      const handler = start.handler.slice(0, -WEBHOOK_VERIFY_SUFFIX.length);
       const message = `the verifier failed, so the request was ${verify?.settings?.queue === true ? "not verified" : "rejected with 503"}: ${errorText(error)}`;
       log({ level: "error", message, fields: undefined, invocationId, service, handler, key, attempt });
     }
-    if (!isAborted) engine.receive(verificationMessage(verification));
+    if (!isAborted) engine.receive(encodeWebhookVerdict(verification));
   };
   return {
     receive(message): void {
@@ -56,13 +56,13 @@ async function run(verify: Verifier | undefined, key: string, input: InputComman
     throw new Error("the handler has no verify option. Register the deployment again.");
   const headers = new Map(input.headers);
   const receivedAt = Number(headers.get(RECEIVED_AT_HEADER));
-  const url = headers.get(URL_HEADER) ?? "";
+  const url = headers.get(WEBHOOK_URL_HEADER) ?? "";
   // A server that sends no URL also ignores `secretHeaders`, and would store the secrets.
   if (url === "" && (verify.settings?.secretHeaders?.length ?? 0) > 0)
     throw new Error("the server does not support secretHeaders. Upgrade the server.");
   headers.delete(RECEIVED_AT_HEADER);
-  headers.delete(URL_HEADER);
-  const result = toVerification(
+  headers.delete(WEBHOOK_URL_HEADER);
+  const result = toWebhookVerdict(
     await verify({ body: new Uint8Array(input.value), url, headers, key, receivedAt }),
   );
   if (result !== undefined) return result;
@@ -75,7 +75,7 @@ async function run(verify: Verifier | undefined, key: string, input: InputComman
  * Pauses the invocation unless the server verified its request. The server skips verification if it is too old, or if the
  * registered manifest predates the verifier. An invocation that was already running when the verifier was added continues.
  */
-export function requireVerified(session: Session, input: InputCommand): void {
+export function requireVerifiedWebhook(session: Session, input: InputCommand): void {
   if (isVerifiedInput(input) || session.notes.isReplaying) return;
   if (session.isCancelAhead) throw new CancelledError();
   const message =

@@ -4,7 +4,7 @@
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 
-import { RECORD_HEADER_BYTES, RECORD_PAYLOAD_BYTES_MAX, RECORD_TAG_BYTES } from "@holdfast/protocol";
+import { CHANNEL_HEADER_BYTES, CHANNEL_PAYLOAD_BYTES_MAX, AUTH_TAG_BYTES } from "@holdfast/protocol";
 
 const COUNTER_BYTES = 8;
 const LENGTH_BYTES = 4;
@@ -12,7 +12,7 @@ const LENGTH_BYTES = 4;
 export class ChannelVerifier {
   readonly #key: Uint8Array;
   #count = 0n;
-  readonly #header = new Uint8Array(RECORD_HEADER_BYTES);
+  readonly #header = new Uint8Array(CHANNEL_HEADER_BYTES);
   #headerFilled = 0;
   /** The length of the payload that is being received. */
   #payloadBytes = 0;
@@ -35,12 +35,12 @@ export class ChannelVerifier {
     const payloads: Uint8Array[] = [];
     let at = 0;
     while (at < chunk.length) {
-      if (this.#headerFilled < RECORD_HEADER_BYTES) {
-        const part = chunk.subarray(at, at + RECORD_HEADER_BYTES - this.#headerFilled);
+      if (this.#headerFilled < CHANNEL_HEADER_BYTES) {
+        const part = chunk.subarray(at, at + CHANNEL_HEADER_BYTES - this.#headerFilled);
         this.#header.set(part, this.#headerFilled);
         this.#headerFilled += part.length;
         at += part.length;
-        if (this.#headerFilled === RECORD_HEADER_BYTES) this.#begin();
+        if (this.#headerFilled === CHANNEL_HEADER_BYTES) this.#begin();
         continue;
       }
       const part = chunk.subarray(at, at + this.#payloadBytes - this.#payloadFilled);
@@ -53,7 +53,7 @@ export class ChannelVerifier {
 
   #begin(): void {
     const length = new DataView(this.#header.buffer).getUint32(0);
-    if (length === 0 || length > RECORD_PAYLOAD_BYTES_MAX) throw new Error("a record has an invalid length");
+    if (length === 0 || length > CHANNEL_PAYLOAD_BYTES_MAX) throw new Error("a record has an invalid length");
     this.#payloadBytes = length;
     this.#payload = undefined;
     this.#payloadFilled = 0;
@@ -73,8 +73,8 @@ export class ChannelVerifier {
     head.writeBigUInt64BE(this.#count, 0);
     head.set(this.#header.subarray(0, LENGTH_BYTES), COUNTER_BYTES);
     const tag = createHmac("sha256", this.#key).update(head).update(payload).digest();
-    const expected = this.#header.subarray(LENGTH_BYTES, LENGTH_BYTES + RECORD_TAG_BYTES);
-    if (!timingSafeEqual(tag.subarray(0, RECORD_TAG_BYTES), expected))
+    const expected = this.#header.subarray(LENGTH_BYTES, LENGTH_BYTES + AUTH_TAG_BYTES);
+    if (!timingSafeEqual(tag.subarray(0, AUTH_TAG_BYTES), expected))
       throw new Error("data on the connection did not come from the engine that opened it");
     this.#count += 1n;
     this.#headerFilled = 0;

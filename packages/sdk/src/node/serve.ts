@@ -13,12 +13,12 @@ import type { Duplex } from "node:stream";
 import {
   ACCEPTS_OPTIONS_HEADER,
   ACCEPTS_RELEASE_HEADER,
-  CHANNEL_HEADER,
+  KEY_EXCHANGE_HEADER,
   type Duration,
   encodeBase64Url,
   type EndpointManifest,
   errorMessage,
-  formatLine,
+  escapeLine,
   FRAME_BODY_BYTES_MAX,
   INSTANCE_HEADER,
   LEADER_TERM_HEADER,
@@ -38,11 +38,11 @@ import { HandlerTable } from "../endpoint/handler-table.ts";
 import { endpointManifest, rejectOlderServer } from "../endpoint/manifest.ts";
 import { NativeConnection } from "../endpoint/native-connection.ts";
 import { discoveryManifest, withReleaseName } from "../endpoint/release-name.ts";
-import { unauthorizedBody } from "../endpoint/signature-rules.ts";
+import { unauthorizedBody } from "../endpoint/signature-claims.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
-import { systemEnvironment, SESSION_OPTIONS } from "../replay/environment.ts";
+import { systemEnvironment, SESSION_OPTION_KEYS } from "../replay/environment.ts";
 import type { ChannelVerifier } from "./channel-verifier.ts";
-import { EngineVerifier, openChannel } from "./engine-identity.ts";
+import { EngineAuthenticator, completeKeyExchange } from "./engine-authentication.ts";
 import { LeaderTerms } from "./leader-terms.ts";
 
 const INSTANCE_BYTES = 16;
@@ -85,7 +85,7 @@ class NodeEndpoint implements ServedEndpoint {
   readonly #programs: HandlerTable;
   readonly #environment;
   readonly #server: Server;
-  readonly #identity: EngineVerifier | undefined;
+  readonly #identity: EngineAuthenticator | undefined;
   readonly #connections = new Map<NativeConnection, Peer>();
   readonly #drainMs: number;
   readonly #terms = new LeaderTerms();
@@ -116,7 +116,7 @@ class NodeEndpoint implements ServedEndpoint {
     this.#identity =
       options.identityKeys === undefined
         ? undefined
-        : new EngineVerifier(options.identityKeys, options.identityAuthorities, Date.now);
+        : new EngineAuthenticator(options.identityKeys, options.identityAuthorities, Date.now);
     this.#server = createServer((request, response) => this.#respond(request, response));
     this.#server.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));
   }
@@ -206,9 +206,14 @@ class NodeEndpoint implements ServedEndpoint {
     else this.#authenticate(this.#identity, request, socket, head);
   }
 
-  #authenticate(identity: EngineVerifier, request: IncomingMessage, socket: Duplex, head: Uint8Array): void {
+  #authenticate(
+    identity: EngineAuthenticator,
+    request: IncomingMessage,
+    socket: Duplex,
+    head: Uint8Array,
+  ): void {
     const verdict = identity.verify(toSignedRequest(request), readSignature(request));
-    const channel = verdict.ok ? openChannel(verdict) : undefined;
+    const channel = verdict.ok ? completeKeyExchange(verdict) : undefined;
     if (!verdict.ok) rejectUpgrade(socket, 401, unauthorizedBody(verdict.reason).message);
     else if (channel === undefined)
       rejectUpgrade(socket, 401, unauthorizedBody("the signature has no valid channel key").message);
@@ -250,7 +255,7 @@ class NodeEndpoint implements ServedEndpoint {
     for (const peer of this.#connections.values()) if (this.#terms.isOver(peer.term)) peer.socket.destroy();
     socket.write(
       `HTTP/1.1 101 ${STATUS_CODES[101]}\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_UPGRADE_TOKEN}\r\n` +
-        (trust.share === undefined ? "" : `${CHANNEL_HEADER}: ${trust.share}\r\n`) +
+        (trust.share === undefined ? "" : `${KEY_EXCHANGE_HEADER}: ${trust.share}\r\n`) +
         (engine !== undefined ? `${INSTANCE_HEADER}: ${this.#instance}\r\n\r\n` : "\r\n"),
     );
     const receive = (chunk: Uint8Array): void => {
@@ -317,7 +322,7 @@ function receiveSealed(
 }
 
 function warnOfConnection(message: string): void {
-  console.warn(`holdfast: closed a connection: ${formatLine(message)}`);
+  console.warn(`holdfast: closed a connection: ${escapeLine(message)}`);
 }
 
 function toSignedRequest({ method, headers, url }: IncomingMessage): SignedRequest {
@@ -342,7 +347,7 @@ function hasTimeout(socket: object): socket is NetworkSocket {
 }
 
 const OPTIONS: OptionNames<ServeOptions> = {
-  ...SESSION_OPTIONS,
+  ...SESSION_OPTION_KEYS,
   services: true,
   release: true,
   port: true,

@@ -28,7 +28,7 @@ type GuardedSignal = AbortSignal & {
  * Creates an AbortController whose listeners run in the asynchronous context in which they were added. Their errors and
  * rejections are logged. Listeners on a signal derived with `AbortSignal.any` are not covered.
  */
-export function guardedController(host: AbortListenerHost): AbortController {
+export function safeAbortController(host: AbortListenerHost): AbortController {
   const controller = new AbortController();
   const signal = controller.signal as GuardedSignal;
   // Share the method implementations between controllers, because one is created for every step that reads its signal.
@@ -112,7 +112,7 @@ export function runAsAbortListener(host: AbortListenerHost, callback: () => void
 export type AbortSignalUse = "check" | "reason" | "removal";
 
 /** Calls `onUse` whenever code reads the aborted signal or removes a listener from it. */
-export function watchSignalUses(signal: AbortSignal, onUse: (use: AbortSignalUse) => void): void {
+export function watchAbortSignal(signal: AbortSignal, onUse: (use: AbortSignalUse) => void): void {
   const watch = (
     key: keyof AbortSignal,
     use: () => AbortSignalUse,

@@ -83,7 +83,7 @@ function createAsyncContexts(): AsyncContexts | undefined {
 }
 
 /** Undefined if the runtime has no asynchronous contexts. */
-export const systemContexts = createAsyncContexts();
+export const systemAsyncContexts = createAsyncContexts();
 
 const ignorableErrors = new WeakSet<object>();
 let isInstalled = false;
@@ -101,15 +101,15 @@ export function markIgnorableError(error: unknown): void {
  * Rejections in a handler's code are therefore logged by its session. All other rejections behave as they would without this
  * listener. The listener is installed once, if the runtime supports the event.
  */
-export function guardRejections(): void {
+export function catchUnhandledRejections(): void {
   const { process } = globalThis as RuntimeGlobals;
   if (isInstalled || process?.on === undefined || process.listenerCount === undefined) return;
   isInstalled = true;
   process.on("unhandledRejection", (reason) => {
     if (typeof reason === "object" && reason !== null && ignorableErrors.has(reason)) return;
     // Node calls this listener in the asynchronous context of the promise.
-    systemContexts?.rejectionListener()?.(reason);
-    const handler = systemContexts?.handler();
+    systemAsyncContexts?.rejectionListener()?.(reason);
+    const handler = systemAsyncContexts?.handler();
     if (handler !== undefined) handler.unhandledRejection(reason);
     else if (process.listenerCount?.("unhandledRejection") === 1)
       throw reason instanceof Error ? reason : new Error("unhandled rejection", { cause: reason });

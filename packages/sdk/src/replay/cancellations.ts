@@ -27,7 +27,7 @@ import {
 } from "@holdfast/protocol";
 
 import { CancelledError, type TerminalError } from "../errors.ts";
-import { runAsAbortListener, guardedController, watchSignalUses } from "./abort-listeners.ts";
+import { runAsAbortListener, safeAbortController, watchAbortSignal } from "./abort-listeners.ts";
 import type { CommandTracker } from "./command-tracker.ts";
 import { toFailure, handlerError, isThrownError, logCancelledFailure } from "./error-conversion.ts";
 import { OnceCancellation } from "./once-cancellation.ts";
@@ -207,8 +207,8 @@ export class Cancellations {
   /** Implements `ctx.cancelSignal`. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
-      this.#controller = guardedController(this.#steps);
-      watchSignalUses(this.#controller.signal, (use) => {
+      this.#controller = safeAbortController(this.#steps);
+      watchAbortSignal(this.#controller.signal, (use) => {
         // Ignore uses inside a step, because a step function does not run on replay.
         if (!this.#steps.isInside) this.#receipt?.signalUsed(use, this.#isInListener);
       });

@@ -18,8 +18,8 @@ import {
 
 import type { CallPositions } from "./call-positions.ts";
 import type { Environment } from "./environment.ts";
+import { InheritedCommands } from "./inherited-commands.ts";
 import { isSameStep, mismatchError, type JournalMismatch } from "./journal-mismatch.ts";
-import { KeptCommands } from "./kept-commands.ts";
 
 export type IssuedCommand = Exclude<Command, InputCommand>;
 
@@ -48,7 +48,7 @@ export class CommandTracker {
   cancellation: CancellationRule | undefined = undefined;
   /** The number of calls in the journal, less the results that have arrived for them. */
   pendingCalls = 0;
-  readonly kept: KeptCommands | undefined;
+  readonly kept: InheritedCommands | undefined;
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #callSites: CallSites;
@@ -62,7 +62,7 @@ export class CommandTracker {
   #delivered: number | undefined = 0;
 
   constructor(start: StartMessage, environment: Environment, callSites: CallSites, positions: CallPositions) {
-    this.kept = start.kept && new KeptCommands(start.kept);
+    this.kept = start.kept && new InheritedCommands(start.kept);
     this.#start = start;
     this.#environment = environment;
     this.#callSites = callSites;
@@ -80,7 +80,7 @@ export class CommandTracker {
     this.#recorded.push(command);
   }
 
-  /** See `KeptCommands.rejectRenamed`. After a cancellation, the handler may take any path. */
+  /** See `InheritedCommands.rejectRenamed`. After a cancellation, the handler may take any path. */
   rejectRenamed(command: Command, failures: number): Error | undefined {
     return this.remaining === 0 && this.cancels === 0
       ? this.kept?.rejectRenamed(command, failures)
@@ -135,7 +135,7 @@ export class CommandTracker {
   }
 
   /** Counts a new command, and adds the fields that replays, restarts and operators read. */
-  add(command: IssuedCommand, entry: EntryFunction | undefined): void {
+  add(command: IssuedCommand, entry: StackBoundary | undefined): void {
     const meta: { -readonly [Field in keyof CommandMeta]: CommandMeta[Field] } = command;
     const delivered = this.#delivered;
     this.#delivered = undefined;
@@ -165,7 +165,7 @@ export class CommandTracker {
   match(
     recorded: Command,
     command: IssuedCommand,
-    entry: EntryFunction | undefined,
+    entry: StackBoundary | undefined,
   ): ErrorMessage | undefined {
     this.#delivered = undefined;
     const difference = replayDifference(recorded, command, this.#environment.codec.isRandomized === true);
@@ -271,7 +271,7 @@ export class CallSites {
    *
    * @param entry The SDK function that the user called. The stack is read starting at its caller.
    */
-  of(kind: number, name: string, entry: EntryFunction): string {
+  of(kind: number, name: string, entry: StackBoundary): string {
     let byName = this.#byKind.get(kind);
     if (byName === undefined) this.#byKind.set(kind, (byName = new Map<string, string>()));
     let location = byName.get(name);
@@ -286,15 +286,15 @@ export class CallSites {
 
 const NAMES_MAX = 1_000;
 
-export type EntryFunction = (...args: never[]) => unknown;
+export type StackBoundary = (...args: never[]) => unknown;
 
 interface StackCapturer {
   stackTraceLimit?: number;
-  captureStackTrace?: (holder: { stack?: string }, entry: EntryFunction) => void;
+  captureStackTrace?: (holder: { stack?: string }, entry: StackBoundary) => void;
 }
 
 /** Returns the location that called `entry`, or undefined if the runtime cannot provide it. */
-function callSite(entry: EntryFunction): string | undefined {
+function callSite(entry: StackBoundary): string | undefined {
   const capturer = Error as unknown as StackCapturer;
   if (capturer.captureStackTrace === undefined) return undefined;
   const limit = capturer.stackTraceLimit;
@@ -311,7 +311,7 @@ function frameLocation(stack: string): string | undefined {
   return /([^/\\()\s]+:\d+:\d+)\)?\s*$/.exec(stack)?.[1];
 }
 
-function addCallSite(command: Command, callSites: CallSites, entry: EntryFunction): void {
+function addCallSite(command: Command, callSites: CallSites, entry: StackBoundary): void {
   const name = siteName(command);
   const location = name === undefined ? callSite(entry) : callSites.of(command.type, name, entry);
   if (location !== undefined && location !== "") (command as { callSite?: string }).callSite = location;

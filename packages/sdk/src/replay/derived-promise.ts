@@ -16,7 +16,7 @@ export interface PromiseSource {
 
 interface Link {
   readonly source: PromiseSource;
-  /** The uses of the source that it took to derive this promise from `parent`, until `discountUses` clears them. */
+  /** The uses of the source that it took to derive this promise from `parent`, until `discountRaceUses` clears them. */
   uses: number;
   readonly parent: Link | undefined;
 }
@@ -28,7 +28,7 @@ type Derived = Promise<unknown> & { [LINK]?: Link | undefined };
 const PROTOTYPE = {
   __proto__: Promise.prototype,
   get constructor(): PromiseConstructor | undefined {
-    const source = promiseLink(this)?.source;
+    const source = promiseOrigin(this)?.source;
     source?.use();
     // Without a constructor, `await` calls `then`.
     return source?.throttle === undefined ? Promise : undefined;
@@ -62,12 +62,12 @@ export function derivePromise<Value>(
   return promise;
 }
 
-export function promiseLink(value: unknown): Link | undefined {
+export function promiseOrigin(value: unknown): Link | undefined {
   return (value as Derived | null | undefined)?.[LINK];
 }
 
 /** Call for each item of a race. The uses that remain then belong to code outside all races. */
-export function discountUses(item: Derived): void {
+export function discountRaceUses(item: Derived): void {
   for (let link = item[LINK]; link !== undefined; link = link.parent) {
     link.source.uses -= link.uses;
     link.uses = 0;

@@ -9,11 +9,11 @@ import {
   formatLogLine,
   type LogSink,
   type OptionNames,
-  formatLine,
+  escapeLine,
   type Interceptor,
 } from "@holdfast/protocol";
 
-import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
+import { systemAsyncContexts, type AsyncContexts } from "./async-contexts.ts";
 import type { JournalMismatch } from "./journal-mismatch.ts";
 import { ListCache } from "./list-cache.ts";
 import { createDrainTracker, systemDefer, type Turns } from "./microtask-drain.ts";
@@ -160,7 +160,7 @@ export interface SessionOptions {
   readonly interceptors?: readonly Interceptor[] | undefined;
 }
 
-export const SESSION_OPTIONS: OptionNames<SessionOptions> = {
+export const SESSION_OPTION_KEYS: OptionNames<SessionOptions> = {
   log: true,
   codec: true,
   callSites: true,
@@ -213,7 +213,7 @@ export function systemEnvironment(
     callSites: options.callSites ?? true,
     acknowledges: true,
     isDevelopment: DEV_MODE_OPTION in options,
-    contexts: systemContexts,
+    contexts: systemAsyncContexts,
     left: systemOrphans,
     listCache: new ListCache(),
     ...overrides,
@@ -241,7 +241,7 @@ function setTimer(ms: number, callback: () => void): () => void {
 
 function logToConsole(entry: LogEntry): void {
   // Escape the line for terminals. Keys come from callers, and messages often contain caller input.
-  const line = formatLine(formatLogLine(entry));
+  const line = escapeLine(formatLogLine(entry));
   if (entry.fields === undefined) console[entry.level](line);
   else console[entry.level](line, entry.fields);
 }

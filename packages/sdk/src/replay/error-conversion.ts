@@ -3,7 +3,7 @@
  * and log lines.
  */
 import {
-  ABORTED_KEY,
+  STEP_ABORTED_KEY,
   attemptError,
   CANCEL_REASON_KEY,
   decodeValue,
@@ -16,11 +16,11 @@ import {
   formatDuration,
   INCOMPATIBLE_CODE,
   type InvalidEvent,
-  isTicketUsed,
+  isTransactionTicketUsed,
   type LogEntry,
   MessageType,
   nearestErrorClass,
-  OUTCOME_KEY,
+  STEP_OUTCOME_KEY,
   PROTOCOL_VIOLATION,
   readAbandonedSteps,
   registeredErrorClass,
@@ -161,7 +161,7 @@ export function failureToError(failure: Failure, isOfCallee = false): TerminalEr
   const data = metadata.get(DATA);
   const cause = metadata.get(CAUSE);
   const error = new TerminalError(failure.message, {
-    code: metadata.get(CODE) ?? (isTicketUsed(failure) ? TICKET_USED_CODE : failure.code),
+    code: metadata.get(CODE) ?? (isTransactionTicketUsed(failure) ? TICKET_USED_CODE : failure.code),
     status: failure.code,
     ...(data === undefined ? {} : { data: decodeText(data) }),
     ...(cause === undefined ? {} : { cause: decodeText(cause) }),
@@ -205,8 +205,8 @@ function define(error: Error, key: string, value: unknown, enumerable = false): 
 
 /** Records the outcome of a failed step, and whether its undo function must run. */
 export function withStepOutcome(failure: Failure, outcome: FailedStepOutcome, needsUndo: boolean): Failure {
-  const metadata = [...(failure.metadata ?? []), [OUTCOME_KEY, outcome] as const];
-  return { ...failure, metadata: needsUndo ? [...metadata, [ABORTED_KEY, "true"]] : metadata };
+  const metadata = [...(failure.metadata ?? []), [STEP_OUTCOME_KEY, outcome] as const];
+  return { ...failure, metadata: needsUndo ? [...metadata, [STEP_ABORTED_KEY, "true"]] : metadata };
 }
 
 /** Older servers do not read the outcome. Without this mark, their restarts would give a retried step a new idempotency key. */
@@ -268,7 +268,7 @@ export class InvalidBatchError extends PauseError {
   }
 }
 
-export function withNote(error: ErrorMessage, note: string | undefined): ErrorMessage {
+export function withErrorNote(error: ErrorMessage, note: string | undefined): ErrorMessage {
   return note === undefined ? error : { ...error, message: `${error.message}\n${note}` };
 }
 
@@ -326,7 +326,7 @@ export function logCancelledFailure(logged: LogContext, { message, stacktrace }:
 }
 
 /** Logs a `ctx` call made after the handler has finished. The call is ignored, and its promise never settles. */
-export function logLateCall(logged: LogContext, what: string): void {
+export function logCallAfterReturn(logged: LogContext, what: string): void {
   const message = `${what} was called after the handler had finished, so it has no effect. Await every operation that the handler starts. Promise.all does not wait for its other branches after one has failed, but Promise.allSettled does.`;
   log(logged, formatError(message, errorStack(new Error(message))), "warn");
 }
@@ -362,7 +362,7 @@ function log({ start, environment }: LogContext, message: string, level: LogEntr
 }
 
 /** Returns the warning for a step that starts while an earlier execution is still running. */
-export function overlapWarning(name: string): string {
+export function stepOverlapWarning(name: string): string {
   return (
     `step ${JSON.stringify(name)} is being retried while an earlier execution is still running, because its function ignored the abort signal. ` +
     "Pass the step's `signal` to the functions that it calls, or set the `stopTimeout` option"

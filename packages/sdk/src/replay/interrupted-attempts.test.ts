@@ -4,10 +4,10 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
 import {
-  ABORTED_KEY,
+  STEP_ABORTED_KEY,
   ErrorBehavior,
   MessageType,
-  OUTCOME_KEY,
+  STEP_OUTCOME_KEY,
   outcomeOfFailure,
   readSkippedUndos,
   type JournalMessage,
@@ -161,7 +161,7 @@ test("the outcome of a step stays out of the step and the invocation that rethro
   });
   const { metadata = [] } = failureIn(await engine.run());
   assert.deepEqual(outcomesOf(engine), ["unknown", "no-effect"]);
-  assert.ok(metadata.every(([key]) => key !== OUTCOME_KEY && key !== ABORTED_KEY));
+  assert.ok(metadata.every(([key]) => key !== STEP_OUTCOME_KEY && key !== STEP_ABORTED_KEY));
 });
 
 for (const [options, start, message] of [

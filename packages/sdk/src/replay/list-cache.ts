@@ -10,16 +10,16 @@ const ITEM_OVERHEAD = 100;
 const PLAIN_DEPTH_MAX = 100;
 
 /** The items from the index `from` on. */
-export type CachedRange = {
+export type CachedListRange = {
   readonly from: number;
   readonly hash: number;
-  readonly items: readonly CachedItem[];
+  readonly items: readonly CachedListItem[];
 };
 
 type Decode = (bytes: Uint8Array) => unknown;
 
 /** Holds a value that consists only of JSON types in decoded form, because copying it does not copy its strings. */
-export class CachedItem {
+export class CachedListItem {
   readonly size: number;
   readonly #value: unknown;
   readonly #bytes: Uint8Array | undefined;
@@ -41,10 +41,10 @@ export class CachedItem {
 
 export class ListCache {
   /** Least recently used first. */
-  readonly #ranges = new Map<string, { readonly range: CachedRange; readonly size: number }>();
+  readonly #ranges = new Map<string, { readonly range: CachedListRange; readonly size: number }>();
   #size = 0;
 
-  get(key: string): CachedRange | undefined {
+  get(key: string): CachedListRange | undefined {
     const known = this.#ranges.get(key);
     if (known === undefined) return undefined;
     this.#ranges.delete(key);
@@ -52,7 +52,7 @@ export class ListCache {
     return known.range;
   }
 
-  set(key: string, range: CachedRange): void {
+  set(key: string, range: CachedListRange): void {
     const size = range.items.reduce((sum, item) => sum + item.size, key.length);
     this.#size += size - (this.#ranges.get(key)?.size ?? 0);
     this.#ranges.set(key, { range, size });

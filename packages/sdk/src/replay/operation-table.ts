@@ -7,7 +7,7 @@ import {
 } from "@holdfast/protocol";
 
 import { NamedSignals } from "./named-signals.ts";
-import type { Operation, ReceiptCounter } from "./operations.ts";
+import type { Operation, OutcomeCounter } from "./operations.ts";
 
 type EarlyResult = readonly [result: NotificationResult, position: number];
 
@@ -24,7 +24,7 @@ export class OperationTable {
   readonly named: NamedSignals = new NamedSignals(this);
   /** The number of the current round. Every delivery starts a new round. */
   round = 0;
-  readonly receipts: ReceiptCounter = { count: 0, position: 0 };
+  readonly receipts: OutcomeCounter = { count: 0, position: 0 };
   /** The number of signal waits and awakeables that the handler has started. The journal has no commands for them. */
   waitsWithoutCommand = 0;
   /** Results that arrived before the code issued their operation. */

@@ -7,7 +7,7 @@ import { AttemptOver } from "./error-conversion.ts";
 import { queueMicrotask } from "./microtask-drain.ts";
 
 /** Counts the operations whose outcome the handler has received. */
-export interface ReceiptCounter {
+export interface OutcomeCounter {
   count: number;
   /** The highest `Operation.position` among those outcomes, apart from cancellations. */
   position: number;
@@ -22,7 +22,7 @@ export class DurablePromise<Value> extends Promise<Value> {
   awaited = false;
   onAwaited: (() => void) | undefined = undefined;
   /** The counter of outcomes that the handler has received, and its value when this promise was last awaited. */
-  receipts: ReceiptCounter | undefined = undefined;
+  receipts: OutcomeCounter | undefined = undefined;
   receiptsBefore = 0;
   /** Private, because `JSON.stringify` would fail on the cycle. */
   readonly #operation: Operation | undefined;
@@ -126,7 +126,7 @@ export class Operation<Value = unknown> {
   timeout: Operation | undefined = undefined;
   /** The position of the result among the journal's notifications. `Infinity` if a cancellation rejected the operation. */
   position: number | undefined = undefined;
-  /** How often code has called `await` or `then` on `promise`, or on a promise that derives from it. See `discountUses`. */
+  /** How often code has called `await` or `then` on `promise`, or on a promise that derives from it. See `discountRaceUses`. */
   uses = 0;
   /** The callbacks of the undecided races that contain the operation. */
   races: Set<() => void> | undefined = undefined;
@@ -282,7 +282,7 @@ export class Operation<Value = unknown> {
     this.exposed.onAwaited = () => queueMicrotask(() => this.#receive(receipts));
   }
 
-  #receive(receipts: ReceiptCounter): void {
+  #receive(receipts: OutcomeCounter): void {
     const { position = 0 } = this;
     receipts.count += 1;
     if (position > receipts.position && position !== Infinity) receipts.position = position;

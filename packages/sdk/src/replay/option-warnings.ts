@@ -26,7 +26,7 @@ export function checkOptionNames(
   );
 }
 
-export function checkSingleton(
+export function checkSingletonOption(
   attempt: LogContext,
   handler: AnyHandlerRef,
   options: QueueOptions | undefined,
@@ -39,7 +39,7 @@ export function checkSingleton(
  * Warns once per handler about an idempotency key that unrelated operations would share. It is not rejected, because the
  * journal of an in-flight invocation can contain it.
  */
-export function warnOfSharedKey(attempt: LogContext, key: unknown, where: string): void {
+export function warnOfIdempotencyClash(attempt: LogContext, key: unknown, where: string): void {
   if (typeof key !== "boolean" && (typeof key !== "number" || Number.isFinite(key))) return;
   const { service, handler } = attempt.start;
   const message =

@@ -19,7 +19,7 @@ import type { RunStep } from "./run-step.ts";
 import type { SchemaNotes } from "./schema-notes.ts";
 import type { SessionCodec } from "./session-codec.ts";
 import { FencingTokens } from "./step-executions.ts";
-import { StepOutput } from "./step-output.ts";
+import { StepStreamBuffer } from "./step-output.ts";
 
 /** The steps of an attempt that have no recorded result, and their shared state. */
 export class PendingSteps {
@@ -78,8 +78,8 @@ export class PendingSteps {
     logFailedListener(this, error);
   }
 
-  createOutput(send: (write: StreamWrite) => void): StepOutput {
-    return new StepOutput(this, send);
+  createOutput(send: (write: StreamWrite) => void): StepStreamBuffer {
+    return new StepStreamBuffer(this, send);
   }
 
   /** True once the attempt has ended, or has nothing left to do but send its output. */

@@ -14,7 +14,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext } from "../context.ts";
-import { intervalMs, waitMs } from "../definition/durations.ts";
+import { retryIntervalMs, waitMs } from "../definition/durations.ts";
 import {
   retryAfterMs,
   retryDelayMs,
@@ -37,7 +37,7 @@ import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import type { CapturedContext } from "./async-contexts.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import {
-  overlapWarning,
+  stepOverlapWarning,
   describeError,
   toFailure,
   logWarning,
@@ -48,19 +48,19 @@ import {
   withStepOutcome,
   withRetryForOlderServers,
 } from "./error-conversion.ts";
+import { keptStepResult } from "./inherited-commands.ts";
 import type { InterruptedAttempts } from "./interrupted-attempts.ts";
-import { keptResult } from "./kept-commands.ts";
 import type { Operation, ResultReader } from "./operations.ts";
 import type { SessionCodec } from "./session-codec.ts";
 import {
   defaultStopTimeoutMs,
-  type EarlierExecutions,
-  Execution,
+  type PriorStepEffects,
+  StepExecution,
   type FencingTokens,
-  type StartingAttempt,
-  isExecuting,
-  whenAllFinished,
-  type ExecutionResult,
+  type OriginAttempt,
+  isStepRunning,
+  whenStepsFinished,
+  type StepResult,
 } from "./step-executions.ts";
 import type { StepUndo } from "./undo.ts";
 
@@ -96,7 +96,7 @@ function stepStartValue(values: StepValues | undefined, completionId: number): n
 }
 
 /** The members of `Steps` that a step uses. */
-interface Attempt extends StartingAttempt {
+interface Attempt extends OriginAttempt {
   readonly start: StartMessage;
   readonly environment: Environment;
   readonly invocationId: string;
@@ -149,10 +149,10 @@ export class RunStep {
   readonly #undoIfUnknown: boolean;
   readonly #undoes: RunStep | undefined;
   readonly #keptKey: string | undefined;
-  #execution: Execution | undefined = undefined;
+  #execution: StepExecution | undefined = undefined;
   #stopTimer: (() => void) | undefined = undefined;
   #proposal: Result | undefined = undefined;
-  #earlier: EarlierExecutions;
+  #earlier: PriorStepEffects;
   #delayMs: number;
   #cancellation: CancelledError | undefined = undefined;
 
@@ -185,7 +185,8 @@ export class RunStep {
     if (this.#wasInterrupted) this.#earlier = this.#timeoutMs === undefined ? "unknown" : "timed-out";
     else this.#earlier = mayBeLost || steps.hasUnknownKey(this.#keptKey) ? "unknown" : "none";
     this.#stopTimeoutMs =
-      intervalMs(options?.stopTimeout, "stopTimeout") ?? defaultStopTimeoutMs(options?.undo !== undefined);
+      retryIntervalMs(options?.stopTimeout, "stopTimeout") ??
+      defaultStopTimeoutMs(options?.undo !== undefined);
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
     this.#verifiesOutcome = options?.verifiesOutcome === true;
     this.#undoIfUnknown = step.undoIfUnknown && options?.undo !== undefined;
@@ -198,7 +199,7 @@ export class RunStep {
   }
 
   /** Executions of this step that were started in an earlier attempt, or aborted, and may still be running. */
-  get #orphans(): readonly Execution[] {
+  get #orphans(): readonly StepExecution[] {
     const { environment, group, invocationId } = this.#steps;
     const left = environment.left.of(group);
     return left.filter((one) => one.invocationId === invocationId && one.completionId === this.completionId);
@@ -249,23 +250,23 @@ export class RunStep {
       return;
     }
     const blocking = this.#blocking();
-    const undone = this.#undoes === undefined ? [] : this.#undoes.#orphans.filter(isExecuting);
+    const undone = this.#undoes === undefined ? [] : this.#undoes.#orphans.filter(isStepRunning);
     if (blocking.length + undone.length === 0) this.#execute();
     else this.#startAfter(blocking, undone);
   }
 
   /** Returns the earlier executions that must finish first, from this step or from earlier calls for the same key. */
-  #blocking(): readonly Execution[] {
+  #blocking(): readonly StepExecution[] {
     const { environment, group, invocationId } = this.#steps;
     const now = environment.elapsed();
     const earlierCalls = environment.left.of(group).filter((one) => one.invocationId !== invocationId);
     // An invocation that was killed between two attempts could not abort its executions, so they are aborted here.
     for (const execution of earlierCalls) execution.abort(new Error("the invocation has completed"), now, 0);
-    return [...this.#orphans, ...earlierCalls].filter((one) => isExecuting(one) && one.blocksUntil > now);
+    return [...this.#orphans, ...earlierCalls].filter((one) => isStepRunning(one) && one.blocksUntil > now);
   }
 
   /** Adopts an execution from an earlier attempt that ended for an unrelated reason, and uses its result for this step. */
-  #adopt(execution: Execution): void {
+  #adopt(execution: StepExecution): void {
     const { left, elapsed } = this.#steps.environment;
     left.take(execution);
     // An execution from the previous attempt records what preceded it, so it overrides the constructor's assumption. An older
@@ -283,27 +284,27 @@ export class RunStep {
    * blocking function ignores its signal, the step starts anyway at that function's `blocksUntil`. If the function being
    * undone ignores its signal, the invocation pauses until an operator resumes it.
    */
-  #startAfter(blocking: readonly Execution[], undone: readonly Execution[]): void {
+  #startAfter(blocking: readonly StepExecution[], undone: readonly StepExecution[]): void {
     this.state = "waiting";
     const { timers, elapsed } = this.#steps.environment;
     const until = Math.max(
       ...blocking.map(({ blocksUntil }) => blocksUntil),
       ...undone.map(({ stopBy }) => stopBy),
     );
-    this.#stopTimer = whenAllFinished(
+    this.#stopTimer = whenStepsFinished(
       [...blocking, ...undone],
       Math.max(0, until - elapsed()),
       timers,
       () => {
         this.#stopTimer = undefined;
         if (this.state !== "waiting") return;
-        const executing = undone.find(isExecuting);
+        const executing = undone.find(isStepRunning);
         if (executing !== undefined) {
           const message = blockedUndoReason(this.#undoes?.name ?? "", executing.stopTimeoutMs);
           this.#endAttempt(new PauseError(message), ErrorBehavior.Pause);
           return;
         }
-        if (blocking.some(isExecuting)) logWarning(this.#steps, overlapWarning(this.name));
+        if (blocking.some(isStepRunning)) logWarning(this.#steps, stepOverlapWarning(this.name));
         this.#execute();
       },
     );
@@ -318,7 +319,7 @@ export class RunStep {
     }
     this.state = "running";
     const { group, invocationId, environment } = this.#steps;
-    const execution = new Execution({
+    const execution = new StepExecution({
       startedBy: this.#steps,
       group,
       invocationId,
@@ -336,26 +337,26 @@ export class RunStep {
     else this.context.runInAsyncScope(() => execution.begin(run));
   }
 
-  #own(execution: Execution): void {
+  #own(execution: StepExecution): void {
     this.#execution = execution;
     execution.owner = this;
     execution.ownedIn = this.#steps.start.attempt;
     execution.earlier = this.#earlier;
   }
 
-  executionEnded(execution: Execution, end: ExecutionResult): void {
+  executionEnded(execution: StepExecution, end: StepResult): void {
     if (this.#execution !== execution || this.state !== "running") return;
     if (end.kind === "threw") return this.#fail(end.error);
     execution.output?.flush();
     this.#succeed(end.value);
   }
 
-  executionFailed(execution: Execution, error: unknown): void {
+  executionFailed(execution: StepExecution, error: unknown): void {
     if (this.#execution === execution && this.state === "running") this.#fail(error);
     else execution.abort(error, this.#steps.environment.elapsed());
   }
 
-  executionWrote(execution: Execution, write: StreamWrite): void {
+  executionWrote(execution: StepExecution, write: StreamWrite): void {
     if (this.#execution !== execution || this.state !== "running") return;
     this.#steps.send({ type: MessageType.StepOutput, ...write, completionId: this.completionId });
   }
@@ -467,7 +468,7 @@ export class RunStep {
 
   #proposeKept(kept: InheritedCommand): void {
     try {
-      this.#propose(keptResult(kept, this.#steps.environment.codec, this.place));
+      this.#propose(keptStepResult(kept, this.#steps.environment.codec, this.place));
     } catch (unreadable) {
       this.#endAttempt(unreadable, ErrorBehavior.Pause);
     }
@@ -516,7 +517,7 @@ export class RunStep {
     };
   }
 
-  #startClock(execution: Execution, elapsedMs: number): void {
+  #startClock(execution: StepExecution, elapsedMs: number): void {
     const timeout = this.#timeoutMs;
     if (timeout === undefined) return;
     if (this.#verifiesOutcome && this.failures >= (this.#retryPolicy?.attempts ?? Infinity)) return;
@@ -581,7 +582,7 @@ interface StepDefinition<Step> {
   readonly place: ValuePlace;
   readonly completionId: number;
   readonly commandIndex: number;
-  /** The value of `ReceiptCounter.position` when the handler started the step. */
+  /** The value of `OutcomeCounter.position` when the handler started the step. */
   readonly receivedPosition: number;
   readonly undoIfUnknown: boolean;
   /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */

@@ -9,7 +9,7 @@
 import {
   JOURNAL_MISMATCH,
   MessageType,
-  stepStartSubject,
+  stepStartNoteKey,
   type EngineSessionPort,
   type EngineMessage,
   type ErrorMessage,
@@ -190,7 +190,7 @@ export class SchemaNotes {
 
   /** Holds the steps until the command of this step is durable. The note follows that command, and the engine acknowledges it. */
   holdStep(completionId: number): void {
-    this.add({ subject: stepStartSubject(completionId), schema: "" }, { kind: "void" }, true);
+    this.add({ subject: stepStartNoteKey(completionId), schema: "" }, { kind: "void" }, true);
   }
 
   #keep(note: SchemaNote, result: Result, beforeCommand: number): void {

@@ -76,7 +76,7 @@ export class SessionCodec {
   reader(place: ValuePlace): ResultReader<unknown> {
     return (result) => {
       if (result.kind === "failure") throw failureToError(result.failure, place.kind === "output");
-      return result.kind === "value" ? this.decode(result.value, place) : readWithoutValue(result);
+      return result.kind === "value" ? this.decode(result.value, place) : readVoidResult(result);
     };
   }
 
@@ -120,7 +120,7 @@ export function inputLocation(
 }
 
 /** The reader for results that contain no user value. */
-export const readWithoutValue: ResultReader<unknown> = (result: NotificationResult) => {
+export const readVoidResult: ResultReader<unknown> = (result: NotificationResult) => {
   switch (result.kind) {
     case "failure":
       throw failureToError(result.failure);

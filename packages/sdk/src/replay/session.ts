@@ -18,7 +18,7 @@
  * 7. The attempt fails, and the session is closed.
  */
 import {
-  ABORT_TIMEOUT,
+  ABORT_REASON_TIMEOUT,
   type AwaitingSet,
   CANCEL_SIGNAL,
   type CancellationRule,
@@ -26,9 +26,9 @@ import {
   type EngineSessionPort,
   type EngineMessage,
   type ErrorMessage,
-  ABORT_HANDOVER,
+  ABORT_REASON_SHUTDOWN,
   type InputCommand,
-  ABORT_KILLED,
+  ABORT_REASON_KILLED,
   MessageType,
   type Notification,
   SCHEMA_SIGNAL,
@@ -42,7 +42,7 @@ import {
 import type { StepContext } from "../context.ts";
 import { retryAfterMs } from "../definition/retry-policy.ts";
 import { CancelledError, NestedOperationError, toReadableError, TimeoutError } from "../errors.ts";
-import { guardedController } from "./abort-listeners.ts";
+import { safeAbortController } from "./abort-listeners.ts";
 import type { CapturedContext } from "./async-contexts.ts";
 import { AttemptEndTriggers } from "./attempt-end-triggers.ts";
 import { CallPositions } from "./call-positions.ts";
@@ -52,7 +52,7 @@ import {
   CommandTracker,
   stepCommand,
   type CallSites,
-  type EntryFunction,
+  type StackBoundary,
   type IssuedCommand,
 } from "./command-tracker.ts";
 import { warnOfPendingWait } from "./development-warnings.ts";
@@ -62,11 +62,11 @@ import {
   isThrownError,
   logFailedAttempt,
   logFailedStep,
-  logLateCall,
+  logCallAfterReturn,
   logUnhandled,
   logWarning,
   protocolViolation,
-  withNote,
+  withErrorNote,
 } from "./error-conversion.ts";
 import { isCancel, isIncoming, mayTriggerSend, type IncomingMessage } from "./incoming-messages.ts";
 import type { StepInterceptors } from "./interceptors/step-interceptors.ts";
@@ -214,11 +214,11 @@ export class Session implements SdkSessionPort {
 
   abort(reason: string): void {
     if (this.isOver) return;
-    if (reason === ABORT_HANDOVER) this.#steps.leave();
+    if (reason === ABORT_REASON_SHUTDOWN) this.#steps.leave();
     const message = `the attempt was aborted: ${reason}`;
     this.#close(
-      reason === ABORT_TIMEOUT ? new TimeoutError(message) : new Error(message),
-      reason !== ABORT_KILLED,
+      reason === ABORT_REASON_TIMEOUT ? new TimeoutError(message) : new Error(message),
+      reason !== ABORT_REASON_KILLED,
     );
   }
 
@@ -445,7 +445,7 @@ export class Session implements SdkSessionPort {
       );
     if (!this.#ending.reportsLateCall) return;
     this.#ending.reportsLateCall = false;
-    logLateCall(this, what);
+    logCallAfterReturn(this, what);
   }
 
   /** Returns the next recorded command, for operations whose form depends on it. */
@@ -454,7 +454,7 @@ export class Session implements SdkSessionPort {
   }
 
   /** Allocates the first completion id of a command that has two. */
-  nextCompletionId(entry: EntryFunction): number {
+  nextCompletionId(entry: StackBoundary): number {
     return this.refuses() || this.#ignores(entry) ? 0 : this.#takeCompletionId();
   }
 
@@ -463,7 +463,7 @@ export class Session implements SdkSessionPort {
     return this.#lastCompletionId;
   }
 
-  #ignores(entry: EntryFunction | undefined): boolean {
+  #ignores(entry: StackBoundary | undefined): boolean {
     if (!this.#ending.hasBegun || entry === undefined) return this.isOver;
     return !(this.isInCleanup && this.strict?.isOpen === true);
   }
@@ -474,7 +474,7 @@ export class Session implements SdkSessionPort {
    *
    * @param entry The SDK function that the user called, or undefined for commands that the SDK issues itself.
    */
-  issue(command: IssuedCommand, entry?: EntryFunction): Command | undefined {
+  issue(command: IssuedCommand, entry?: StackBoundary): Command | undefined {
     if (entry !== undefined && this.refuses()) return this.strict?.throwUnlessThrottled();
     if (this.#ignores(entry)) return undefined;
     const recorded = this.#commands.peek();
@@ -498,7 +498,7 @@ export class Session implements SdkSessionPort {
     name: string,
     build: (completionId: number) => IssuedCommand,
     read: ResultReader<Value>,
-    entry: EntryFunction,
+    entry: StackBoundary,
   ): Operation<Value> {
     // Once the handler is stopped or has ended, only a wait in its cleanup can need another event.
     if (
@@ -563,7 +563,7 @@ export class Session implements SdkSessionPort {
     name: string,
     run: (step: StepContext) => unknown,
     options?: StepOptions,
-    entry?: EntryFunction,
+    entry?: StackBoundary,
     undoes?: RunStep,
   ): DurablePromise<unknown> {
     if (entry !== undefined && this.refuses()) return this.refused("run", name).promise;
@@ -761,7 +761,7 @@ export class Session implements SdkSessionPort {
     this.#checkReplayWhenQuiet();
   }
 
-  cancelInvocation(target: string, entry?: EntryFunction): void {
+  cancelInvocation(target: string, entry?: StackBoundary): void {
     this.issue(
       { type: MessageType.SendSignal, target, index: CANCEL_SIGNAL, result: { kind: "void" } },
       entry,
@@ -901,7 +901,7 @@ export class Session implements SdkSessionPort {
   /** Aborts when the attempt ends before the handler returns. */
   get abortSignal(): AbortSignal {
     if (this.#abortController === undefined) {
-      this.#abortController = guardedController(this.#steps);
+      this.#abortController = safeAbortController(this.#steps);
       if (this.#abortReason !== undefined) this.#abortController.abort(this.#abortReason);
     }
     return this.#abortController.signal;
@@ -923,7 +923,7 @@ export class Session implements SdkSessionPort {
       this.#failure = error;
       return;
     }
-    const explained = withNote(this.notes.explain(error), verdict?.note);
+    const explained = withErrorNote(this.notes.explain(error), verdict?.note);
     this.#end(explained);
     logFailedAttempt(this, explained);
   }

@@ -8,7 +8,7 @@ import { PauseError, TerminalError } from "../errors.ts";
 import { drive, errorIn, failureIn, valueOf, type DriveOptions } from "../testing/drive-handler.ts";
 import { waitTicks } from "../testing/fake-engine.ts";
 import { CANCEL } from "../testing/messages.ts";
-import { Execution, FencingTokens, OrphanedExecutions } from "./step-executions.ts";
+import { StepExecution, FencingTokens, OrphanedExecutions } from "./step-executions.ts";
 
 /** A function that ignores its signal and finishes when the test tells it to. */
 class Stubborn {
@@ -255,10 +255,10 @@ test("a function's result is resolved like `await` does, including a thenable th
 
 test("executions that no attempt claims are aborted and dropped, even after an already aborted one", () => {
   const left = new OrphanedExecutions();
-  const execution = (invocationId: string): Execution => {
+  const execution = (invocationId: string): StepExecution => {
     const of = { completionId: 1, attempt: 1, fencingToken: 1, startedAt: 0, stopTimeoutMs: 10 };
     const startedBy = { environment: {}, listenerFailed: assert.ifError };
-    return new Execution({ startedBy, group: invocationId, invocationId, ...of });
+    return new StepExecution({ startedBy, group: invocationId, invocationId, ...of });
   };
   const [stopped, requested, last] = [execution("a"), execution("b"), execution("c")];
   stopped.abort(new Error("cancelled"), 0);

@@ -7,27 +7,27 @@ import { HighChurnMap, stepKey, type StartMessage, type StreamWrite } from "@hol
 import type { StepContext } from "../context.ts";
 import { CancelledError, isInstance, toReadableError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
-import { guardedController, type AbortListenerHost } from "./abort-listeners.ts";
+import { safeAbortController, type AbortListenerHost } from "./abort-listeners.ts";
 
 /** The result of a step function. */
-export type ExecutionResult =
+export type StepResult =
   | { readonly kind: "returned"; readonly value: unknown }
   | { readonly kind: "threw"; readonly error: unknown };
 
 /** "unknown": An earlier execution may have had an effect. "timed-out": It may also have exceeded the step's `timeout`. */
-export type EarlierExecutions = "none" | "unknown" | "timed-out";
+export type PriorStepEffects = "none" | "unknown" | "timed-out";
 
 /** Returns the default `stopTimeout`. It is longer for a step with an undo, because a blocked undo pauses the invocation. */
 export function defaultStopTimeoutMs(hasUndo: boolean): number {
   return hasUndo ? 30_000 : 10_000;
 }
 
-export function isExecuting({ end }: Execution): boolean {
+export function isStepRunning({ end }: StepExecution): boolean {
   return end === undefined;
 }
 
 /** The stream items of an execution. See `StepOutput`. */
-export interface ExecutionOutput {
+export interface StepStreamOutput {
   /** True if `resend` can repeat everything that the execution has written. */
   readonly isComplete: boolean;
   /** Throws if the name or an option is invalid. The writer throws if it cannot encode an item. */
@@ -38,20 +38,20 @@ export interface ExecutionOutput {
 }
 
 interface Owner {
-  executionEnded(execution: Execution, end: ExecutionResult): void;
-  executionWrote(execution: Execution, write: StreamWrite): void;
+  executionEnded(execution: StepExecution, end: StepResult): void;
+  executionWrote(execution: StepExecution, write: StreamWrite): void;
   /** The function is still running, but its result will not count. */
-  executionFailed(execution: Execution, error: unknown): void;
+  executionFailed(execution: StepExecution, error: unknown): void;
 }
 
 /** The attempt that started an execution. */
-export interface StartingAttempt extends AbortListenerHost {
-  createOutput(send: (write: StreamWrite) => void): ExecutionOutput;
+export interface OriginAttempt extends AbortListenerHost {
+  createOutput(send: (write: StreamWrite) => void): StepStreamOutput;
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
 }
 
 /** One execution of a step function. It is also the argument that the function receives. */
-export class Execution implements StepContext {
+export class StepExecution implements StepContext {
   /** Executions in the same group must not run concurrently. See `OrphanedExecutions`. */
   readonly group: string;
   readonly invocationId: string;
@@ -71,24 +71,24 @@ export class Execution implements StepContext {
   /** After an abort, the time until which the step's undo waits for this execution to finish. */
   stopBy = 0;
   /** What is known about the earlier executions of the same step. */
-  earlier: EarlierExecutions = "none";
+  earlier: PriorStepEffects = "none";
   /** The number of the last attempt in which a step owned this execution. */
   ownedIn = 0;
   /** The step that receives the result, or undefined if no step needs it any longer. */
   owner: Owner | undefined = undefined;
   /** Created when the function first uses a stream. */
-  output: ExecutionOutput | undefined = undefined;
-  #end: ExecutionResult | undefined = undefined;
+  output: StepStreamOutput | undefined = undefined;
+  #end: StepResult | undefined = undefined;
   /** Set once a write to a stream has failed. It replaces the result of the function. */
-  #writeFailure: ExecutionResult | undefined = undefined;
+  #writeFailure: StepResult | undefined = undefined;
   /** Created when the function first reads its signal, because an AbortController is expensive. */
   #controller: AbortController | undefined = undefined;
   #abortReason: unknown = undefined;
   #restListeners: Array<() => void> | undefined = undefined;
-  readonly #attempt: StartingAttempt;
+  readonly #attempt: OriginAttempt;
 
   constructor(of: {
-    readonly startedBy: StartingAttempt;
+    readonly startedBy: OriginAttempt;
     readonly group: string;
     readonly invocationId: string;
     readonly completionId: number;
@@ -111,7 +111,7 @@ export class Execution implements StepContext {
 
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
-      this.#controller = guardedController(this.#attempt);
+      this.#controller = safeAbortController(this.#attempt);
       if (this.isAborted) this.#controller.abort(this.#abortReason);
     }
     return this.#controller.signal;
@@ -154,7 +154,7 @@ export class Execution implements StepContext {
   }
 
   /** The result of the function, or `undefined` while it is running. */
-  get end(): ExecutionResult | undefined {
+  get end(): StepResult | undefined {
     return this.#end;
   }
 
@@ -195,7 +195,7 @@ export class Execution implements StepContext {
     else callback();
   }
 
-  #settle(result: ExecutionResult): void {
+  #settle(result: StepResult): void {
     const own = result.kind === "threw" ? { ...result, error: toReadableError(result.error) } : result;
     const end = this.#writeFailure ?? own;
     this.#end = end;
@@ -223,7 +223,7 @@ interface RunningAttempt {
 }
 
 interface Orphan {
-  readonly execution: Execution;
+  readonly execution: StepExecution;
   readonly overdueAt: number;
 }
 
@@ -294,19 +294,19 @@ export class OrphanedExecutions {
   }
 
   /** Returns the invocation's aborted executions that are still running and still block the next execution. */
-  blocking(invocationId: string, now: number): readonly Execution[] {
+  blocking(invocationId: string, now: number): readonly StepExecution[] {
     return [...this.#left.values()]
       .flatMap((left) => left.map(({ execution }) => execution))
       .filter((one) => one.invocationId === invocationId && one.end === undefined && one.blocksUntil > now);
   }
 
-  of(group: string): readonly Execution[] {
+  of(group: string): readonly StepExecution[] {
     if (this.#left.size === 0) return NONE;
     return this.#left.get(group)?.map(({ execution }) => execution) ?? NONE;
   }
 
   /** Keeps an execution until `take` is called. An aborted execution is kept only until its function finishes. */
-  add(execution: Execution, now: number): void {
+  add(execution: StepExecution, now: number): void {
     execution.owner = undefined;
     if (execution.isAborted && execution.end !== undefined) return;
     this.#dropOverdue(now);
@@ -320,7 +320,7 @@ export class OrphanedExecutions {
   }
 
   /** Removes an execution that a newer attempt has adopted, or that is no longer needed. */
-  take(execution: Execution): void {
+  take(execution: StepExecution): void {
     const left = this.#left.get(execution.group);
     const index = left?.findIndex((one) => one.execution === execution) ?? -1;
     if (left === undefined || index < 0) return;
@@ -349,14 +349,14 @@ export class OrphanedExecutions {
   }
 }
 
-const NONE: readonly Execution[] = [];
+const NONE: readonly StepExecution[] = [];
 
 /**
  * Calls `callback` when all executions have finished, or after `ms` at the latest. Returns a function that cancels the
  * callback.
  */
-export function whenAllFinished(
-  executions: readonly Execution[],
+export function whenStepsFinished(
+  executions: readonly StepExecution[],
   ms: number,
   timers: { set(ms: number, callback: () => void): () => void },
   callback: () => void,

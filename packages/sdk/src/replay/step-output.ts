@@ -6,13 +6,13 @@
  */
 import type { StreamWrite } from "@holdfast/protocol";
 
-import { STREAM_OPTIONS } from "../definition/option-names.ts";
+import { STREAM_OPTION_KEYS } from "../definition/option-names.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { LogContext } from "./error-conversion.ts";
 import { checkOptionNames } from "./option-warnings.ts";
 import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-items.ts";
 import type { SessionCodec } from "./session-codec.ts";
-import type { ExecutionOutput } from "./step-executions.ts";
+import type { StepStreamOutput } from "./step-executions.ts";
 import { itemEncoder, streamAddress, type StreamAddress } from "./stream-address.ts";
 
 /** The minimum time between two batches, in milliseconds, unless a batch reaches `BATCH_BYTES`. */
@@ -25,7 +25,7 @@ const ITEM_OVERHEAD = 100;
 
 type Attempt = LogContext & { readonly values: SessionCodec };
 
-export class StepOutput implements ExecutionOutput {
+export class StepStreamBuffer implements StepStreamOutput {
   /** The attempt that started the execution. */
   readonly #attempt: Attempt;
   /** Drops the write unless the execution belongs to a running step. */
@@ -48,7 +48,7 @@ export class StepOutput implements ExecutionOutput {
   }
 
   writer(name: string, options: StreamOptions | undefined): StreamWriter {
-    checkOptionNames(this.#attempt, options, STREAM_OPTIONS, "step.stream");
+    checkOptionNames(this.#attempt, options, STREAM_OPTION_KEYS, "step.stream");
     const address = streamAddress(this.#attempt.start, name, options);
     const encode = itemEncoder(this.#attempt.values, address);
     return { write: (item) => this.#write(address, encode(item)) };

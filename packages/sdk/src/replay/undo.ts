@@ -4,7 +4,7 @@ import {
   outcomeOfFailure,
   UNDO_PREFIX,
   UNDO_TICKET_PREFIX,
-  wasAborted,
+  wasStepAborted,
   type NotificationResult,
 } from "@holdfast/protocol";
 
@@ -27,11 +27,11 @@ export type RunUndoStep = (
  * The property key that marks an undo that runs its own steps, such as the undo of a transaction. All installed copies of
  * the SDK share this symbol.
  */
-export const UNDO_OWN_STEPS: unique symbol = Symbol.for("holdfast.undo-steps");
+export const MULTI_STEP_UNDO: unique symbol = Symbol.for("holdfast.undo-steps");
 
 export type StepUndo =
   | NonNullable<RunOptions<unknown>["undo"]>
-  | { readonly [UNDO_OWN_STEPS]: (runStep: RunUndoStep) => Promise<unknown> };
+  | { readonly [MULTI_STEP_UNDO]: (runStep: RunUndoStep) => Promise<unknown> };
 
 interface DoneStep {
   readonly name: string;
@@ -48,12 +48,12 @@ export interface UndoableStep<Step = DoneStep> {
 /** Returns the recorded names of the steps that undo this step. The undo of a transaction first issues a ticket. */
 export function undoStepNames({ step, undo }: UndoableStep): string[] {
   const name = step.name.toWellFormed();
-  return UNDO_OWN_STEPS in undo ? [UNDO_PREFIX + name, UNDO_TICKET_PREFIX + name] : [UNDO_PREFIX + name];
+  return MULTI_STEP_UNDO in undo ? [UNDO_PREFIX + name, UNDO_TICKET_PREFIX + name] : [UNDO_PREFIX + name];
 }
 
 /** The failure records the decision, so that a replay makes the same one even if the options have changed. */
 function skipsUndo(outcome: NotificationResult | undefined): boolean {
-  return outcome?.kind === "failure" && !wasAborted(outcome.failure);
+  return outcome?.kind === "failure" && !wasStepAborted(outcome.failure);
 }
 
 /** An older SDK did not report an unknown outcome, and may already have recorded the message of the invocation's failure. */
@@ -97,7 +97,7 @@ function runUndo(
   values: SessionCodec,
   runStep: RunUndoStep,
 ): Promise<unknown> {
-  if (UNDO_OWN_STEPS in undo) return undo[UNDO_OWN_STEPS](runStep);
+  if (MULTI_STEP_UNDO in undo) return undo[MULTI_STEP_UNDO](runStep);
   const { run: take, ...options } = typeof undo === "function" ? { run: undo } : undo;
   const run = (execution: StepContext): unknown => {
     const { outcome } = step;

@@ -11,7 +11,7 @@ import {
 } from "../definition/definition.ts";
 import type { ExecutionOptions } from "../definition/execution-options.ts";
 import type { AnyHandler, AnySharedHandler, HandlerFunction, References } from "../definition/handler.ts";
-import { SERVICE_OPTIONS } from "../definition/option-names.ts";
+import { SERVICE_OPTION_KEYS } from "../definition/option-names.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
 import { toServable } from "./servable.ts";
 
@@ -113,7 +113,7 @@ function define(kind: "service" | "object", name: string, first: object, second:
       ),
     ]),
   );
-  const names = kind === "object" ? { ...SERVICE_OPTIONS, state: true as const } : SERVICE_OPTIONS;
+  const names = kind === "object" ? { ...SERVICE_OPTION_KEYS, state: true as const } : SERVICE_OPTION_KEYS;
   warnOfUnknownOptions(options, names, `${kind} "${name}"`);
   const definition: Definition = { name, kind, options, handlers };
   const references = [...handlers].map(

@@ -10,9 +10,9 @@ import { decodeBase64, encodeBase64, toHex } from "@holdfast/protocol";
 
 import { PauseError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
+import { deleteByIds, ignoreDeleteError } from "./commit-ticket-table.ts";
 import { firstRow, type DatabaseAdapter } from "./database.ts";
-import { cachedDefaults, quoteName } from "./session-settings.ts";
-import { deleteByIds, ignoreDeleteError } from "./ticket-table.ts";
+import { cachedDbDefaults, quoteSqlName } from "./db-session-settings.ts";
 import type { TransactionPlan } from "./transaction-body.ts";
 
 const TABLE = "holdfast_commits";
@@ -49,8 +49,8 @@ export class CommitRecord {
   /** Call this outside a transaction, because it may create the table. */
   static async open(plan: TransactionPlan, options: Deduplication): Promise<CommitRecord> {
     const { db, session } = plan;
-    const { home } = await cachedDefaults(db);
-    const table = home === null ? TABLE : `${quoteName(db, home)}.${TABLE}`;
+    const { home } = await cachedDbDefaults(db);
+    const table = home === null ? TABLE : `${quoteSqlName(db, home)}.${TABLE}`;
     if (!useCounts.has(db)) await ensureTable(db, table);
     const uses = useCounts.get(db) ?? 0;
     if (uses % USES_PER_SWEEP === 0) deleteExpired(db, table).catch(ignoreDeleteError);

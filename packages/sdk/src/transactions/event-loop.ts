@@ -7,15 +7,15 @@ const { setImmediate, setTimeout } = globalThis as {
 };
 const schedule = setImmediate ?? setTimeout;
 
-/** During a task that `exclusiveTask` started, this resolves in the task that directly follows it. */
+/** During a task that `exclusiveMacrotask` started, this resolves in the task that directly follows it. */
 let reserved: Promise<void> | undefined;
 
 /**
  * Resolves in a new event-loop task in which no other code is waiting to run, and reserves the following task for
- * `nextTask`. SQLite transactions start in such a task. Unless the transaction function awaits I/O, the transaction then
+ * `nextMacrotask`. SQLite transactions start in such a task. Unless the transaction function awaits I/O, the transaction then
  * finishes before any other code in this process can block on its lock.
  */
-export function exclusiveTask(): Promise<void> {
+export function exclusiveMacrotask(): Promise<void> {
   const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   schedule(() => {
     reserved = second.promise;
@@ -28,6 +28,6 @@ export function exclusiveTask(): Promise<void> {
   return first.promise;
 }
 
-export function nextTask(): Promise<void> {
+export function nextMacrotask(): Promise<void> {
   return reserved ?? new Promise((resolve) => void schedule(resolve));
 }

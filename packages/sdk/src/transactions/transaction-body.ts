@@ -4,9 +4,9 @@ import { isPauseError, isRetryableError, asTerminalError } from "../errors.ts";
 import { errorText } from "../replay/error-conversion.ts";
 import type { Session } from "../replay/session.ts";
 import type { IsolationLevel } from "./database.ts";
+import { readDbSettings, restoreDbSettings, type DbSessionDefaults } from "./db-session-settings.ts";
 import type { Driver } from "./drivers/driver.ts";
-import { readSettings, restoreSettings, type SessionDefaults } from "./session-settings.ts";
-import { StatementGate } from "./statement-gate.ts";
+import { StatementGuard } from "./statement-guard.ts";
 
 export type TransactionPlan = {
   readonly session: Session;
@@ -20,7 +20,7 @@ export type TransactionPlan = {
 export type OpenTransaction = {
   readonly tx: unknown;
   readonly step: StepContext;
-  readonly defaults: SessionDefaults;
+  readonly defaults: DbSessionDefaults;
   /** Writes the function's result in the transaction. Absent if the transaction is read-only. */
   readonly store?: (value: unknown) => Promise<void>;
 };
@@ -29,13 +29,13 @@ export type OpenTransaction = {
 export async function runTransactionBody(plan: TransactionPlan, open: OpenTransaction): Promise<unknown> {
   const { session, db, name } = plan;
   const { tx, step, defaults, store } = open;
-  const gate = new StatementGate(name, (outcome) => db.isOpenAfter(outcome, tx));
+  const gate = new StatementGuard(name, (outcome) => db.isOpenAfter(outcome, tx));
   const abort = (): void => gate.close(`the step was stopped: ${errorText(step.signal.reason)}`);
   const requireSuccess = (): void => {
     step.signal.throwIfAborted();
     if (gate.failure !== undefined) throw gate.failure.error;
   };
-  const settings = { before: await readSettings(db, tx, store === undefined), defaults };
+  const settings = { before: await readDbSettings(db, tx, store === undefined), defaults };
   step.signal.throwIfAborted();
   step.signal.addEventListener("abort", abort);
   try {
@@ -48,7 +48,7 @@ export async function runTransactionBody(plan: TransactionPlan, open: OpenTransa
     const value = await (session.stepInterceptors?.wrap(name, watched, plan.isUndo) ?? watched)(step);
     await gate.drain();
     requireSuccess();
-    const beforeCommit = await restoreSettings(db, tx, settings).catch((error: unknown) => {
+    const beforeCommit = await restoreDbSettings(db, tx, settings).catch((error: unknown) => {
       if (db.dialect !== "postgres" || gate.lastError === undefined) throw error;
       // A read-only transaction has no changes to lose, and its rollback restores the settings.
       if (store !== undefined) throw abortedError(name, gate.lastError);
@@ -61,7 +61,7 @@ export async function runTransactionBody(plan: TransactionPlan, open: OpenTransa
   } catch (error) {
     const cause = await gate.abandon();
     // In MySQL a rollback does not restore the settings.
-    if (db.dialect === "mysql") await restoreSettings(db, tx, settings).catch(() => db.discard?.(tx));
+    if (db.dialect === "mysql") await restoreDbSettings(db, tx, settings).catch(() => db.discard?.(tx));
     // Unless the function threw deliberately, prefer the cause that the gate recorded. The function's error is probably only
     // a consequence, such as "current transaction is aborted".
     const isDeliberate =

@@ -1,6 +1,6 @@
 /**
  * Implements `transaction`, a step whose result is committed together with the user's own changes. It takes two journal
- * steps. The first inserts a ticket (`ticket-table.ts`), and the second uses it (`ticket-execution.ts`). See
+ * steps. The first inserts a ticket (`commit-ticket-table.ts`), and the second uses it (`exactly-once-commit.ts`). See
  * docs/internals/decisions/transactions.md for the rationale.
  */
 import {
@@ -13,23 +13,28 @@ import {
 
 import type { Context, RunOptions, StepContext } from "../context.ts";
 import { enterSession } from "../context/handler-context.ts";
-import { withRecordedDurations } from "../context/recorded-durations.ts";
+import { withLegacyDurations } from "../context/legacy-durations.ts";
 import { parseStepOptions } from "../context/validate-arguments.ts";
 import { toMilliseconds } from "../definition/durations.ts";
-import { RUN_OPTIONS } from "../definition/option-names.ts";
+import { RUN_OPTION_KEYS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry-policy.ts";
 import type { CheckDurable } from "../durable-value.ts";
 import { formatValue, UsageError } from "../errors.ts";
 import { DurablePromise } from "../replay/operations.ts";
 import { checkOptionNames } from "../replay/option-warnings.ts";
 import type { Session } from "../replay/session.ts";
-import { UNDO_OWN_STEPS, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
+import { MULTI_STEP_UNDO, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
 import { CommitRecord, type CommitState, type Deduplication } from "./commit-records.ts";
+import { ignoreDeleteError, requireTicket, CommitTicketTable } from "./commit-ticket-table.ts";
 import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
+import { cachedDbDefaults } from "./db-session-settings.ts";
 import { selectDriver } from "./drivers/select-driver.ts";
-import { cachedDefaults } from "./session-settings.ts";
-import { isTicketUsed, decodeResult, executeWithTicket, type TicketExecution } from "./ticket-execution.ts";
-import { ignoreDeleteError, requireTicket, TicketTable } from "./ticket-table.ts";
+import {
+  isTicketUsed,
+  decodeResult,
+  commitWithTicket,
+  type TicketedTransaction,
+} from "./exactly-once-commit.ts";
 import { runTransactionBody, type TransactionPlan } from "./transaction-body.ts";
 
 type Limits = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
@@ -96,7 +101,7 @@ export function transaction<Db extends Database, Output>(
     );
   checkOptionNames(session, options, OPTIONS, "transaction");
   const { isolationLevel, readOnly, undo, deduplicate, ...limits } = parseOptions(
-    withRecordedDurations(session, options),
+    withLegacyDurations(session, options),
   );
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
   // A stopped handler needs the rejected operation itself, which throttles a loop that ignores the error.
@@ -109,12 +114,16 @@ export function transaction<Db extends Database, Output>(
     ) as Promise<Output>;
   const deduplication = deduplicate === undefined ? undefined : parseDeduplication(deduplicate);
   const openRecord = deduplication && (() => CommitRecord.open(plan, deduplication));
-  return start({ ...plan, tickets: TicketTable.of(driver), openRecord }, limits, undo) as Promise<Output>;
+  return start(
+    { ...plan, tickets: CommitTicketTable.of(driver), openRecord },
+    limits,
+    undo,
+  ) as Promise<Output>;
 }
 
 async function read(plan: TransactionPlan, step: StepContext): Promise<unknown> {
   const { db, isolationLevel } = plan;
-  const defaults = await cachedDefaults(db);
+  const defaults = await cachedDbDefaults(db);
   const mode = { isolationLevel, readOnly: true, signal: step.signal };
   return await db.transaction((tx) => runTransactionBody(plan, { tx, step, defaults }), mode);
 }
@@ -122,10 +131,10 @@ async function read(plan: TransactionPlan, step: StepContext): Promise<unknown> 
 type Options = TransactionOptions<unknown, unknown>;
 
 const OPTIONS: OptionNames<Options> = {
-  retry: RUN_OPTIONS.retry,
+  retry: RUN_OPTION_KEYS.retry,
   timeout: true,
   stopTimeout: true,
-  undo: RUN_OPTIONS.undo,
+  undo: RUN_OPTION_KEYS.undo,
   isolationLevel: true,
   readOnly: true,
   deduplicate: { key: true, retention: true, renamedFrom: true },
@@ -158,7 +167,7 @@ function parseDeduplication({
   );
 }
 
-type Plan = Omit<TicketExecution, "ticket" | "attempts">;
+type Plan = Omit<TicketedTransaction, "ticket" | "attempts">;
 
 /** A ticket and, once recorded, the result that the transaction committed with it. The undo needs both. */
 type TicketAttempt = { readonly ticket: string; recorded?: { readonly value: unknown } };
@@ -216,7 +225,7 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
     let isReplayed = true;
     const run = (step: StepContext): Promise<unknown> => {
       isReplayed = false;
-      return executeWithTicket({ ...plan, ticket, attempts }, step);
+      return commitWithTicket({ ...plan, ticket, attempts }, step);
     };
     try {
       const value = await steps.use(run, one);
@@ -293,5 +302,5 @@ function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["
       use: (run) => runStep(UNDO_PREFIX + name, run, { ...limits, role: "undo", verifiesOutcome: true }),
     });
   };
-  return { [UNDO_OWN_STEPS]: steps };
+  return { [MULTI_STEP_UNDO]: steps };
 }

@@ -7,8 +7,8 @@ import {
   HoldfastError,
   stringifyExactJson,
   type Role,
-  REASON_HEADER,
-  REASON_LENGTH_MAX,
+  AUDIT_REASON_HEADER,
+  AUDIT_REASON_LENGTH_MAX,
 } from "@holdfast/protocol";
 
 import {
@@ -22,14 +22,14 @@ import {
   pathNotFound,
   readBody,
   readPath,
-  rejectSimplePost,
+  rejectCsrfPost,
   type RouteMatch,
   Router,
   sendError,
   sendJsonText,
 } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
-import { changeAction, isWriteRequest, rejectedAction } from "./operations/access/operator-actions.ts";
+import { changeLogEntry, isWriteRequest, rejectedLogEntry } from "./operations/access/operator-action-log.ts";
 import { adminAuthenticator, type Operator } from "./operations/access/operator-auth.ts";
 import { AuditLog, type AuditLimits } from "./operations/audit/audit-log.ts";
 import { auditedEngine } from "./operations/audit/audited-engine.ts";
@@ -37,25 +37,39 @@ import { BulkActions, type BulkDeps } from "./operations/bulk/bulk-actions.ts";
 import { DeploymentChanges } from "./operations/deployments/deployment-changes.ts";
 import { resumeRestarts } from "./operations/restart/sliced-restart.ts";
 import { RollbackExecutor } from "./operations/rollback/rollback-executor.ts";
-import { servePartition } from "./procedures.ts";
+import { serveAdminProcedures } from "./partition-procedures.ts";
+import { patchInvocationRoute } from "./restate/invocations.ts";
+import { putRulesInEitherApi } from "./restate/limit-rules.ts";
 import {
   asAdminRoute,
   API_VERSIONS,
   versionedPath,
   type ApiVersion,
   type RestateRoute,
-} from "./restate/exchange.ts";
-import { patchInvocationRoute } from "./restate/invocations.ts";
-import { putRulesInEitherApi } from "./restate/limit-rules.ts";
+} from "./restate/request-context.ts";
 import { RestateRefusal, sendRestateError } from "./restate/restate-errors.ts";
 import { restateRoutes } from "./restate/routes.ts";
 import { getVersion, registerInEitherApi, updateInEitherApi } from "./restate/unversioned-routes.ts";
 import type { AdminSettings } from "./routes/admin-settings.ts";
 import * as rules from "./routes/configuration/limit-rules.ts";
 import { deleteTag, listTags, putTags } from "./routes/configuration/tags.ts";
-import { checkCode, sendJournals, checkTriggers } from "./routes/deployments/check-route.ts";
+import {
+  checkCompatibility,
+  sendJournals,
+  checkTriggers,
+} from "./routes/deployments/compatibility-routes.ts";
 import * as deployments from "./routes/deployments/deployments.ts";
 import { listReleases, getService, listServices } from "./routes/deployments/services.ts";
+import * as actions from "./routes/invocations/action-routes.ts";
+import * as invocations from "./routes/invocations/invocations.ts";
+import { sendToHandler } from "./routes/invocations/operator-sends.ts";
+import { listAudit } from "./routes/monitoring/audit-route.ts";
+import { getChangeFeed } from "./routes/monitoring/change-feed.ts";
+import { getHistory } from "./routes/monitoring/history-route.ts";
+import * as incidents from "./routes/monitoring/incidents-route.ts";
+import { forwardToOwner } from "./routes/partition-routing.ts";
+import { handleQuery } from "./routes/queries/query-route.ts";
+import { search } from "./routes/queries/search-route.ts";
 import {
   withInspection,
   type AdminExchange,
@@ -66,17 +80,7 @@ import {
   type PartitionRouting,
   type RouteOptions,
   type RouteDeclaration,
-} from "./routes/exchange.ts";
-import * as actions from "./routes/invocations/action-routes.ts";
-import * as invocations from "./routes/invocations/invocations.ts";
-import { sendToHandler } from "./routes/invocations/operator-sends.ts";
-import { listAudit } from "./routes/monitoring/audit-route.ts";
-import { getChanges } from "./routes/monitoring/change-feed.ts";
-import { getHistory } from "./routes/monitoring/history-route.ts";
-import * as incidents from "./routes/monitoring/incidents-route.ts";
-import { forwardToOwner } from "./routes/partition-routing.ts";
-import { handleQuery } from "./routes/queries/query-route.ts";
-import { search } from "./routes/queries/search-route.ts";
+} from "./routes/request-context.ts";
 import { getBackup } from "./routes/server/backup-route.ts";
 import { getCluster, handOver } from "./routes/server/cluster-routes.ts";
 import { isConsoleRequest, sendConsole } from "./routes/server/console-page.ts";
@@ -128,7 +132,7 @@ const ROUTES: readonly Row[] = [
   ["GET", "/audit", "viewer", "merged", listAudit],
   // A backup contains every payload, and the key that signs requests to handlers.
   ["GET", "/backup", "admin", "coordinator", getBackup],
-  ["GET", "/changes", "viewer", "merged", getChanges],
+  ["GET", "/changes", "viewer", "merged", getChangeFeed],
   ["GET", "/deployments", "viewer", "merged", deployments.listDeployments],
   ["POST", "/deployments", "operator", "merged", registerInEitherApi],
   ["GET", "/deployments/since", "viewer", "merged", deployments.listSinceNames],
@@ -145,7 +149,7 @@ const ROUTES: readonly Row[] = [
     { roleIfForced: "admin" },
   ],
   // A compatibility check needs the operator role, because it sends journals to an address that the caller chooses.
-  ["POST", "/check", "operator", "merged", checkCode],
+  ["POST", "/check", "operator", "merged", checkCompatibility],
   ["POST", "/check/triggers", "operator", "coordinator", checkTriggers],
   ["POST", "/journals", "operator", "merged", sendJournals],
   ["GET", "/services", "viewer", "merged", listServices],
@@ -256,7 +260,7 @@ function startOperations(
   };
   settings.hourly?.(() => audit.sweep((entryId) => scope.bulk.isRunning(entryId)));
   resumeRestarts(engine, onInternalError);
-  servePartition({ ...scope, engine });
+  serveAdminProcedures({ ...scope, engine });
   return scope;
 }
 
@@ -275,7 +279,7 @@ export function createAdmin(
     let operator: Partial<Operator> = addressOf(req);
     const { method = "GET" } = req;
     const onRejected = (error: unknown): void => {
-      if (isWriteRequest(method, path)) settings.onAction?.(rejectedAction(operator, method, path, error));
+      if (isWriteRequest(method, path)) settings.onAction?.(rejectedLogEntry(operator, method, path, error));
     };
     const reject = (error: unknown): void => {
       onRejected(error);
@@ -294,7 +298,7 @@ export function createAdmin(
       if (identity === undefined) throw new HoldfastError("unauthorized");
       const known: Operator = { ...identity, ...operator, ...reasonOf(req) };
       operator = known;
-      rejectSimplePost(req);
+      rejectCsrfPost(req);
       const { segments, query } = readPath(req.url ?? "/");
       path = segments;
       if (versionedPath(segments) !== undefined) api = "restate";
@@ -303,7 +307,7 @@ export function createAdmin(
       api = found.api;
       requireRole(identity, requiredRole(found.handler, query));
       const theirs = isWriteRequest(method, segments)
-        ? auditedEngine(engine, scope.audit, known, (entry) => settings.onAction?.(changeAction(entry)))
+        ? auditedEngine(engine, scope.audit, known, (entry) => settings.onAction?.(changeLogEntry(entry)))
         : engine;
       const limit = { bytesMax: settings.bodyBytesMax, name: "admin.bodyBytesMax", budget: settings.budget };
       const withBody = (body: Uint8Array): void => {
@@ -376,11 +380,13 @@ function addressOf({ socket, forwarded }: HttpRequest): Pick<Operator, "from"> {
 
 /** Throws `request-invalid` for a reason that cannot be stored. */
 function reasonOf({ headers }: HttpRequest): Pick<Operator, "reason"> {
-  const input = headers[REASON_HEADER];
+  const input = headers[AUDIT_REASON_HEADER];
   if (input === undefined) return {};
   const reason = decodeUtf8(Buffer.from(String(input), "latin1"))?.trim();
-  if (reason === undefined) throw invalidRequest(`the header ${REASON_HEADER} is not valid UTF-8`);
-  if (reason.length > REASON_LENGTH_MAX)
-    throw invalidRequest(`the header ${REASON_HEADER} is longer than ${REASON_LENGTH_MAX} characters`);
+  if (reason === undefined) throw invalidRequest(`the header ${AUDIT_REASON_HEADER} is not valid UTF-8`);
+  if (reason.length > AUDIT_REASON_LENGTH_MAX)
+    throw invalidRequest(
+      `the header ${AUDIT_REASON_HEADER} is longer than ${AUDIT_REASON_LENGTH_MAX} characters`,
+    );
   return reason === "" ? {} : { reason };
 }

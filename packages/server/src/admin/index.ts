@@ -1,12 +1,12 @@
 // The names that other parts of the server import from `admin`.
 
 export { createAdmin, STREAMED_PATHS } from "./admin.ts";
-export type { OperatorAction } from "./operations/access/operator-actions.ts";
+export type { OperatorAction } from "./operations/access/operator-action-log.ts";
 export { adminAuthenticator, readAdminTokens } from "./operations/access/operator-auth.ts";
 export { performActionById, wasMoveRejected } from "./operations/actions/move-verdicts.ts";
 export { openBackupLocation, openCheckpointFiles } from "./operations/backup/backup-location.ts";
-export { backUp, readableOnce, throttleChunks } from "./operations/backup/engine-backup.ts";
-export { ownedBackups, type RecordingEngine } from "./operations/backup/owned-backups.ts";
+export { backUp, singleUseBackup, throttleChunks } from "./operations/backup/engine-backup.ts";
+export { ownedBackups, type BackupOwnerEngine } from "./operations/backup/owned-backups.ts";
 export { type BackedUpPartition, PartitionBackups } from "./operations/backup/partition-backup.ts";
 export type { S3Options } from "./operations/backup/s3-address.ts";
 export { type BackupState, ScheduledBackups } from "./operations/backup/scheduled-backups.ts";
@@ -15,7 +15,7 @@ export { measureProblems, problemKey, serverProblems } from "./operations/health
 export { READ_METRICS } from "./operations/health/server-status.ts";
 export { measureWebhookQueue, webhookQueueProblems } from "./operations/health/webhook-queue-health.ts";
 export { findBreakingChange, releaseHandler } from "./operations/history/breaking-changes.ts";
-export { EngineHistory, stepSeriesName } from "./operations/history/engine-history.ts";
+export { MetricsHistory, stepSeriesName } from "./operations/history/metrics-history.ts";
 export {
   BASELINE_CALLS_MIN,
   compareFailureRates,
@@ -26,7 +26,7 @@ export { type HandlerHealth, mayBeFailing, totalOutcomes } from "./operations/hi
 export { type RatedRelease, releasesOf, type ServiceReleases } from "./operations/history/releases.ts";
 export { FINE_STEP_MS } from "./operations/history/time-series-store.ts";
 export { meanOf } from "./operations/history/trends.ts";
-export type { RecordedEvent } from "./operations/incidents/incident-timeline.ts";
+export type { TimelineEvent } from "./operations/incidents/incident-timeline.ts";
 export { readAction } from "./operations/invocations/action-request.ts";
 export { blockedByHolder } from "./operations/invocations/blocking-chain.ts";
 export { refreshStore } from "./operations/invocations/invocation-counts.ts";
@@ -34,24 +34,24 @@ export {
   eachMatch,
   matchingRow,
   readFilter,
-  withReasons,
+  withWaitReasons,
 } from "./operations/invocations/invocation-search.ts";
 export { invocationSummary } from "./operations/invocations/invocation-view.ts";
 export { readSteps } from "./operations/journal/journal-outcomes.ts";
 export { resumeRestarts } from "./operations/restart/sliced-restart.ts";
 export { isRollingBack } from "./operations/rollback/rollback-executor.ts";
-export { lastHealthyBefore, verifyServed } from "./operations/rollback/rollback-target.ts";
+export { lastHealthyBefore, verifyReleaseServed } from "./operations/rollback/rollback-target.ts";
 export { serviceRollback } from "./operations/rollback/service-rollbacks.ts";
 export { ScheduleOperations } from "./operations/schedules/schedule-operations.ts";
 export { firstInQueue, longestQueuesOf, storedQueues } from "./operations/search/object-search.ts";
-export { sinceNames } from "./operations/versions/since-names.ts";
+export { versionMarkerUsage } from "./operations/versions/version-markers.ts";
 export {
   deployedHandlerOf,
   isBlockedByCode,
   moveTargetOf,
   REPLACEMENT_WARNING,
 } from "./operations/versions/unserved-invocations.ts";
-export { checkStart } from "./operations/versions/unstarted-calls.ts";
+export { checkUnstartedCall } from "./operations/versions/unstarted-calls.ts";
 export { VersionWatch } from "./operations/versions/version-watch.ts";
 export type { AdminSettings, ClusterAccess } from "./routes/admin-settings.ts";
 export { inProcessFetch } from "./routes/in-process-fetch.ts";

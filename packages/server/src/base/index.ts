@@ -8,8 +8,8 @@ export {
   type MaybePromise,
 } from "./bodies/body-processor.ts";
 export {
-  costOfCheck,
-  digestRequest,
+  validationCost,
+  inputDigestOptions,
   type PreparedInput,
   SCHEMA_COST,
   type ValueCheck,
@@ -23,14 +23,14 @@ export {
   REQUEST_VALUES_MAX,
   toEncodedValue,
 } from "./bodies/json-inspection.ts";
-export { packResults, type PromiseReport } from "./bodies/promise-response.ts";
+export { packPromiseResults, type PromiseReport } from "./bodies/promise-response.ts";
 export {
   eachStateEdit,
   RAW_BYTES_FIELD,
   type RestateStateChange,
   STATE_VERSION_MAX,
   type StateChange,
-} from "./bodies/state-change.ts";
+} from "./bodies/state-edit-parser.ts";
 export { BUILD_ID } from "./build-id.ts";
 export type { ByteSocket } from "./byte-socket.ts";
 export { type Clock, systemClock, TIME_MAX, toIso } from "./clock.ts";
@@ -44,7 +44,7 @@ export {
   checkAccess,
   isLoopbackAddress,
   isOriginAllowed,
-  rejectSimplePost,
+  rejectCsrfPost,
 } from "./http/access-rules.ts";
 export {
   type BufferedResponse,
@@ -53,7 +53,7 @@ export {
   type HttpRequest,
   type HttpResponse,
   newRequestId,
-} from "./http/exchange.ts";
+} from "./http/http-messages.ts";
 export {
   HttpServer,
   type HttpServerOptions,
@@ -68,21 +68,21 @@ export {
   type FieldParser,
   instant,
   invalidRequest,
-  known,
+  knownFields,
   list,
   oneOf,
   parseBody,
   type ParsedFields,
   readFields,
   record,
-  rejectOversized,
+  rejectLargeNumbers,
   required,
   storableValue,
   text,
 } from "./http/json-request.ts";
 export { OpenSockets } from "./http/open-sockets.ts";
-export { PlainResponse } from "./http/plain-response.ts";
-export { ReadinessGate, type ServerState } from "./http/readiness-gate.ts";
+export { FastPathResponse } from "./http/fast-path-response.ts";
+export { ReadinessGate, type HealthProbes } from "./http/readiness-gate.ts";
 export { ReceiveBudget } from "./http/receive-budget.ts";
 export { ReloadingCertificate } from "./http/reloading-certificate.ts";
 export { type BodyLimit, readBody, releaseBody } from "./http/request-body.ts";
@@ -119,9 +119,9 @@ export {
 export {
   FAILED_UNDOS_KEY,
   FAILED_UNDOS_MAX,
-  type HandlerUndos,
-  skippedCauseOf,
-  skippedStepsOf,
+  type HandlerFailedUndos,
+  skippedUndoCause,
+  skippedUndoSteps,
   type UndoProblem,
 } from "./metrics/failed-undos.ts";
 export {
@@ -132,7 +132,7 @@ export {
   OTHER_LABEL,
   waitStartedAt,
 } from "./metrics/handler-meters.ts";
-export { DELAY_BOUNDS_MS, Histogram, WAIT_BOUNDS_MS } from "./metrics/histogram.ts";
+export { DELAY_BUCKETS_MS, Histogram, WAIT_BUCKETS_MS } from "./metrics/histogram.ts";
 export { type DurationSeries, LatestDurations } from "./metrics/latest-durations.ts";
 export {
   METRICS_CONTENT_TYPE,

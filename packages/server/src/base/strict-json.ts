@@ -84,7 +84,7 @@ export function measureJson(
 }
 
 /** Returns true if the arrays and objects at one nesting level have at least `max` commas. `text` need not be valid JSON. */
-export function hasMoreMembers(text: string, level: number, max: number): boolean {
+export function exceedsJsonMembers(text: string, level: number, max: number): boolean {
   let [depth, commas] = [0, 0];
   for (let at = 0; at < text.length && commas < max; at++) {
     const unit = text.charCodeAt(at);

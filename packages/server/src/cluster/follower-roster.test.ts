@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { freePort, until } from "@holdfast/testkit";
 
 import { type Clock, systemClock } from "../base/clock.ts";
-import { startFollowerReports, receiveReports, FollowerRoster } from "./follower-roster.ts";
+import { startFollowerReports, receiveFollowerReports, FollowerRoster } from "./follower-roster.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import type { ClusterNode } from "./node.ts";
 import { PeerClient, PeerServer } from "./peer-link.ts";
@@ -23,7 +23,7 @@ test("a server reports once that the leader is unreachable, and again when it is
   const listen = (port: number): Promise<PeerServer> =>
     PeerServer.listen(
       { host: "127.0.0.1", port, secret: SECRET },
-      receiveReports(roster, () => assert.fail()),
+      receiveFollowerReports(roster, () => assert.fail()),
     );
   const port = await freePort();
   const watch = new LeaderWatch(hurried);

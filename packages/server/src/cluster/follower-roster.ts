@@ -29,7 +29,7 @@ const CLOCKS_DIFFER_MS = 5_000;
 const BEHIND_MAX = 10_000;
 /** A planned move requires a report that is at most this old, in ms, and a lag of at most this many entries. */
 const [CANDIDATE_MS, CANDIDATE_BEHIND_MAX] = [1_800, 1_000];
-export const REPORT_HEADER = "x-holdfast-report";
+export const FOLLOWER_REPORT_HEADER = "x-holdfast-report";
 
 export type FollowerReport = {
   readonly name: string;
@@ -76,7 +76,7 @@ export class FollowerRoster {
 
   /** Records a follower's report. Returns false if the request is not a report. */
   take(headers: Readonly<Record<string, unknown>>): boolean {
-    const text = headers[REPORT_HEADER];
+    const text = headers[FOLLOWER_REPORT_HEADER];
     if (typeof text !== "string") return false;
     const { now, lastFreeBytes, isCandidate = false, ...report } = JSON.parse(text) as FollowerReport;
     const follower = { ...report, behind: Math.max(0, this.#end() - report.position) };
@@ -152,7 +152,7 @@ export function ineligibleProblem(name: string, reason: string): ServerProblem {
 }
 
 /** Returns a handler that records reports, and passes all other peer requests to `others`. */
-export function receiveReports(roster: FollowerRoster, others: PeerHandler): PeerHandler {
+export function receiveFollowerReports(roster: FollowerRoster, others: PeerHandler): PeerHandler {
   return (req, res) => {
     if (roster.take(req.headers)) res.end();
     else others(req, res);
@@ -188,7 +188,10 @@ export function startFollowerReports(options: {
     if (lead !== undefined && own !== undefined) {
       const value = JSON.stringify({ name: node.name, address, version, ...own } satisfies FollowerReport);
       // A reason can contain characters that are not allowed in a header.
-      const headers = { ...options.news?.headers(), [REPORT_HEADER]: value.replaceAll(/[^ -~]/g, "?") };
+      const headers = {
+        ...options.news?.headers(),
+        [FOLLOWER_REPORT_HEADER]: value.replaceAll(/[^ -~]/g, "?"),
+      };
       const sent = client.request(lead.node, { headers, signal: AbortSignal.timeout(REPORT_MS) });
       sent.on("error", () => {
         lost += 1;

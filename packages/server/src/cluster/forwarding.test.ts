@@ -14,7 +14,7 @@ import { ReceiveBudget } from "../base/http/receive-budget.ts";
 import { readBody } from "../base/http/request-body.ts";
 import { sendError } from "../base/http/response.ts";
 import { waitTicks } from "../runtime/processor/testing/partition-harness.ts";
-import { receiveCalls } from "./call-link-server.ts";
+import { acceptForwardingLinks } from "./forwarding-link-server.ts";
 import { createForwarder, receiveForwarded } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import { PeerClient, PeerServer, RECONNECT_MS } from "./peer-link.ts";
@@ -90,7 +90,7 @@ function requestsToFollower(hasLinks) {
     };
     const serving = () => (isIdle ? undefined : take);
     const receive = receiveForwarded(serving, assert.fail);
-    const calls = receiveCalls(serving, assert.fail);
+    const calls = acceptForwardingLinks(serving, assert.fail);
     const upgrade = (...given) => ((dials += 1), calls(...given));
     const server = await PeerServer.listen(
       { host: "127.0.0.1", port: 0, secret: SECRET },

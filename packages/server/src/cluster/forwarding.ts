@@ -21,7 +21,7 @@ import {
   type ReceiveBudget,
   sendError,
 } from "../base/index.ts";
-import { CallLink, type LinkResponse } from "./call-link.ts";
+import { ForwardingLink, type LinkResponse } from "./forwarding-link.ts";
 import type { LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 import { unreachableLeaderText } from "./node.ts";
 import { MISDIRECTED_STATUS, RECONNECT_MS, type PeerClient, type PeerHandler } from "./peer-link.ts";
@@ -226,10 +226,10 @@ function headersOf({ req, body }: Request): IncomingHttpHeaders {
 
 /** Sends all requests over one shared connection. */
 function forwardOverLinks(options: ForwardingOptions): Attempt {
-  const links = new WeakMap<LeaderTerm, CallLink>();
+  const links = new WeakMap<LeaderTerm, ForwardingLink>();
   const toOlderLeader = forwardOverHttp(options);
-  const open = (term: LeaderTerm): CallLink => {
-    const link = new CallLink(options.clock, options.client, term, options.partition);
+  const open = (term: LeaderTerm): ForwardingLink => {
+    const link = new ForwardingLink(options.clock, options.client, term, options.partition);
     links.set(term, link);
     return link;
   };

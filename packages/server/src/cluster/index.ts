@@ -1,7 +1,7 @@
 // The names that other parts of the server import from `cluster`.
 
-export { BucketHealth } from "./bucket-health.ts";
-export { receiveCalls } from "./call-link-server.ts";
+export { S3Health } from "./s3-health.ts";
+export { acceptForwardingLinks } from "./forwarding-link-server.ts";
 export {
   checkpointName,
   checkpointOwner,
@@ -14,8 +14,8 @@ export {
   type FollowerReport,
   FollowerRoster,
   ineligibleProblem,
-  receiveReports,
-  REPORT_HEADER,
+  receiveFollowerReports,
+  FOLLOWER_REPORT_HEADER,
   startFollowerReports,
 } from "./follower-roster.ts";
 export { createForwarder, receiveForwarded, routePeerRequests } from "./forwarding.ts";
@@ -38,7 +38,7 @@ export {
   type PeerHandler,
   PeerServer,
 } from "./peer-link.ts";
-export { fetchPendingBytes, servePendingBytes } from "./pending-append.ts";
+export { probeLeaderAppend, serveAppendProbe } from "./leader-append-probe.ts";
 export { openReplica, replicaDirectory, requireNoOwnLog } from "./replica.ts";
 export { defaultCheckpointTriggers, SharedCheckpoints } from "./shared-checkpoints.ts";
 export { createStandby } from "./standby.ts";

@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 
 import type { Clock } from "../base/index.ts";
-import { PROOF_HEADER, type UpgradeRequest } from "./local-socket.ts";
+import { PEER_AUTH_HEADER, type UpgradeRequest } from "./local-socket.ts";
 import type { ClusterNode } from "./node.ts";
 import { isForPartition, MISDIRECTED_STATUS, PARTITION_HEADER, type PeerClient } from "./peer-link.ts";
 
@@ -70,7 +70,7 @@ export function acceptLink(
 ): boolean {
   const isKnown = headers.upgrade === own.protocol;
   if (isKnown && own.isLeading && isForPartition(headers, own.partition)) {
-    const extra = proof === undefined ? "" : `${PROOF_HEADER}: ${proof}\r\n`;
+    const extra = proof === undefined ? "" : `${PEER_AUTH_HEADER}: ${proof}\r\n`;
     socket.write(
       `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${own.protocol}\r\n${extra}\r\n`,
     );

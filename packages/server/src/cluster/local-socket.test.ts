@@ -8,7 +8,7 @@ import { needsLinux } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
 import { acceptLink, dialLink } from "./link-handshake.ts";
-import { LocalSocketServer, localSocketPath, PROOF_HEADER } from "./local-socket.ts";
+import { LocalSocketServer, localSocketPath, PEER_AUTH_HEADER } from "./local-socket.ts";
 import { MISDIRECTED_STATUS, PeerClient } from "./peer-link.ts";
 
 const SECRET = Buffer.alloc(32, 7);
@@ -64,9 +64,9 @@ describe("a link over a local socket", { skip: needsLinux("abstract sockets") },
 
     let proof;
     const other = createServer().on("upgrade", ({ headers }, socket) => {
-      proof = headers[PROOF_HEADER];
+      proof = headers[PEER_AUTH_HEADER];
       socket.end(
-        `HTTP/1.1 101 OK\r\nconnection: upgrade\r\nupgrade: ${protocol}\r\n${PROOF_HEADER}: ${proof}\r\n\r\n`,
+        `HTTP/1.1 101 OK\r\nconnection: upgrade\r\nupgrade: ${protocol}\r\n${PEER_AUTH_HEADER}: ${proof}\r\n\r\n`,
       );
     });
     t.after(() => other.close());
@@ -75,7 +75,7 @@ describe("a link over a local socket", { skip: needsLinux("abstract sockets") },
 
     // The proof that the program has received is not valid for the next process.
     const { server: next, upgrades } = await listen(t);
-    const headers = { connection: "upgrade", upgrade: protocol, [PROOF_HEADER]: proof };
+    const headers = { connection: "upgrade", upgrade: protocol, [PEER_AUTH_HEADER]: proof };
     await once(get({ socketPath: localSocketPath(next.name), agent: false, headers }), "error");
     assert.deepEqual(upgrades, []);
   });

@@ -14,7 +14,7 @@ import type { Socket } from "node:net";
 
 import { OpenSockets } from "../base/index.ts";
 
-export const PROOF_HEADER = "x-holdfast-proof";
+export const PEER_AUTH_HEADER = "x-holdfast-proof";
 
 /** `proof` is set on a local socket. The response must include it. */
 export type UpgradeRequest = IncomingMessage & { readonly proof?: string };
@@ -24,12 +24,12 @@ export function localSocketPath(name: string): string {
   return `\0${name}`;
 }
 
-export function computeProof(secret: Uint8Array, name: string, side: Side): string {
+export function peerAuthProof(secret: Uint8Array, name: string, side: Side): string {
   return createHmac("sha256", secret).update(`${side} ${name}`).digest("hex");
 }
 
-export function hasProof(headers: IncomingHttpHeaders, proof: string): boolean {
-  const [given, expected] = [Buffer.from(String(headers[PROOF_HEADER])), Buffer.from(proof)];
+export function hasPeerAuth(headers: IncomingHttpHeaders, proof: string): boolean {
+  const [given, expected] = [Buffer.from(String(headers[PEER_AUTH_HEADER])), Buffer.from(proof)];
   return given.length === expected.length && timingSafeEqual(given, expected);
 }
 
@@ -46,14 +46,14 @@ export class LocalSocketServer {
     if (process.platform !== "linux") return undefined;
     const local = new LocalSocketServer();
     const [expected, proof] = [
-      computeProof(secret, local.name, "client"),
-      computeProof(secret, local.name, "server"),
+      peerAuthProof(secret, local.name, "client"),
+      peerAuthProof(secret, local.name, "server"),
     ];
     const server = local.#server;
     server.on("connection", (socket: Socket) => local.#sockets.add(socket));
     server.on("upgrade", (req, socket: Socket, head) => {
       socket.on("error", () => socket.destroy());
-      if (hasProof(req.headers, expected)) onUpgrade(Object.assign(req, { proof }), socket, head);
+      if (hasPeerAuth(req.headers, expected)) onUpgrade(Object.assign(req, { proof }), socket, head);
       else socket.destroy();
     });
     server.listen(localSocketPath(local.name));

@@ -8,10 +8,15 @@ import type { Clock, HttpHandler } from "../base/index.ts";
 import type { PartitionCalls, PartitionLinks } from "../runtime/index.ts";
 import { createForwarder, type ForwardingOptions } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
-import { runOutboxSender, MESSAGES_PROTOCOL, receiveMessages, type LeaderLinks } from "./message-link.ts";
 import type { ClusterNode } from "./node.ts";
+import {
+  runOutboxSender,
+  MESSAGES_PROTOCOL,
+  acceptMessageLinks,
+  type LeaderLinks,
+} from "./partition-message-link.ts";
+import { PROCEDURE_HEADER, PartitionRpc } from "./partition-rpc.ts";
 import { MISDIRECTED_STATUS, PeerClient, type PeerHandler, type UpgradeHandler } from "./peer-link.ts";
-import { PROCEDURE_HEADER, ProcedureLink } from "./procedure-link.ts";
 
 /** The leader of a partition. The epoch increases with each new leader. */
 export type PartitionLeader = { readonly leader: ClusterNode | undefined; readonly epoch: number };
@@ -25,7 +30,7 @@ export class PartitionPeers {
   whyNotReady: string | undefined;
   readonly #clock: Clock;
   readonly #watches: readonly LeaderWatch[];
-  #leading: (LeaderLinks & { readonly calls: ProcedureLink }) | undefined;
+  #leading: (LeaderLinks & { readonly calls: PartitionRpc }) | undefined;
 
   constructor(placement: Placement, secret: Uint8Array, clock: Clock) {
     this.placement = placement;
@@ -55,7 +60,7 @@ export class PartitionPeers {
     const { signal: over } = ending;
     setMaxListeners(0, over);
     const { placement, client } = this;
-    const calls = new ProcedureLink({
+    const calls = new PartitionRpc({
       placement,
       client,
       clock: this.#clock,
@@ -89,7 +94,7 @@ export class PartitionPeers {
 
   /** Accepts message links, and passes all other upgrade requests to `others`. */
   upgrades(others: UpgradeHandler): UpgradeHandler {
-    const messages = receiveMessages(this.placement.partition, () => this.#leading);
+    const messages = acceptMessageLinks(this.placement.partition, () => this.#leading);
     return (req, socket, begun) =>
       (req.headers.upgrade === MESSAGES_PROTOCOL ? messages : others)(req, socket, begun);
   }

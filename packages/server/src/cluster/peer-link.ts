@@ -20,10 +20,10 @@ import type { AddressInfo, Socket } from "node:net";
 
 import { OpenSockets } from "../base/index.ts";
 import {
-  hasProof,
+  hasPeerAuth,
   localSocketPath,
-  PROOF_HEADER,
-  computeProof,
+  PEER_AUTH_HEADER,
+  peerAuthProof,
   type UpgradeRequest,
 } from "./local-socket.ts";
 import type { ClusterNode } from "./node.ts";
@@ -155,14 +155,16 @@ export class PeerClient {
     return plainRequest({
       socketPath: localSocketPath(socketName),
       agent: false,
-      headers: { ...headers, [PROOF_HEADER]: computeProof(this.#secret, socketName, "client") },
+      headers: { ...headers, [PEER_AUTH_HEADER]: peerAuthProof(this.#secret, socketName, "client") },
     });
   }
 
   /** Tracks an upgraded connection, so that `close` also closes it. Returns false if the other side is not a peer. */
   keep({ socketName }: ClusterNode, { headers, socket }: IncomingMessage): boolean {
     this.#upgraded.add(socket);
-    return socketName === undefined || hasProof(headers, computeProof(this.#secret, socketName, "server"));
+    return (
+      socketName === undefined || hasPeerAuth(headers, peerAuthProof(this.#secret, socketName, "server"))
+    );
   }
 
   close(): void {

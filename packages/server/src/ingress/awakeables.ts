@@ -1,7 +1,7 @@
 /** Completes awakeables. Any caller who knows an awakeable's ID may complete it. */
-import { inFlightSuccessor, usesRestateSdk, type Tables } from "@holdfast/engine";
+import { inFlightRestart, usesRestateSdk, type Tables } from "@holdfast/engine";
 import {
-  awakeableSchemaSubject,
+  awakeableNoteKey,
   decodeMessage,
   FIRST_AWAKEABLE_SIGNAL,
   HoldfastError,
@@ -9,7 +9,7 @@ import {
   parseAwakeableId,
   SCHEMA_SIGNAL,
   type AwakeableId,
-  type ServerSchema,
+  type ServerSideSchema,
   type CompletionResponse,
   type Result,
 } from "@holdfast/protocol";
@@ -24,7 +24,7 @@ import {
   sendJson,
 } from "../base/index.ts";
 import { rejectionError } from "./outcome-response.ts";
-import { readResult, type PromiseContext, type PromiseVerb } from "./promises.ts";
+import { readPromiseResult, type PromiseContext, type PromiseVerb } from "./promises.ts";
 
 /** The content type of a body that only the handler's codec can read. */
 const BYTES = "application/octet-stream";
@@ -80,7 +80,7 @@ function resultOf(
   const isOpaque = isReadByHandler(context, awakeable.id);
   const isValue = awakeable.verb === "resolve";
   if (isValue && (isOpaque || contentType === BYTES)) return { kind: "value", value: body };
-  return readResult(context, awakeable.verb, body, {
+  return readPromiseResult(context, awakeable.verb, body, {
     ...awakeableInput(context.engine.tables, awakeable.text, awakeable.id),
     // A value must be JSON regardless of the declared content type, which may just be curl's default. The handler cannot
     // read any other format.
@@ -103,18 +103,18 @@ export function awakeableInput(tables: Tables, text: string, id: AwakeableId): C
 function recordedSchema(
   tables: Tables,
   { invocationId, signalIndex }: AwakeableId,
-): ServerSchema | undefined {
+): ServerSideSchema | undefined {
   const addressed = tables.invocations.get(invocationId);
-  const row = addressed === undefined ? undefined : inFlightSuccessor(tables, addressed);
+  const row = addressed === undefined ? undefined : inFlightRestart(tables, addressed);
   if (row === undefined) return undefined;
   if (!row.settledSignals.has(SCHEMA_SIGNAL) || row.settledSignals.has(signalIndex)) return undefined;
-  const subject = awakeableSchemaSubject(signalIndex);
+  const subject = awakeableNoteKey(signalIndex);
   for (const { type, body } of tables.journalFromEnd(row)) {
     const signal = type === MessageType.Signal ? decodeMessage(type, body) : undefined;
     if (signal?.type !== MessageType.Signal || signal.note?.subject !== subject) continue;
     const { result } = signal;
     return result.kind === "value"
-      ? (JSON.parse(new TextDecoder().decode(result.value)) as ServerSchema)
+      ? (JSON.parse(new TextDecoder().decode(result.value)) as ServerSideSchema)
       : undefined;
   }
   return undefined;

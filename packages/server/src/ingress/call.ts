@@ -3,7 +3,7 @@
  * durable, and a call once the invocation has completed.
  */
 
-import type { Invocation, ApplyOutcome, OutcomeDetail } from "@holdfast/engine";
+import type { Invocation, ApplyOutcome, ApplyOutcomeDetail } from "@holdfast/engine";
 import {
   HoldfastError,
   IngressHeader,
@@ -15,9 +15,9 @@ import {
 import {
   andThen,
   catchErrors,
-  costOfCheck,
+  validationCost,
   decodeUtf8,
-  digestRequest,
+  inputDigestOptions,
   type HeaderFilter,
   type HttpRequest,
   type HttpResponse,
@@ -35,35 +35,35 @@ import { requirePublic, type CallAddress } from "./addressing.ts";
 import { bodyLimit, type IngressSettings } from "./ingress-settings.ts";
 import {
   invokeRecord,
-  requireServerRules,
+  requireIngressRules,
   validateCall,
   type InvokeRecord,
   type ParsedCall,
 } from "./invoke-record.ts";
 import { rejectionError, sendResult } from "./outcome-response.ts";
 import { forwardCall } from "./partition-routing.ts";
+import { checkInputRule, outputTypeOf, type OutputType } from "./restate-content-types.ts";
 import {
   callRetention,
   findEarlierAttempt,
-  detectRepeat,
+  detectRetry,
   sendUnknownOutcome,
-  type RepeatedRequest,
-} from "./repeated-calls.ts";
-import { checkInputRule, outputTypeOf, type OutputType } from "./restate-content-types.ts";
-import { readFlowKeys } from "./scopes.ts";
+  type RetriedRequest,
+} from "./retried-requests.ts";
+import { readLimitKeys } from "./scopes.ts";
 import { recordRetention } from "./short-retention.ts";
 import type { StreamReaders } from "./stream-readers.ts";
 import type { WaitingRequests } from "./waiting-requests.ts";
-import { admitDelivery, recordAcceptance, recordRejection } from "./webhook-admission.ts";
+import { admitWebhook, countAcceptedWebhook, countRejectedWebhook } from "./webhook-admission.ts";
 import {
   joinRedelivery,
   missingKeyHeader,
   rejectCallOptions,
   VERIFIED_MARKER,
-  withDeliveryKeys,
+  withWebhookKeys,
   withoutSecrets,
   withRestartHint,
-  type DeliveryKeys,
+  type WebhookKeys,
 } from "./webhook-deliveries.ts";
 
 export type IngressContext = {
@@ -86,7 +86,7 @@ export function hidesPrivate({ principal }: IngressContext): boolean {
  * Throws `backend-required` unless the caller is trusted with all streams and events. Streams have no owner, and events reach
  * private handlers, so an end user's credentials are not enough. Without authentication, every caller is a backend.
  */
-export function requireBackend({ principal, settings }: IngressContext, action: string): void {
+export function requireTrustedCaller({ principal, settings }: IngressContext, action: string): void {
   if (principal === undefined || settings.isBackend?.(principal) === true) return;
   throw new HoldfastError("backend-required", { principal, action });
 }
@@ -109,17 +109,17 @@ export function handleCall(
   if (isDelivery) rejectCallOptions(req, address, query);
   const parsed = parseCall(req, address, query);
   const { idempotencyKey } = parsed;
-  requireServerRules(parsed, settings);
+  requireIngressRules(parsed, settings);
   const valid = validateCall(parsed, engine.now());
   // Compute this before routing, so that a rule change that keeps the request in this partition also counts in `propose`.
-  const repetition = detectRepeat(engine, req);
+  const repetition = detectRetry(engine, req);
   if (!isDelivery && forwardCall({ context, req, res }, address, { idempotencyKey })) return;
   if (mode === "call") context.waiting.requireCapacity();
   const reject = (error: unknown): void => {
-    if (isDelivery) recordRejection(engine, address, error);
+    if (isDelivery) countRejectedWebhook(engine, address, error);
     sendError(res, error, "ingress", context.onInternalError);
   };
-  const start = (body: Uint8Array, delivery?: DeliveryKeys): MaybePromise<void> => {
+  const start = (body: Uint8Array, delivery?: WebhookKeys): MaybePromise<void> => {
     const request = {
       idempotencyKey: idempotencyKey ?? delivery?.idempotencyKey,
       body,
@@ -131,10 +131,10 @@ export function handleCall(
     const caller = delivery === undefined ? context : { ...context, principal: undefined };
     const target = delivery === undefined ? address : { ...address, key: delivery.key };
     if (delivery !== undefined && forwardCall({ context, req, res, body }, target, { ...request, delivery }))
-      return recordAcceptance(engine, address);
+      return countAcceptedWebhook(engine, address);
     return andThen(prepareCall(caller, req, target, request), (prepared) => {
-      if (isDelivery) recordAcceptance(engine, address);
-      const keyed = delivery === undefined ? valid : withDeliveryKeys(valid, delivery);
+      if (isDelivery) countAcceptedWebhook(engine, address);
+      const keyed = delivery === undefined ? valid : withWebhookKeys(valid, delivery);
       const record = invokeRecord(engine, keyed, body, prepared, {
         principal: caller.principal,
         forwarded: req.forwarded,
@@ -147,7 +147,7 @@ export function handleCall(
   };
   const accept = (body: Uint8Array): void =>
     catchErrors(
-      () => (isDelivery ? admitDelivery(context, { req, res, address, body }, start) : start(body)),
+      () => (isDelivery ? admitWebhook(context, { req, res, address, body }, start) : start(body)),
       (error) => {
         engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });
         reject(error);
@@ -166,7 +166,7 @@ function parseCall(req: HttpRequest, address: CallAddress, query: string): Parse
     kind: handler.kind,
     key,
     mode,
-    flow: readFlowKeys(req, address.scope, query),
+    flow: readLimitKeys(req, address.scope, query),
     idempotencyKey,
     delay: query === "" ? undefined : (new URLSearchParams(query).get("delay") ?? undefined),
     queueing: typeof queue === "string" ? parseQueueing(queue) : undefined,
@@ -178,7 +178,7 @@ function propose(
   res: HttpResponse,
   address: CallAddress,
   record: InvokeRecord,
-  repetition: RepeatedRequest | undefined,
+  repetition: RetriedRequest | undefined,
 ): void {
   if (repetition !== undefined && respondToRepeated(context, repetition, res, address, record)) return;
   rejectIfPaused(context.engine.tables, record);
@@ -223,10 +223,12 @@ export function prepareCall(
   // The handler applies its schema to a verified delivery, so that a mismatch leaves a failed invocation to restart.
   const certain = isVerified === true ? undefined : handler.certain?.input;
   const check = row.usesRestateSdk || isRaw ? undefined : { what, certain, contentType, depthMax };
-  const cost = costOfCheck(body, check);
+  const cost = validationCost(body, check);
   // The stored value of a raw body differs from the body, so its hashes must come from the digest.
   const digest =
-    isRaw || engine.bodies.isLarge(cost) ? digestRequest(engine.tables, what, idempotencyKey) : undefined;
+    isRaw || engine.bodies.isLarge(cost)
+      ? inputDigestOptions(engine.tables, what, idempotencyKey)
+      : undefined;
   return engine.bodies.runOrReject("prepareInput", body, { check, isRaw, headers, digest }, cost);
 }
 
@@ -298,7 +300,7 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord, 
 /** Returns false if the record must be proposed. */
 function respondToRepeated(
   context: IngressContext,
-  repetition: RepeatedRequest,
+  repetition: RetriedRequest,
   res: HttpResponse,
   address: CallAddress,
   record: InvokeRecord,
@@ -335,7 +337,7 @@ function join(
 export function toSendResponse(
   engine: EngineAccess,
   record: InvokeRecord,
-  detail: OutcomeDetail | undefined,
+  detail: ApplyOutcomeDetail | undefined,
 ): SendResponse {
   const existed = detail?.existed === true;
   const invocationId = detail?.id ?? record.id;

@@ -5,11 +5,11 @@ import { EVENT_BYTES_MAX, IngressHeader, invalidEvent, requireValidEvent } from 
 
 import { decodeUtf8, type HttpRequest, type HttpResponse, readBody, sendJson } from "../base/index.ts";
 import { confirmEvents, confirmSubscribers, sendEvent, sendEvents } from "../runtime/index.ts";
-import { errorSender, type IngressContext, requireBackend } from "./call.ts";
+import { errorSender, type IngressContext, requireTrustedCaller } from "./call.ts";
 import { bodyLimit } from "./ingress-settings.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { parseQueryString } from "./query-parameters.ts";
-import { eventRetention, mayHaveExpiredEvents, detectRepeat, sendUnknownOutcome } from "./repeated-calls.ts";
+import { eventRetention, mayHaveExpiredEvents, detectRetry, sendUnknownOutcome } from "./retried-requests.ts";
 import { recordRetention } from "./short-retention.ts";
 
 /** The content type of a payload that only the handlers' codec can read. */
@@ -22,10 +22,10 @@ export function handleEvents(
   res: HttpResponse,
   { path, scope, query }: { path: readonly string[]; scope: string | undefined; query: string },
 ): void {
-  requireBackend(context, "send events");
+  requireTrustedCaller(context, "send events");
   const { engine, settings } = context;
   if (!engine.tables.partitions.isCoordinator && forwardTo({ context, req, res }, COORDINATOR)) return;
-  const repetition = detectRepeat(engine, req);
+  const repetition = detectRetry(engine, req);
   if (repetition !== undefined && mayHaveExpiredEvents(engine, repetition))
     return sendUnknownOutcome(res, context.onInternalError);
   if (req.forwarded !== undefined) recordRetention(engine, eventRetention(engine.tables));

@@ -2,8 +2,8 @@
 
 export { findHandler, findService, isPublic, requireKey } from "./addressing.ts";
 export { AdmissionControl } from "./admission-control.ts";
-export { type Authenticate, callerAddress, createAuthenticator } from "./auth/authenticator.ts";
-export { fetchJson, KeySet } from "./auth/key-set.ts";
+export { type Authenticate, clientIpResolver, createAuthenticator } from "./auth/authenticator.ts";
+export { fetchJson, JwksCache } from "./auth/jwks-cache.ts";
 export { createRejectionLog, JwtVerifier } from "./auth/jwt-verifier.ts";
 export { jwtAlgorithm, type JwtAlgorithm, jwtAlgorithms, type JwtRules } from "./auth/jwt.ts";
 export type { TokenVerifier } from "./auth/principal.ts";
@@ -11,21 +11,27 @@ export { findToken, readTokenLine, type StaticToken, StaticTokens } from "./auth
 export { awakeableInput, completeAwakeable, requireAwakeable } from "./awakeables.ts";
 export { defaultCallLimits } from "./ingress-settings.ts";
 export { createIngress } from "./ingress.ts";
-export { invokeRecord, type ParsedCall, requireServerRules, validateCall } from "./invoke-record.ts";
+export { invokeRecord, type ParsedCall, requireIngressRules, validateCall } from "./invoke-record.ts";
 export {
-  type ClusterDefinition,
-  type ConfiguredClusters,
-  parseClusters,
-  readClusters,
+  type KafkaClusterConfig,
+  type KafkaClusters,
+  parseKafkaClusters,
+  readKafkaClusters,
 } from "./kafka/configured-clusters.ts";
 export { type AuditChange, Kafka } from "./kafka/kafka.ts";
-export { CLUSTERS, sinkUri, sourceUri, storedOffsets, SUBSCRIPTIONS } from "./kafka/stored-documents.ts";
+export {
+  KAFKA_CLUSTERS,
+  sinkUri,
+  sourceUri,
+  storedOffsets,
+  SUBSCRIPTIONS,
+} from "./kafka/stored-documents.ts";
 export { requireKafkaClient } from "./kafka/topic-client.ts";
 export { workflowNotStarted } from "./lookup-targets.ts";
 export { operatorSend, type OperatorSend } from "./operator-send.ts";
 export { OUTBOX_DEFAULTS } from "./outbox/outbox-connection.ts";
 export { checkOutbox, Outbox } from "./outbox/outbox.ts";
-export { followOutbox } from "./outbox/remote-rows.ts";
+export { followOutbox } from "./outbox/cross-partition-rows.ts";
 export { rejectionError } from "./outcome-response.ts";
 export {
   type PromiseAddress,
@@ -38,14 +44,14 @@ export {
 export { requireScope } from "./scopes.ts";
 export { STREAM_READERS_MAX, StreamReaders } from "./stream-readers.ts";
 export {
-  type DeliveryKeys,
+  type WebhookKeys,
   joinRedelivery,
   missingKeyHeader,
   rejectUnsigned,
   verificationLimits,
   VERIFIED_MARKER,
   verifierHeaders,
-  verifyDelivery,
+  verifyWebhook,
   withoutSecrets,
 } from "./webhook-deliveries.ts";
 export { WebhookQueueWorker } from "./webhook-queue-worker.ts";

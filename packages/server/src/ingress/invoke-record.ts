@@ -12,7 +12,7 @@ import {
 import { type PreparedInput, TIME_MAX } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
 import { requireKey } from "./addressing.ts";
-import { requireFlowKeys } from "./scopes.ts";
+import { requireLimitKeys } from "./scopes.ts";
 
 export type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
@@ -44,7 +44,7 @@ type KeyLimits = { readonly keyBytesMax: number; readonly idempotencyKeyBytesMax
 export function validateCall(call: ParsedCall, now: number): ValidCall {
   const { service, handler, kind, key, idempotencyKey, delay, queueing } = call;
   if (kind !== "plain") requireKey(service, key, Infinity);
-  const target = { service, handler, key, kind, ...requireFlowKeys(call.flow) };
+  const target = { service, handler, key, kind, ...requireLimitKeys(call.flow) };
   if (idempotencyKey !== undefined && kind !== "run") requireIdempotencyKey(idempotencyKey, Infinity);
   const startAt = delay === undefined ? 0 : startAfter(delay, now);
   if (typeof queueing === "string") throw new HoldfastError("queue-options-invalid", { reason: queueing });
@@ -52,7 +52,7 @@ export function validateCall(call: ParsedCall, now: number): ValidCall {
 }
 
 /** Throws if a server does not accept the call, although an engine could run it. In-process clients only warn about it. */
-export function requireServerRules(
+export function requireIngressRules(
   { service, kind, key, mode, idempotencyKey, delay }: ParsedCall,
   limits: KeyLimits,
 ): void {

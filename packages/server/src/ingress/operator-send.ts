@@ -11,7 +11,7 @@ import { assignPartition, type EngineAccess } from "../runtime/index.ts";
 import { findHandler, findService } from "./addressing.ts";
 import { prepareCall, invokeError, toSendResponse } from "./call.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
-import { invokeRecord, requireServerRules, validateCall, type InvokeRecord } from "./invoke-record.ts";
+import { invokeRecord, requireIngressRules, validateCall, type InvokeRecord } from "./invoke-record.ts";
 import { rejectUnsigned } from "./webhook-deliveries.ts";
 
 export type OperatorSend = FlowControl & {
@@ -46,7 +46,7 @@ export async function operatorSend(
   const address = { service, row, handler, key: isKeyed ? (key ?? "") : "", mode: "send" as const };
   const queueing = queue === undefined ? undefined : parseQueueing(queue);
   const parsed = { ...address, handler: name, kind: handler.kind, flow, idempotencyKey, delay, queueing };
-  requireServerRules(parsed, settings);
+  requireIngressRules(parsed, settings);
   const call = validateCall(parsed, engine.now());
   const segments = [service, ...(isKeyed ? [address.key] : []), name, "send"];
   const context = { engine, principal: undefined, storedHeaders: () => [] };

@@ -13,7 +13,7 @@ import {
 import type { EngineAccess } from "../runtime/index.ts";
 import type { CallAddress } from "./addressing.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
-import { earliestAttemptAt, mayHaveMoved } from "./repeated-calls.ts";
+import { earliestAttemptAt, mayBeRerouted } from "./retried-requests.ts";
 
 type Exchange = {
   readonly context: {
@@ -71,7 +71,7 @@ export function forwardCall(
   const owner = tables.partitions.remoteOwnerAt(isSpread ? requestId : place);
   if (owner === undefined) return false;
   const call = { service, key, scope, idempotencyKey };
-  if (forwarded === undefined || !mayHaveMoved(tables, earliestAttemptAt(context.engine, forwarded), call))
+  if (forwarded === undefined || !mayBeRerouted(tables, earliestAttemptAt(context.engine, forwarded), call))
     return forwardTo(exchange, owner, { requestId, delivery });
   // An earlier attempt may have run in another partition than `owner`, so this partition responds.
   if (forwarded.isRepeated) return false;

@@ -11,7 +11,7 @@ import {
   closestName,
   HoldfastError,
   problemJson,
-  type ServerSchema,
+  type ServerSideSchema,
   type ErrorSource,
   type HandlerManifest,
   type Result,
@@ -20,11 +20,11 @@ import {
 import {
   andThen,
   catchErrors,
-  costOfCheck,
+  validationCost,
   type HttpRequest,
   type HttpResponse,
   type MaybePromise,
-  packResults,
+  packPromiseResults,
   type PromiseReport,
   sendError,
   sendJsonText,
@@ -57,7 +57,7 @@ export function requirePromise(
   { engine, settings }: PromiseContext,
   address: PromiseAddress,
   reach: PromiseAccess,
-): ServerSchema | undefined {
+): ServerSideSchema | undefined {
   const { service, key } = address;
   const row = findService(engine.tables, service, reach === "hides-private");
   const run = requireRunHandler(row);
@@ -68,7 +68,7 @@ export function requirePromise(
 }
 
 /** Like `requirePromise`, for a workflow that is known to exist. */
-export function schemaOfPromise(tables: Tables, address: PromiseAddress): ServerSchema | undefined {
+export function schemaOfPromise(tables: Tables, address: PromiseAddress): ServerSideSchema | undefined {
   const { service, name } = address;
   const declared = declaredPromises(tables, address);
   if (declared === undefined) return undefined;
@@ -109,7 +109,7 @@ export function settlePromise(
   res: HttpResponse,
   promise: {
     readonly address: PromiseAddress;
-    readonly certain: ServerSchema | undefined;
+    readonly certain: ServerSideSchema | undefined;
     readonly verb: PromiseVerb;
     /** Runs immediately before the record is proposed. Returns true if it has responded, and nothing must be proposed. */
     readonly intercept?: () => boolean;
@@ -120,7 +120,7 @@ export function settlePromise(
   const contentType = req.headers["content-type"];
   const what = { service: address.service, handler: address.name, promise: address.name };
   const check = { what, certain, contentType, depthMax: context.settings.jsonDepthMax };
-  return andThen(readResult(context, verb, body, check), (result) => {
+  return andThen(readPromiseResult(context, verb, body, check), (result) => {
     if (intercept?.() === true) return;
     const { engine, source, onInternalError } = context;
     engine.submit({ kind: "complete-promise", ...address, result }, (outcome) => {
@@ -137,7 +137,7 @@ export function settlePromise(
 }
 
 /** Reads the result of a promise or awakeable from the body of a request. */
-export function readResult(
+export function readPromiseResult(
   { engine: { bodies } }: PromiseContext,
   verb: PromiseVerb,
   body: Uint8Array,
@@ -147,7 +147,7 @@ export function readResult(
     const read = bodies.runOrReject("readRejection", body, check.contentType);
     return andThen(read, (failure): Result => ({ kind: "failure", failure }));
   }
-  const checked = bodies.runOrReject("checkValue", body, check, costOfCheck(body, check));
+  const checked = bodies.runOrReject("checkValue", body, check, validationCost(body, check));
   return andThen(checked, (): Result => ({ kind: "value", value: body }));
 }
 
@@ -158,7 +158,7 @@ function respond(
   report: PromiseReport,
   input?: Result,
 ): void {
-  const { values, ...results } = packResults(result, input);
+  const { values, ...results } = packPromiseResults(result, input);
   // A request that has settled the promise must not be rejected any more.
   const run = report.kind === "now" ? "run" : "runOrReject";
   catchErrors(

@@ -37,11 +37,11 @@ import {
 } from "./promises.ts";
 import {
   mayHaveExpiredPromise,
-  detectRepeat,
+  detectRetry,
   sendUnknownOutcome,
   workflowRetention,
-} from "./repeated-calls.ts";
-import { requireFlowKeys } from "./scopes.ts";
+} from "./retried-requests.ts";
+import { requireLimitKeys } from "./scopes.ts";
 import { recordRetention } from "./short-retention.ts";
 import { handleStream } from "./stream-routes.ts";
 
@@ -73,7 +73,7 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
     case "scope":
       if (flow.scope !== undefined || !SCOPED.has(rest[1] ?? "")) break;
       handleRestatePath(
-        { ...exchange, flow: requireFlowKeys({ scope: rest[0] ?? "" }) },
+        { ...exchange, flow: requireLimitKeys({ scope: rest[0] ?? "" }) },
         rest.slice(1),
         query,
       );
@@ -215,7 +215,7 @@ function handlePromise(exchange: Exchange, path: readonly string[]): void {
   const settling = requireVerb(verb, path);
   requireMethod(req, "POST");
   const certain = requirePromise(context, address, access);
-  const repetition = detectRepeat(context.engine, req);
+  const repetition = detectRetry(context.engine, req);
   if (req.forwarded !== undefined)
     recordRetention(context.engine, workflowRetention(context.engine.tables, address.service));
   const intercept = (): boolean => {

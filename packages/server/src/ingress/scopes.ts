@@ -12,7 +12,7 @@ import {
 import type { HttpRequest } from "../base/index.ts";
 
 /** Throws `scope-invalid` if the scope or the limit key is invalid. */
-export function requireFlowKeys(flow: FlowControl): FlowControl {
+export function requireLimitKeys(flow: FlowControl): FlowControl {
   const reason = flowControlProblem(flow);
   if (reason === undefined) return flow;
   throw new HoldfastError("scope-invalid", { reason });
@@ -20,14 +20,14 @@ export function requireFlowKeys(flow: FlowControl): FlowControl {
 
 /** Validates a scope, if there is one. */
 export function requireScope(scope: string | undefined): Pick<FlowControl, "scope"> {
-  return scope === undefined ? {} : requireFlowKeys(readFlowOptions({ scope }));
+  return scope === undefined ? {} : requireLimitKeys(readFlowOptions({ scope }));
 }
 
 /**
  * Reads a request's scope and limit key. The header takes precedence over the query. An empty limit key means none, and a
  * trailing slash is ignored.
  */
-export function readFlowKeys(req: HttpRequest, scope: string | undefined, query: string): FlowControl {
+export function readLimitKeys(req: HttpRequest, scope: string | undefined, query: string): FlowControl {
   const header = req.headers[IngressHeader.limitKey];
   const input =
     typeof header === "string" ? header : query === "" ? null : new URLSearchParams(query).get("limit-key");

@@ -14,10 +14,10 @@ import {
   type StreamGrant,
   verifyStreamToken,
 } from "../runtime/index.ts";
-import { type IngressContext, requireBackend } from "./call.ts";
+import { type IngressContext, requireTrustedCaller } from "./call.ts";
 import { forwardTo } from "./partition-routing.ts";
 import { parseQueryString } from "./query-parameters.ts";
-import { mayHaveNewWriters, detectRepeat, sendUnknownOutcome } from "./repeated-calls.ts";
+import { mayHaveNewWriters, detectRetry, sendUnknownOutcome } from "./retried-requests.ts";
 
 const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\/[^?]*(?:\?(.*))?$/;
 const BEARER = /^bearer +(\S+)$/i;
@@ -53,7 +53,7 @@ export async function handleStream(
   if (verb === "token") {
     if (token !== undefined)
       throw new HoldfastError("stream-token-insufficient", { action: "creating tokens" });
-    requireBackend(context, "create stream tokens");
+    requireTrustedCaller(context, "create stream tokens");
     const input = parseQueryString(query, {
       "expires-in": true,
       invocation: true,
@@ -69,7 +69,7 @@ export async function handleStream(
     const grant = grantOf(context, stream, token);
     const { invocation } = parseQueryString(query, { invocation: true, token: true });
     const cancelsAll = grant.mayCancel && grantedInvocation(grant, invocation) === undefined;
-    const repetition = cancelsAll ? detectRepeat(context.engine, req) : undefined;
+    const repetition = cancelsAll ? detectRetry(context.engine, req) : undefined;
     if (repetition !== undefined && mayHaveNewWriters(context.engine, repetition, stream))
       return sendUnknownOutcome(res, context.onInternalError);
     const response: CancelStreamResponse = {
@@ -87,7 +87,7 @@ function requireNoBody({ headers }: HttpRequest): void {
 
 function grantOf(context: IngressContext, stream: StreamName, token: string | undefined): StreamGrant {
   if (token !== undefined) return verifyStreamToken(context.engine, stream, token);
-  requireBackend(context, "access a stream without a stream token");
+  requireTrustedCaller(context, "access a stream without a stream token");
   return FULL_GRANT;
 }
 

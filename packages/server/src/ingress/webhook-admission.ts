@@ -1,6 +1,6 @@
 /** Decides whether the ingress accepts a request to a handler that has a verifier. */
 
-import { HoldfastError, SECOND, truncateText, type QueuedResponse } from "@holdfast/protocol";
+import { HoldfastError, SECOND, truncateText, type WebhookQueuedResponse } from "@holdfast/protocol";
 
 import {
   type HeaderFilter,
@@ -17,12 +17,12 @@ import type { IngressSettings } from "./ingress-settings.ts";
 import {
   verificationLimits,
   verifierHeaders,
-  verifyDelivery,
+  verifyWebhook,
   withoutSecrets,
-  type DeliveryKeys,
-  type DeliveryRequest,
+  type WebhookKeys,
+  type WebhookDelivery,
 } from "./webhook-deliveries.ts";
-import { ERROR_LENGTH_MAX, type QueuedRequest, type WebhookQueue } from "./webhook-queue.ts";
+import { ERROR_LENGTH_MAX, type QueuedWebhook, type WebhookQueue } from "./webhook-queue.ts";
 
 type Context = {
   readonly engine: EngineAccess;
@@ -47,10 +47,10 @@ const BEFORE_QUEUE_MS = 2 * SECOND;
 const UNDECIDED: ReadonlySet<string> = new Set(["verification-unavailable", "overloaded"]);
 
 /** Verifies the request, and calls `start` if it is genuine. Responds itself if it queues the request. */
-export async function admitDelivery(
+export async function admitWebhook(
   context: Context,
   incoming: Incoming,
-  start: (body: Uint8Array, delivery: DeliveryKeys) => MaybePromise<void>,
+  start: (body: Uint8Array, delivery: WebhookKeys) => MaybePromise<void>,
 ): Promise<void> {
   const { engine, settings } = context;
   const { req, address, body } = incoming;
@@ -61,11 +61,11 @@ export async function admitDelivery(
   // The sender of a call needs the handler's result, which the queue cannot provide.
   const queue = handler.queuesUnverified === true && mode === "send" ? settings.webhookQueue : undefined;
   if (queue === undefined)
-    return start(body, await verifyDelivery(engine, handler, request, verificationLimits(waitMs)));
-  let delivery: DeliveryKeys;
+    return start(body, await verifyWebhook(engine, handler, request, verificationLimits(waitMs)));
+  let delivery: WebhookKeys;
   try {
     const limits = { waitMs: Math.min(waitMs, BEFORE_QUEUE_MS), timeoutMs: BEFORE_QUEUE_MS };
-    delivery = await verifyDelivery(engine, handler, request, limits);
+    delivery = await verifyWebhook(engine, handler, request, limits);
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
     if (error.code === "signature-invalid")
@@ -73,7 +73,7 @@ export async function admitDelivery(
     if (!UNDECIDED.has(error.code)) throw error;
     const deliveryId = await queue.add(queuedRequestOf(context, incoming, request));
     if (deliveryId === undefined) throw queueFull();
-    return sendJson(incoming.res, 202, { status: "Queued", deliveryId } satisfies QueuedResponse);
+    return sendJson(incoming.res, 202, { status: "Queued", deliveryId } satisfies WebhookQueuedResponse);
   }
   return start(body, delivery);
 }
@@ -82,7 +82,7 @@ export async function admitDelivery(
 async function retainRejected(
   engine: EngineAccess,
   queue: WebhookQueue,
-  request: QueuedRequest,
+  request: QueuedWebhook,
   { message }: HoldfastError,
 ): Promise<void> {
   try {
@@ -96,8 +96,8 @@ async function retainRejected(
 function queuedRequestOf(
   { engine, storedHeaders }: Context,
   { req, address }: Incoming,
-  request: DeliveryRequest,
-): QueuedRequest {
+  request: WebhookDelivery,
+): QueuedWebhook {
   const stored = withoutSecrets(engine.tables, address, storedHeaders(req.headers));
   const credentialNames = request.headers.flatMap(([name]) => (isCredentialHeader(name) ? [name] : []));
   return {
@@ -112,7 +112,7 @@ function queueFull(): HoldfastError {
   return new HoldfastError("verification-unavailable", { reason });
 }
 
-function requestOf({ engine, principal }: Context, { req, address, body }: Incoming): DeliveryRequest {
+function requestOf({ engine, principal }: Context, { req, address, body }: Incoming): WebhookDelivery {
   // If the request has a principal, `authorization` contains an ingress token, which must not reach a deployment.
   const headers = principal === undefined ? req.headers : { ...req.headers, authorization: undefined };
   return {
@@ -127,11 +127,11 @@ function requestOf({ engine, principal }: Context, { req, address, body }: Incom
   };
 }
 
-export function recordAcceptance(engine: EngineAccess, { service, handler }: CallAddress): void {
+export function countAcceptedWebhook(engine: EngineAccess, { service, handler }: CallAddress): void {
   engine.verifications.rejections.recordAccepted({ service, handler: handler.name });
 }
 
-export function recordRejection(
+export function countRejectedWebhook(
   engine: EngineAccess,
   { service, handler }: CallAddress,
   error: unknown,

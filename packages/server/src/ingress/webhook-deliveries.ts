@@ -6,13 +6,19 @@
 import { createHash } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 
-import { hashBytes, hasReleasedKey, latestRestartId, latestWorkflowRun, type Tables } from "@holdfast/engine";
+import {
+  hashBytes,
+  isFailureReplaceable,
+  latestRestartId,
+  latestWorkflowRun,
+  type Tables,
+} from "@holdfast/engine";
 import {
   HoldfastError,
   IngressHeader,
-  isDeliveryId,
+  isWebhookDeliveryId,
   SECOND,
-  VERIFIED_HEADER,
+  WEBHOOK_VERIFIED_HEADER,
   type HandlerManifest,
   type Header,
   type SendResponse,
@@ -72,11 +78,11 @@ function withAcceptedName(engine: EngineAccess, record: InvokeRecord): InvokeRec
 }
 
 /** The keys under which a genuine delivery is recorded. */
-export type DeliveryKeys = { readonly key: string; readonly idempotencyKey: string | undefined };
+export type WebhookKeys = { readonly key: string; readonly idempotencyKey: string | undefined };
 
 const ID_LENGTH_MAX = 256;
 
-export const VERIFIED_MARKER: Header = [VERIFIED_HEADER, "true"];
+export const VERIFIED_MARKER: Header = [WEBHOOK_VERIFIED_HEADER, "true"];
 
 /** The time that remains for a verifier whose replica appears at the end of the wait. */
 const VERIFIER_MS_MIN = 2 * SECOND;
@@ -157,21 +163,21 @@ export function rejectUnsigned({ verifies }: HandlerManifest): void {
 }
 
 /** `requestId` is set if another server forwarded the request, which may therefore arrive again. */
-export type DeliveryRequest = UnverifiedRequest & { readonly requestId?: string | undefined };
+export type WebhookDelivery = UnverifiedRequest & { readonly requestId?: string | undefined };
 
 /** Runs the handler's verifier. Rejects with `signature-invalid` if the request is not genuine. */
-export async function verifyDelivery(
+export async function verifyWebhook(
   engine: EngineAccess,
   handler: HandlerManifest,
-  request: DeliveryRequest,
+  request: WebhookDelivery,
   limits: VerificationLimits,
-): Promise<DeliveryKeys> {
+): Promise<WebhookKeys> {
   const { service, key, headers, requestId } = request;
   const verification = await engine.verifications.run(request, limits);
   if (!verification.ok) throw new HoldfastError("signature-invalid", { reason: verification.reason });
   const name = handler.idempotencyHeader;
   const sent = name === undefined ? verification.id : new Map(headers).get(name);
-  const id = isDeliveryId(sent) ? shortened(sent) : undefined;
+  const id = isWebhookDeliveryId(sent) ? shortened(sent) : undefined;
   if (name !== undefined && id === undefined) throw missingKeyHeader(name);
   if (handler.kind !== "run") return { key, idempotencyKey: id };
   // A provider posts to a fixed URL, so each delivery needs its own workflow key, even if it has no ID. The encoded key
@@ -181,7 +187,7 @@ export async function verifyDelivery(
   return { key: runKey, idempotencyKey: undefined };
 }
 
-export function withDeliveryKeys(call: ValidCall, { key, idempotencyKey }: DeliveryKeys): ValidCall {
+export function withWebhookKeys(call: ValidCall, { key, idempotencyKey }: WebhookKeys): ValidCall {
   return { ...call, target: { ...call.target, key }, idempotencyKey };
 }
 
@@ -205,7 +211,7 @@ export function joinRedelivery(engine: EngineAccess, record: InvokeRecord): Invo
   if (target.kind === "run") {
     const run = latestWorkflowRun(tables, target);
     // A run that replaces a failed one needs its own ID, because the keys of its steps are derived from the ID.
-    return run === undefined || hasReleasedKey(tables, run) ? record : { ...record, id: run.id };
+    return run === undefined || isFailureReplaceable(tables, run) ? record : { ...record, id: run.id };
   }
   return idempotencyKey === undefined
     ? record

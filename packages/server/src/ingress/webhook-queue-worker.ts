@@ -12,13 +12,8 @@ import { findHandler, findService, requirePublic, type CallAddress } from "./add
 import { prepareCall } from "./call.ts";
 import { invokeRecord, validateCall } from "./invoke-record.ts";
 import { rejectionError } from "./outcome-response.ts";
-import { recordAcceptance } from "./webhook-admission.ts";
-import {
-  joinRedelivery,
-  verificationLimits,
-  verifyDelivery,
-  withDeliveryKeys,
-} from "./webhook-deliveries.ts";
+import { countAcceptedWebhook } from "./webhook-admission.ts";
+import { joinRedelivery, verificationLimits, verifyWebhook, withWebhookKeys } from "./webhook-deliveries.ts";
 import { ERROR_LENGTH_MAX, type WebhookQueueEntry, type WebhookQueue } from "./webhook-queue.ts";
 
 /** GitHub offers a manual redelivery for as long. */
@@ -133,7 +128,7 @@ export class WebhookQueueWorker {
     if (!this.#isWanted(entry)) return false;
     try {
       const { handler } = addressOf(this.#engine, entry);
-      await verifyDelivery(this.#engine, handler, this.#queue.read(entry), verificationLimits(0));
+      await verifyWebhook(this.#engine, handler, this.#queue.read(entry), verificationLimits(0));
       return true;
     } catch (error) {
       // Other errors are reported when the delivery is processed.
@@ -166,7 +161,7 @@ export class WebhookQueueWorker {
     );
     const request = queue.read(entry);
     const { url, body, requestId, storedNames } = request;
-    const delivery = await verifyDelivery(engine, handler, request, verificationLimits(0));
+    const delivery = await verifyWebhook(engine, handler, request, verificationLimits(0));
     const stored = request.headers.filter(([name]) => storedNames.includes(name));
     const prepared = await prepareCall(
       { engine, principal: undefined, storedHeaders: () => stored },
@@ -182,12 +177,12 @@ export class WebhookQueueWorker {
     );
     if (!this.#isWanted(entry)) return;
     const caller = { forwarded: requestId === undefined ? undefined : { requestId } };
-    const own = invokeRecord(engine, withDeliveryKeys(call, delivery), body, prepared, caller);
+    const own = invokeRecord(engine, withWebhookKeys(call, delivery), body, prepared, caller);
     const replyTo = queue.replyKeyOf(entry);
     const record = assignPartition(engine.tables, joinRedelivery(engine, own), { replyTo }, false);
     rejectIfPaused(engine.tables, record);
     await queue.start(entry, record);
-    recordAcceptance(engine, address);
+    countAcceptedWebhook(engine, address);
   }
 
   async #settle(entry: WebhookQueueEntry, outcome: ApplyOutcome): Promise<void> {

@@ -15,7 +15,7 @@ import { shape, StoredDocument } from "../base/index.ts";
 import { documentText, type EngineAccess, listDocuments } from "../runtime/index.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
 import { rejectionError } from "./outcome-response.ts";
-import { withoutSecrets, type DeliveryRequest } from "./webhook-deliveries.ts";
+import { withoutSecrets, type WebhookDelivery } from "./webhook-deliveries.ts";
 
 export const WEBHOOK_QUEUE_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Bounds the index, and the time that a scan of it takes. */
@@ -71,7 +71,7 @@ type StoredRequest = {
   readonly requestId?: string | undefined;
 };
 
-export type QueuedRequest = DeliveryRequest & StoredRequest;
+export type QueuedWebhook = WebhookDelivery & StoredRequest;
 
 const ENTRY = new StoredDocument({
   name: "queued webhook delivery",
@@ -153,7 +153,7 @@ export class WebhookQueue {
    * Resolves with the delivery's ID once it is durable, or with undefined if the queue is full. A delivery with a `rejection`
    * uses only free space, because anyone can send one at any time.
    */
-  async add(request: QueuedRequest, rejection?: StoredEntry["rejection"]): Promise<string | undefined> {
+  async add(request: QueuedWebhook, rejection?: StoredEntry["rejection"]): Promise<string | undefined> {
     // The engine accepts documents after it has stopped accepting calls, so they could use up the disk reserve.
     if (this.#engine.health().refusal !== undefined) {
       const reason = "the verifier is unavailable, and the server cannot queue the delivery now";
@@ -185,7 +185,7 @@ export class WebhookQueue {
   }
 
   /** Throws `document-unreadable`. */
-  read({ id, service, handler, key, receivedAt }: WebhookQueueEntry): QueuedRequest {
+  read({ id, service, handler, key, receivedAt }: WebhookQueueEntry): QueuedWebhook {
     const body = Buffer.from(documentText(this.#engine.tables, BODIES + id) ?? "", "base64");
     return { ...this.#storedRequest(id), service, handler, key, receivedAt, body };
   }

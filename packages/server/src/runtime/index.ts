@@ -12,7 +12,7 @@ export {
 } from "./engine/audit-entry.ts";
 export { cancelWriters } from "./engine/cancel-stream-writers.ts";
 export { confirmEvents, confirmMessages, sendEvent, sendEvents } from "./engine/send-events.ts";
-export { CopiedTables } from "./engine/copied-tables.ts";
+export { RemoteTableOverlay } from "./engine/remote-table-overlay.ts";
 export { documentText, listDocuments, storeDocuments } from "./engine/documents.ts";
 export type {
   DeployedCode,
@@ -48,7 +48,7 @@ export {
   resumeRule,
 } from "./engine/limit-rule-changes.ts";
 export { findRuleMismatch, newRuleWarning, unmatchedRuleWarning } from "./engine/limit-rule-warning.ts";
-export { limitWaitText } from "./engine/limit-wait.ts";
+export { limitWaitText } from "./engine/limit-wait-text.ts";
 export {
   callAllPartitions,
   callOwner,
@@ -75,7 +75,7 @@ export {
 } from "./engine/partition-jobs.ts";
 export { assignPartition, readRemoteInvocations, serveRemoteReads } from "./engine/remote-invocations.ts";
 export { confirmSubscribers } from "./engine/remote-subscribers.ts";
-export { acceptedAt, earlierDeployments, type StartRejection } from "./engine/start-gate.ts";
+export { acceptedAt, earlierDeployments, type StartRejection } from "./engine/compatibility-gate.ts";
 export { type FeedEvent, StreamFeed, streamPosition, type StreamRequest } from "./engine/stream-feed.ts";
 export { serveStreamProcedures } from "./engine/stream-procedures.ts";
 export {
@@ -108,7 +108,7 @@ export {
   VERIFICATION_WAIT_MS,
   type VerificationLimits,
 } from "./invoker/webhook-verifications.ts";
-export { type CheckpointThresholds, defaultCheckpoints, LOG_MARK_KEY } from "./processor/checkpointer.ts";
+export { type CheckpointThresholds, checkpointDefaults, LOG_MARK_KEY } from "./processor/checkpointer.ts";
 export { CompletionWaiters } from "./processor/completion-waiters.ts";
 export { removedUpTo } from "./processor/early-removals.ts";
 export { IdSecret } from "./processor/id-secret.ts";
@@ -117,13 +117,13 @@ export type { Recovery } from "./processor/processor.ts";
 export { Calendar } from "./schedules/calendar.ts";
 export { dateWarnings, dayBounds, isDate } from "./schedules/date-bounds.ts";
 export {
-  declaredWarnings,
+  lintDeclaredSchedules,
   describeSchedule,
   earlyRunWarning,
-  namedWarning,
+  withScheduleName,
   scheduleWarnings,
   warnOfStoredSchedules,
-} from "./schedules/schedule-review.ts";
+} from "./schedules/schedule-lint.ts";
 export {
   checkInputSize,
   checkScheduleOptions,
@@ -133,10 +133,10 @@ export {
   scheduleInvalid,
   scheduleName,
   shortField,
-} from "./schedules/schedule-check.ts";
+} from "./schedules/schedule-validation.ts";
 export { calendarId, coveredPeriod, SchedulePlan } from "./schedules/schedule-plan.ts";
-export { dueTime } from "./schedules/ticks.ts";
-export { GrpcSender } from "./tracing/grpc-sender.ts";
-export { HttpSender } from "./tracing/http-sender.ts";
+export { dueOccurrence } from "./schedules/ticks.ts";
+export { OtlpGrpcSender } from "./tracing/grpc-sender.ts";
+export { OtlpHttpSender } from "./tracing/http-sender.ts";
 export type { SpanSink } from "./tracing/invocation-tracer.ts";
 export { SpanExporter, type SpanSender } from "./tracing/span-exporter.ts";

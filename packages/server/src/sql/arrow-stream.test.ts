@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { tableFromIPC } from "@uwdata/flechette";
 import fc from "fast-check";
 
-import { batchMessage, endOfStream, schemaMessage } from "./arrow-stream.ts";
+import { encodeArrowBatch, arrowEndMarker, encodeArrowSchema } from "./arrow-stream.ts";
 import type { Cell } from "./cell.ts";
 import type { ResultColumn, ResultType } from "./result-column.ts";
 
@@ -53,9 +53,9 @@ function streamOf(
   batches: ReadonlyArray<ReadonlyArray<readonly Cell[]>>,
 ): Uint8Array {
   return Buffer.concat([
-    schemaMessage(columns),
-    ...batches.map((rows) => batchMessage(columns, rows)),
-    endOfStream(),
+    encodeArrowSchema(columns),
+    ...batches.map((rows) => encodeArrowBatch(columns, rows)),
+    arrowEndMarker(),
   ]);
 }
 

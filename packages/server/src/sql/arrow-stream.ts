@@ -31,15 +31,15 @@ const ENCODINGS: Readonly<Record<ResultType, Encoding>> = {
   texts: listEncoding(arrow.utf8()),
 };
 
-export function schemaMessage(columns: readonly ResultColumn[]): Uint8Array {
+export function encodeArrowSchema(columns: readonly ResultColumn[]): Uint8Array {
   return encodeStream(columns, []).subarray(0, -PREFIX_BYTES);
 }
 
-export function batchMessage(columns: readonly ResultColumn[], rows: Rows): Uint8Array {
-  return encodeStream(columns, rows).subarray(schemaMessage(columns).length, -PREFIX_BYTES);
+export function encodeArrowBatch(columns: readonly ResultColumn[], rows: Rows): Uint8Array {
+  return encodeStream(columns, rows).subarray(encodeArrowSchema(columns).length, -PREFIX_BYTES);
 }
 
-export function endOfStream(): Uint8Array {
+export function arrowEndMarker(): Uint8Array {
   return Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0);
 }
 

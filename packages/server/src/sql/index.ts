@@ -1,6 +1,6 @@
 // The names that other parts of the server import from `sql`.
 
-export { QueryHost } from "./query-host.ts";
+export { QueryPool } from "./query-process-pool.ts";
 export {
   ARROW_STREAM_TYPE,
   type QueryFailure,

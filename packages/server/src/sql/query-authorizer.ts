@@ -6,7 +6,7 @@
 import { constants, type DatabaseSync, type StatementSync } from "node:sqlite";
 
 import { invalidQuery, QueryRefusal } from "./query-task.ts";
-import { CALLABLE_FUNCTIONS } from "./sql-functions.ts";
+import { ALLOWED_SQL_FUNCTIONS } from "./sql-functions.ts";
 import { statementFailure } from "./statement-failure.ts";
 import { TIME_FUNCTIONS } from "./time-comparisons.ts";
 import { PUBLIC_VIEWS } from "./view-sql.ts";
@@ -86,7 +86,7 @@ export class QueryAuthorizer {
     if (action === SQLITE_FUNCTION) {
       return (
         isInside ||
-        CALLABLE_FUNCTIONS.has((second ?? "").toLowerCase()) ||
+        ALLOWED_SQL_FUNCTIONS.has((second ?? "").toLowerCase()) ||
         TIME_FUNCTIONS.has(second ?? "") ||
         this.#deny(`the function ${second ?? "?"}`)
       );

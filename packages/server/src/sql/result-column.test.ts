@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { batchMessage } from "./arrow-stream.ts";
+import { encodeArrowBatch } from "./arrow-stream.ts";
 import { durationCell, type Cell } from "./cell.ts";
 import { resultColumns, type ResultType } from "./result-column.ts";
 
@@ -27,7 +27,7 @@ describe("a column named", () => {
       const rows = [[cell], [null]];
       const columns = resultColumns([column], rows, new Set());
       assert.deepEqual(columns, [{ name: column, type }]);
-      assert.ok(batchMessage(columns, rows).length > 0);
+      assert.ok(encodeArrowBatch(columns, rows).length > 0);
     });
   }
 });

@@ -2,15 +2,15 @@
 
 import type { StatementSync } from "node:sqlite";
 
-import { batchMessage, endOfStream, schemaMessage } from "./arrow-stream.ts";
+import { encodeArrowBatch, arrowEndMarker, encodeArrowSchema } from "./arrow-stream.ts";
 import { booleanColumnNames } from "./boolean-columns.ts";
 import type { Cell } from "./cell.ts";
-import { exportRows, importRows } from "./exported-rows.ts";
 import { writeJsonArrays, writeJsonObjects } from "./json-response.ts";
+import { exportRows, importRows } from "./partition-row-transfer.ts";
 import { type QueryLimitName, type QueryLimits, QueryRefusal, type QueryTask } from "./query-task.ts";
 import { resultColumns, type ResultColumn } from "./result-column.ts";
-import { Snapshot } from "./snapshot.ts";
-import { runFailure } from "./statement-failure.ts";
+import { SqlSnapshot } from "./snapshot.ts";
+import { sqlRuntimeError } from "./statement-failure.ts";
 import { comparesColumn, stringLiterals, readStatement, requireParameters } from "./statement.ts";
 import { withoutInsertions } from "./time-comparisons.ts";
 import { CALLER_COLUMN } from "./view-sql.ts";
@@ -27,7 +27,7 @@ type Rows = ReadonlyArray<readonly Cell[]>;
 /** Calls `send` with each chunk of the response and returns the number of rows. Throws a `QueryRefusal`. */
 export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): number {
   const sql = readStatement(task.sql);
-  const snapshot = Snapshot.open(task.path, {
+  const snapshot = SqlSnapshot.open(task.path, {
     valueBytesMax: Math.floor(task.limits.memoryBytesMax / 2),
     searched: {
       byStatus: [...stringLiterals(task.sql), ...task.parameters].some((text) =>
@@ -76,7 +76,7 @@ function collect(statement: StatementSync, { parameters, limits }: QueryTask): R
       rows.push(row);
     }
   } catch (error) {
-    throw runFailure(error);
+    throw sqlRuntimeError(error);
   }
   return rows;
 }
@@ -97,13 +97,13 @@ function sendText(parts: Iterable<string>, send: (bytes: Uint8Array) => void): v
 }
 
 function sendArrow(columns: readonly ResultColumn[], rows: Rows, send: (bytes: Uint8Array) => void): void {
-  send(schemaMessage(columns));
+  send(encodeArrowSchema(columns));
   for (let at = 0; at < rows.length; at += BATCH_ROWS) {
-    const batch = batchMessage(columns, rows.slice(at, at + BATCH_ROWS));
+    const batch = encodeArrowBatch(columns, rows.slice(at, at + BATCH_ROWS));
     for (let from = 0; from < batch.length; from += CHUNK_BYTES)
       send(batch.subarray(from, from + CHUNK_BYTES));
   }
-  send(endOfStream());
+  send(arrowEndMarker());
 }
 
 /**

@@ -12,18 +12,18 @@ import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { decodeInvocation, Tables, type Invocation } from "@holdfast/engine";
 import { StoreRows } from "@holdfast/storage/internals";
 
-import { decodeCallerId } from "./caller-sql.ts";
+import { decodeCallerId } from "./caller-id-column.ts";
 import { toCell, type Cell } from "./cell.ts";
 import { JournalReader, type LazyJournal } from "./journal-reader.ts";
 import { QueryAuthorizer } from "./query-authorizer.ts";
-import { defineHelpers } from "./sql-functions.ts";
+import { defineSqlFunctions } from "./sql-functions.ts";
 import { STATEMENT_LENGTH_MAX } from "./statement.ts";
 import { defineTimeFunctions } from "./time-comparisons.ts";
 import {
   CALLER_COLUMN,
   copiedColumns,
   createViews,
-  privatePrefix,
+  internalViewPrefix,
   type UsedFilters,
   viewFunctionName,
 } from "./view-sql.ts";
@@ -54,7 +54,7 @@ const STATEMENT_LIMITS = {
   triggerDepth: 1,
 };
 
-export type SnapshotOptions = {
+export type SqlSnapshotOptions = {
   /** The maximum size of a string or blob, whether stored or computed. */
   readonly valueBytesMax: number;
   readonly searched: UsedFilters;
@@ -63,35 +63,35 @@ export type SnapshotOptions = {
   readonly now?: number | undefined;
 };
 
-export class Snapshot implements SnapshotRows {
+export class SqlSnapshot implements SnapshotRows {
   readonly tables: Tables;
   readonly #database: DatabaseSync;
   readonly #rows: Pick<StoreRows, "get" | "scan" | "invocationByNumber">;
   readonly #invocations = new Map<number, Invocation>();
   readonly #journals: JournalReader;
   readonly #authorizer: QueryAuthorizer;
-  readonly #prefix = privatePrefix();
+  readonly #prefix = internalViewPrefix();
   #invocationBytes = 0;
 
-  static open(path: string, options: SnapshotOptions): Snapshot {
+  static open(path: string, options: SqlSnapshotOptions): SqlSnapshot {
     const limits = { ...STATEMENT_LIMITS, length: options.valueBytesMax };
     const database = new DatabaseSync(path, { readOnly: true, timeout: BUSY_TIMEOUT_MS, limits });
     try {
-      return new Snapshot(database, path, options);
+      return new SqlSnapshot(database, path, options);
     } catch (error) {
       database.close();
       throw error;
     }
   }
 
-  private constructor(database: DatabaseSync, path: string, options: SnapshotOptions) {
+  private constructor(database: DatabaseSync, path: string, options: SqlSnapshotOptions) {
     this.#database = database;
     // Keep temporary data in memory, where the process's limit applies. The disk is reserved for the engine.
     database.exec("PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16000");
     const prefix = this.#prefix;
     const authorizer = new QueryAuthorizer(database, prefix);
     this.#authorizer = authorizer;
-    defineHelpers(database, options.now);
+    defineSqlFunctions(database, options.now);
     defineTimeFunctions(database);
     this.#defineViewFunctions();
     const rows = authorizer.trusted(() => {

@@ -25,7 +25,7 @@ export const FIRST_OF_GROUP = "first_of_group";
 
 const HELPERS = ["now", "ago", "to_timestamp", "date_trunc", "payload_contains", FIRST_OF_GROUP] as const;
 
-export const CALLABLE_FUNCTIONS: ReadonlySet<string> = new Set([
+export const ALLOWED_SQL_FUNCTIONS: ReadonlySet<string> = new Set([
   ...SQLITE_FUNCTIONS.trim().split(/\s+/),
   ...HELPERS,
 ]);
@@ -61,7 +61,7 @@ function payloadContains(payload: Uint8Array, text: string): boolean {
 }
 
 /** Defines the helper functions. All instants that they return have the same format, so they compare chronologically. */
-export function defineHelpers(database: DatabaseSync, now = Date.now()): void {
+export function defineSqlFunctions(database: DatabaseSync, now = Date.now()): void {
   database.function("now", () => instantCell(now) ?? null);
   database.function("ago", (length) => instantCell(Math.max(1, now - durationOf(String(length)))) ?? null);
   database.function("to_timestamp", (value) => {

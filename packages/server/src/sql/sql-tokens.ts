@@ -5,10 +5,10 @@
 
 import { invalidQuery } from "./query-task.ts";
 
-export type TokenKind = "word" | "quoted" | "string" | "number" | "symbol";
+export type SqlTokenKind = "word" | "quoted" | "string" | "number" | "symbol";
 
 export type Token = {
-  readonly kind: TokenKind;
+  readonly kind: SqlTokenKind;
   /** The token's source text. */
   readonly text: string;
   /** The token's offset in the statement. */
@@ -20,7 +20,7 @@ const WORD = /[\p{L}_][\p{L}\p{N}_$]*/uy;
 const NUMBER = /\d[\w.]*|\.\d\w*/y;
 const SYMBOL = /<>|<=|>=|!=|==|\|\||->>|->|<<|>>|[^\s]/uy;
 /** Maps each opening quote to its closing character. A doubled closing character is an escape. */
-const QUOTES: Readonly<Record<string, { readonly end: string; readonly kind: TokenKind }>> = {
+const QUOTES: Readonly<Record<string, { readonly end: string; readonly kind: SqlTokenKind }>> = {
   "'": { end: "'", kind: "string" },
   '"': { end: '"', kind: "quoted" },
   "`": { end: "`", kind: "quoted" },

@@ -47,7 +47,7 @@ function referencedViews(sql: string): typeof views {
 }
 
 /** Converts an error that occurred while the statement was running. */
-export function runFailure(error: unknown): QueryRefusal {
+export function sqlRuntimeError(error: unknown): QueryRefusal {
   if (error instanceof QueryRefusal) return error;
   if (error instanceof StoreCorruptError) return new QueryRefusal({ kind: "failed", message: error.message });
   // The statement failed on its data, such as invalid JSON, a numeric overflow or a value of the wrong type.

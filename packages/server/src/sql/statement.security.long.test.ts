@@ -8,7 +8,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import fc from "fast-check";
 
 import { QueryRefusal } from "./query-task.ts";
-import { Snapshot } from "./snapshot.ts";
+import { SqlSnapshot } from "./snapshot.ts";
 import { tokenize } from "./sql-tokens.ts";
 import { readStatement, STATEMENT_LENGTH_MAX } from "./statement.ts";
 
@@ -30,7 +30,7 @@ test("random statements fail only with statement errors, and none reads a privat
   await using store = await SqliteStore.open({ dir });
   const value = Buffer.from(CANARY);
   for (const table of ["meta", "timers"] as const) await store.commit([{ table, key: CANARY, value }], 1);
-  const snapshot = Snapshot.open(store.filePath, {
+  const snapshot = SqlSnapshot.open(store.filePath, {
     valueBytesMax: 1_000_000,
     hidesPayloads: false,
     searched: { byStatus: false, byCaller: true },

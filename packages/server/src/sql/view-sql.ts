@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import type { DatabaseSync } from "node:sqlite";
 
-import { CALLER_SQL } from "./caller-sql.ts";
+import { CALLER_ID_SQL } from "./caller-id-column.ts";
 import type { ColumnType } from "./cell.ts";
 import type { ViewBranch, SqlView } from "./view.ts";
 import { views } from "./views/views.ts";
@@ -35,7 +35,7 @@ export const PUBLIC_VIEWS: ReadonlySet<string> = new Set([
  * Returns a prefix for the internal views, which may read the store. It is random, because a statement could otherwise
  * define a WITH clause with the same name and gain that view's access.
  */
-export function privatePrefix(): string {
+export function internalViewPrefix(): string {
   return `q${randomBytes(12).toString("hex")}_`;
 }
 
@@ -76,7 +76,7 @@ export function createViews(database: DatabaseSync, prefix: string, options: Vie
 const CALLERS = `
   CREATE TEMP TABLE callers (number INTEGER PRIMARY KEY, caller TEXT NOT NULL);
   INSERT INTO callers SELECT number, caller FROM (
-    SELECT i.number, ${CALLER_SQL} AS caller
+    SELECT i.number, ${CALLER_ID_SQL} AS caller
     FROM main.invocations AS i JOIN main.invocation_groups AS g ON g.id = i.group_id)
   WHERE caller IS NOT NULL;
   CREATE INDEX callers_by_caller ON callers (caller);`;

@@ -22,7 +22,7 @@ import {
 import { inProcessEndpoint } from "@holdfast/sdk";
 import { OrphanedExecutions } from "@holdfast/sdk/internals";
 import { checkInvocations, Engine, LocalClient, VirtualClock } from "@holdfast/server/internals";
-import { LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
+import { MemoryLogData, MemoryLog, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
 import { PlainHost } from "../programs/plain-host.ts";
 import type { Program } from "../programs/program.ts";
@@ -123,8 +123,8 @@ export class Deploys extends PlainHost {
     };
     world.#engine = await Engine.open({
       clock: world.clock,
-      log: await MemoryLog.open({ memory: new LogMemory() }),
-      store: await MemoryStore.open({ memory: new StoreMemory() }),
+      log: await MemoryLog.open({ memory: new MemoryLogData() }),
+      store: await MemoryStore.open({ memory: new MemoryStoreData() }),
       endpoints: world.#endpoints,
       outside: { fillRandom: (bytes) => bytes.set(ids.bytes(bytes.length)) },
       failures: {

@@ -24,7 +24,7 @@ import type {
 import {
   decodeMessage,
   isCommandType,
-  ABORT_KILLED,
+  ABORT_REASON_KILLED,
   MessageType,
   parseAwakeableId,
   type Result,
@@ -165,7 +165,7 @@ export class DurableState {
     }
     // A record of messages kills only its own sender, whose ancestor was killed. The messages are then discarded.
     const isDiscarded = effects.some(
-      (effect) => effect.kind === "abort-attempt" && effect.reason === ABORT_KILLED,
+      (effect) => effect.kind === "abort-attempt" && effect.reason === ABORT_REASON_KILLED,
     );
     for (const effect of effects) {
       this.#followEffect(effect, position, now);

@@ -13,7 +13,7 @@ import {
   routeToPartition,
   callRoutingKey,
   type PartitionLayout,
-  type ReceiveRecord,
+  type ReceiveMessagesRecord,
   type Tables,
 } from "@holdfast/engine";
 
@@ -99,7 +99,7 @@ export class PartitionExchange {
   /** Returns the messages that the record must apply. */
   #receive(
     side: MonitoredPartition,
-    { from, first, messages }: ReceiveRecord,
+    { from, first, messages }: ReceiveMessagesRecord,
     { outcome, effects }: AppliedRecord,
   ): Uint8Array[] {
     const { partition } = side;

@@ -3,7 +3,7 @@
  * accepted change to all other partitions, and every partition counts the changes that it has applied.
  */
 
-import type { OutcomeDetail, RecordBody } from "@holdfast/engine";
+import type { ApplyOutcomeDetail, RecordBody } from "@holdfast/engine";
 
 import { startAttempt, startReady } from "./lifecycle.ts";
 import { changeLimitRules } from "./limit-scheduling.ts";
@@ -11,7 +11,7 @@ import { otherPartitions, send } from "./links.ts";
 import { Refused, type ModelState } from "./model-state.ts";
 import { configure, register, remove, update } from "./services.ts";
 
-export type Detail = { [Field in keyof OutcomeDetail]: OutcomeDetail[Field] | undefined };
+export type Detail = { [Field in keyof ApplyOutcomeDetail]: ApplyOutcomeDetail[Field] | undefined };
 
 export function changeConfiguration(state: ModelState, change: RecordBody): Detail | void {
   if (state.placement === undefined) return applyChange(state, change);

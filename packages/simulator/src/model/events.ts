@@ -13,21 +13,21 @@
 
 import {
   defaultApplySettings,
-  type CancelKey,
+  type CancelOnKey,
   type NewEvent,
-  type Predecessor,
+  type SenderCancelInfo,
   type EventRecipient,
 } from "@holdfast/engine";
 import {
   encodeMessage,
   encodeReceivedEvent,
-  eventProblem,
+  eventValidationError,
   EVENTS_HEADER,
   expiredEventFailure,
   flowControlProblem,
-  joinBatch,
+  joinEventBatch,
   MessageType,
-  type BatchRule,
+  type EventBatchRule,
   type EmitEventCommand,
   type RequestEventCommand,
 } from "@holdfast/protocol";
@@ -51,7 +51,7 @@ type Subscriber = MessageOf<"emit">["starts"][number];
 type Sender = {
   readonly invocation: ModelInvocation;
   readonly record: () => void;
-  readonly predecessor?: Predecessor | undefined;
+  readonly predecessor?: SenderCancelInfo | undefined;
 };
 
 export function emitCommand(
@@ -139,7 +139,8 @@ function publish(state: ModelState, event: ModelEvent, subscribers: readonly Sub
 function isValid(address: Omit<NewEvent, "value">, bytes = 0): boolean {
   const { scope } = address;
   return (
-    (eventProblem(address, bytes) ?? flowControlProblem(scope === undefined ? {} : { scope })) === undefined
+    (eventValidationError(address, bytes) ?? flowControlProblem(scope === undefined ? {} : { scope })) ===
+    undefined
   );
 }
 
@@ -203,7 +204,12 @@ export function expireEvent(state: ModelState, topic: string): void {
   if (oldest !== undefined && state.settings.edition >= 8) state.expiredEvents.set(topic, oldest.position);
 }
 
-function collect(state: ModelState, { id, target }: Subscriber, rule: BatchRule, event: ModelEvent): void {
+function collect(
+  state: ModelState,
+  { id, target }: Subscriber,
+  rule: EventBatchRule,
+  event: ModelEvent,
+): void {
   const name = `batches/${target.scope ?? ""} ${target.service} ${target.handler} ${target.key}`;
   const isFull = (): boolean => (state.batches.get(name)?.events.length ?? 0) >= rule.size;
   // The batch can be full already if a new deployment has lowered the size.
@@ -236,7 +242,7 @@ function start(
   state: ModelState,
   { id, target, events }: ModelBatch,
   isBatch: boolean,
-  cancelKey: CancelKey | undefined,
+  cancelKey: CancelOnKey | undefined,
 ): void {
   const last = events.at(-1);
   if (last === undefined || existing(state, id, target) !== undefined) return;
@@ -249,7 +255,7 @@ function start(
   const input = {
     type: MessageType.Input,
     headers: [[EVENTS_HEADER, JSON.stringify(described)]],
-    value: isBatch ? joinBatch(events.map(({ value }) => value)) : last.value,
+    value: isBatch ? joinEventBatch(events.map(({ value }) => value)) : last.value,
   } as const;
   const call = {
     id,

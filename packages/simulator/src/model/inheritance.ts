@@ -8,7 +8,7 @@
 import {
   callFingerprint,
   hashText,
-  stableFingerprint,
+  stableCallFingerprint,
   type RestartCarryOver,
   type InheritedCall,
 } from "@holdfast/engine";
@@ -55,7 +55,7 @@ export function inheritedCall(
 ): InheritedCall | undefined {
   const { target, input } = callFingerprint(command);
   const hasIds = inherited?.calls.some((each) => each.neutral !== undefined) === true;
-  const neutral = (hasIds ? stableFingerprint(command, { id, seedId }) : undefined) ?? {
+  const neutral = (hasIds ? stableCallFingerprint(command, { id, seedId }) : undefined) ?? {
     target: NaN,
     input: NaN,
   };

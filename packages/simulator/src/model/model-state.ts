@@ -4,7 +4,7 @@
  */
 
 import {
-  type CancelKey,
+  type CancelOnKey,
   defaultApplySettings,
   type AwaitingSet,
   type ApplySettings,
@@ -67,7 +67,7 @@ export type ModelInvocation = {
   readonly createdAt: number;
   /** The queueing options, including those inherited from limit rules. */
   queueing: Queueing;
-  cancelKey?: CancelKey | undefined;
+  cancelKey?: CancelOnKey | undefined;
   /** True while a call that itself set `singleton: "replace"` is waiting for its delay to end. */
   isDelayedReplacement?: boolean;
   /** True if a newer call replaced this one on acceptance. Its idempotency key then stays in use. */

@@ -3,7 +3,7 @@
  * exactly once, and in order. A message leaves its outbox only when its receiver has acknowledged it.
  */
 
-import { decodePartitionMessage, decodeRecords, must, type ReceiveRecord } from "@holdfast/engine";
+import { decodePartitionMessage, decodeRecords, must, type ReceiveMessagesRecord } from "@holdfast/engine";
 
 import { probe } from "./callees.ts";
 import { advanceClock } from "./cancel-keys.ts";
@@ -18,7 +18,10 @@ import { applyReply, applyResult } from "./requests.ts";
 import { applySignal } from "./signals.ts";
 import type { Stack } from "./tasks.ts";
 
-export function receive(state: ModelState, { from, first, messages, acknowledged }: ReceiveRecord): void {
+export function receive(
+  state: ModelState,
+  { from, first, messages, acknowledged }: ReceiveMessagesRecord,
+): void {
   const link = linkTo(state, from);
   const hasGap = messages.length > 0 && first > link.received + 1;
   if (hasGap || acknowledged > link.acknowledged + link.outbox.length) throw new Refused("request-invalid");

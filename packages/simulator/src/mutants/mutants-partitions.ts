@@ -141,7 +141,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "growth",
     breaks: "An invocation that was running never gets another attempt after a growth.",
     file: "packages/engine/src/growth/divide-partitions.ts",
-    find: "changeTables(tables, (context) => startAttempt(context, tables.invocations.edit(id)));",
+    find: "editTablesUnlogged(tables, (context) => startAttempt(context, tables.invocations.edit(id)));",
     replace: "",
   },
 ];

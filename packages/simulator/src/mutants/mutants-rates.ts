@@ -52,8 +52,8 @@ const bugs: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "slot-lost-by-a-cancel",
     breaks: "An invocation that is cancelled while it waits for its handler keeps the slot of its scope.",
     file: `${RULES}dispatch/fair-scheduling.ts`,
-    find: "    releaseHeldSlots(context.tables, row, opened);\n  }\n  endClaim",
-    replace: "    row.hasSlot = false;\n  }\n  endClaim",
+    find: "    releaseHeldSlots(context.tables, row, opened);\n  }\n  endQueueClaim",
+    replace: "    row.hasSlot = false;\n  }\n  endQueueClaim",
   },
   {
     name: "starved-between-two-limits",
@@ -115,7 +115,7 @@ const bugs: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "expiry-ends-what-runs",
     breaks: "A call that started in time is still ended by its expiry timer.",
     file: `${RULES}dispatch/attempt-start.ts`,
-    find: "  clearExpiry(context, row);\n",
+    find: "  clearStartDeadline(context, row);\n",
     replace: "",
   },
   {

@@ -134,14 +134,14 @@ const all: readonly Mutant[] = [
     name: "schedule-change-forgets-outage",
     breaks: "A change of settings drops the occurrences that were due and had no outcome.",
     file: RULES,
-    find: "retireTiming(context, row, before);",
+    find: "retireScheduleTiming(context, row, before);",
     replace: "",
   },
   {
     name: "schedule-undeclared-forgets-outage",
     breaks: "Code that drops a schedule leaves its due occurrences without an outcome.",
     file: DECLARED,
-    find: "retireTiming(context, row, scheduleSettings(row));",
+    find: "retireScheduleTiming(context, row, scheduleSettings(row));",
     replace: "",
   },
   {

@@ -39,8 +39,8 @@ export const sdkMutants: readonly Mutant[] = [
     name: "changed-schema-draws-again",
     breaks: "A changed schema replaces the recorded value with its own output.",
     file: "packages/sdk/src/context/validate-stored-value.ts",
-    find: "addNewFields(recorded, checked.value, ",
-    replace: "addNewFields(checked.value, recorded, ",
+    find: "backfillFields(recorded, checked.value, ",
+    replace: "backfillFields(checked.value, recorded, ",
   },
   {
     name: "step-before-its-default-is-durable",
@@ -74,8 +74,8 @@ export const sdkMutants: readonly Mutant[] = [
     name: "undo-beside-its-step",
     breaks: "A step is undone while its aborted function is still running.",
     file: `${REPLAY}run-step.ts`,
-    find: "const undone = this.#undoes === undefined ? [] : this.#undoes.#orphans.filter(isExecuting);",
-    replace: "const undone: Execution[] = [];",
+    find: "const undone = this.#undoes === undefined ? [] : this.#undoes.#orphans.filter(isStepRunning);",
+    replace: "const undone: StepExecution[] = [];",
   },
   {
     name: "step-repeated-beside-itself",

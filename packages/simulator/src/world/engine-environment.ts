@@ -9,7 +9,7 @@ import {
   type EngineOptions,
   type HttpHandler,
   NativeTransport,
-  PlainConnection,
+  FastPathConnection,
   type WhenLeading,
 } from "@holdfast/server/internals";
 
@@ -126,7 +126,7 @@ export class EngineEnvironment {
    * product passes it to Node's parser, whereas this method waits for the remaining fragments.
    */
   serve(socket: SimSocket, handle: HttpHandler): void {
-    void new PlainConnection({
+    void new FastPathConnection({
       socket,
       limits: PLAIN_LIMITS,
       keepAliveS: 60,
@@ -140,7 +140,7 @@ export class EngineEnvironment {
         if (head.includes("\r\n\r\n"))
           this.#options.defect(
             new Error(
-              "The simulated client sent a request that PlainConnection cannot handle: " +
+              "The simulated client sent a request that FastPathConnection cannot handle: " +
                 JSON.stringify(head.toString().slice(0, 400)),
             ),
           );

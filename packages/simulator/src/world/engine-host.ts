@@ -1,7 +1,7 @@
 /** A machine with its own disk, which runs one engine process at a time and restarts it. Each partition has its own host. */
 
 import type { LogRecord } from "@holdfast/engine";
-import { LogCorruptError, StoreMemory } from "@holdfast/storage";
+import { LogCorruptError, MemoryStoreData } from "@holdfast/storage";
 
 import { FaultDisk, type InjectedFault } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { WorldEvent } from "../invariants/world-event.ts";
@@ -44,7 +44,7 @@ export class EngineHost {
   crashHow: "kill" | "power" = "kill";
   downMs = 1;
   readonly #options: HostOptions;
-  readonly #storeMemory = new StoreMemory();
+  readonly #storeMemory = new MemoryStoreData();
   /** The records of each batch in the log. Kept only if the partition can grow. */
   readonly #batches = new Map<number, readonly LogRecord[]>();
   /** The position of the last batch that the log has acknowledged or recovered. */

@@ -1,7 +1,7 @@
 /** The machine that the engine runs on: the state that outlives its process, its latencies and its faults. */
 
 import type { EndpointManifest } from "@holdfast/protocol";
-import type { StoreMemory } from "@holdfast/storage";
+import type { MemoryStoreData } from "@holdfast/storage";
 
 import { type FaultDisk } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { Random } from "../random.ts";
@@ -16,7 +16,7 @@ export type EngineMachine = {
   readonly network: Network;
   readonly wall: Pick<WallClock, "now">;
   readonly disk: FaultDisk;
-  readonly storeMemory: StoreMemory;
+  readonly storeMemory: MemoryStoreData;
   readonly random: Random;
   readonly tuning: Tuning;
   /** Set if the engine is one partition of several. */

@@ -1,6 +1,6 @@
 /** Adds schedules to a plan. Each runs one of the plan's programs at most a dozen times, while operators interfere with it. */
 
-import { SCHEDULE_ENTRIES_MAX } from "@holdfast/engine";
+import { SCHEDULE_HISTORY_MAX } from "@holdfast/engine";
 import { OVERLAP_POLICIES, scheduleJson } from "@holdfast/protocol";
 
 import type { Random } from "../random.ts";
@@ -97,7 +97,7 @@ function drawSchedule(
     // The first backfill skips enough occurrences to push all others out of the history. The next two overlap each other.
     const at = Math.floor(span / 2) + random.below(Math.floor(span / 2));
     ask(at, `/schedules/${name}/backfill`, {
-      from: iso(-SCHEDULE_ENTRIES_MAX * 1.2 * periodOf(timing)),
+      from: iso(-SCHEDULE_HISTORY_MAX * 1.2 * periodOf(timing)),
       to: iso(0),
       overlap: "skip",
     });

@@ -51,7 +51,7 @@ export type BackupManifest = {
 };
 
 /** Returns the name under which a backup stores a file of a partition. */
-export function partitionFileName(partition: number, name: string): string {
+export function backupEntryName(partition: number, name: string): string {
   return `partitions-${BACKUP_GENERATION}/${partition}/${name}`;
 }
 
@@ -176,7 +176,7 @@ export async function unpackBackup(
 }
 
 /** Reads only the manifest, without verifying its hash, and closes the stream. */
-export async function readManifest(stream: AsyncIterable<Uint8Array>): Promise<BackupManifest> {
+export async function readBackupManifest(stream: AsyncIterable<Uint8Array>): Promise<BackupManifest> {
   const reader = new Reader(stream);
   try {
     return await takeManifest(reader, new Map());

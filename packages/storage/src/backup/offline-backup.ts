@@ -18,7 +18,7 @@ import {
   requireLayoutFile,
   type StoredLayout,
 } from "../partition-layout.ts";
-import { packBackup, partitionFileName, type BackupFile, type PackedBackup } from "./archive.ts";
+import { packBackup, backupEntryName, type BackupFile, type PackedBackup } from "./archive.ts";
 import { directoryOwner } from "./directory-owner.ts";
 
 const CHUNK_BYTES = 256 * 1024;
@@ -58,7 +58,7 @@ export async function backUpOffline(directory: string, version: string): Promise
     const segments = readdirSync(log).filter((name) => parseSegmentFileName(name) !== undefined);
     const names = ["checkpoint.db", "checkpoint.db-wal", ...segments.map((name) => `log/${name}`)];
     for (const file of names.flatMap((name) => toBackupFile(path, name)))
-      files.push(stored === undefined ? file : { ...file, name: partitionFileName(partition, file.name) });
+      files.push(stored === undefined ? file : { ...file, name: backupEntryName(partition, file.name) });
   }
   // A running server creates its backups in partition 0.
   const installation = directoryOwner(paths[0] ?? directory);

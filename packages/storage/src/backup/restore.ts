@@ -28,9 +28,9 @@ import { EmbeddedLog } from "../log/embedded-log.ts";
 import { NONCE_BYTES } from "../log/frame.ts";
 import { NodeDisk } from "../log/node-disk.ts";
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "../log/segment.ts";
-import { generationName, LAYOUT_FILE, partitionDirectories, writeLayout } from "../partition-layout.ts";
+import { generationDirName, LAYOUT_FILE, partitionDirectories, writeLayout } from "../partition-layout.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
-import { isSystemEntry } from "../system-files.ts";
+import { isOsCreatedFile } from "../system-files.ts";
 import { BACKUP_GENERATION, BackupDamagedError, unpackBackup, type BackupManifest } from "./archive.ts";
 
 const FILE_MODE = 0o600;
@@ -46,7 +46,7 @@ const PARTS = [
   "identity.pem",
   `${STORE_FILE}-wal`,
   STORE_FILE,
-  generationName(BACKUP_GENERATION),
+  generationDirName(BACKUP_GENERATION),
   LAYOUT_FILE,
 ];
 const LOCK_FILES = ["lock.db", "lock.json"];
@@ -85,7 +85,7 @@ export async function restoreBackup(
   options: RestoreOptions = {},
 ): Promise<BackupManifest> {
   const before = existsSync(directory) ? readdirSync(directory) : undefined;
-  const found = before?.find((name) => !NO_DATA.has(name) && !isSystemEntry(name));
+  const found = before?.find((name) => !NO_DATA.has(name) && !isOsCreatedFile(name));
   if (found !== undefined)
     throw new DirectoryNotEmptyError(`Cannot restore into ${directory}: it is not empty (${found})`);
   const disk = new NodeDisk();
@@ -100,7 +100,7 @@ export async function restoreBackup(
     const skipped = options.keepPositions === true ? 0 : skippedSince(Date.parse(manifest.time));
     for (const path of restoreLayout(work, manifest)) {
       await skipPositions(path, skipped, options);
-      syncPartition(path);
+      fsyncPartitionDirectory(path);
     }
     for (const name of readdirSync(work, { recursive: true, encoding: "utf8" }))
       chownToDirectoryOwner(join(work, name), directory);
@@ -133,7 +133,7 @@ function restoreLayout(work: string, { layout }: BackupManifest): string[] {
 }
 
 /** Makes the entries of a new partition's directory durable, and the entry of the directory itself. */
-export function syncPartition(path: string): void {
+export function fsyncPartitionDirectory(path: string): void {
   for (const each of [join(path, "log"), path, dirname(path)]) new NodeDisk().syncDirectory(each);
 }
 

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { seededRandom } from "@holdfast/testkit";
 
 import { errorCode } from "./disk.ts";
-import { packGroup } from "./frame-group.ts";
+import { packFrameGroup } from "./frame-group.ts";
 import { LogWriter } from "./log-writer.ts";
 import { sequence } from "./log.contract.ts";
 import type { LogBatch } from "./log.ts";
@@ -83,7 +83,7 @@ function work(writer: LogWriter, ledger: Ledger, random: () => number, steps: nu
     const dice = random();
     if (dice < 0.7) {
       ledger.pending = ledger.next(random);
-      const outcome = writer.append(packGroup(ledger.pending));
+      const outcome = writer.append(packFrameGroup(ledger.pending));
       if (outcome === "ok") ledger.acknowledge(ledger.pending);
       else {
         ledger.pending = [];

@@ -5,7 +5,7 @@ import { partsLength } from "@holdfast/engine/byte-parts";
 
 import type { Disk } from "./disk.ts";
 import { NONCE_BYTES, PAYLOAD_BYTES_MAX, alignUp } from "./frame.ts";
-import { readBatches, type SegmentEntry } from "./log-reader.ts";
+import { readBatches, type ReadableSegment } from "./log-reader.ts";
 import {
   LogFailedError,
   LogTrimmedError,
@@ -19,8 +19,8 @@ import { NodeDisk } from "./node-disk.ts";
 import type { LogOpenReport } from "./open-log-directory.ts";
 import type { DurableTailRecord } from "./recover.ts";
 import { SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN } from "./segment.ts";
-import { failureToError, type WriterReply } from "./writer-host.ts";
 import { LocalWriterLink, ThreadWriterLink, type Defer, type WriterLink } from "./writer-link.ts";
+import { deserializeWriterError, type WriterReply } from "./writer-request-handler.ts";
 
 /** The maximum payload bytes in one request. A larger batch is sent in a request of its own. */
 const REQUEST_BYTES_MAX = 1024 * 1024;
@@ -62,7 +62,7 @@ export class EmbeddedLog implements PartitionLog {
   readonly #directory: string;
   readonly #link: WriterLink;
   readonly #onDurable: EmbeddedLogOptions["onDurable"];
-  #segments: readonly SegmentEntry[];
+  #segments: readonly ReadableSegment[];
   #tail: number;
 
   /** The position that the next append must have. */
@@ -93,7 +93,7 @@ export class EmbeddedLog implements PartitionLog {
     const early: { link?: WriterLink; reply?: Extract<WriterReply, { kind: "opened" }> } = {};
     const onReply = (reply: WriterReply): void => {
       if (log !== undefined) log.#onReply(reply);
-      else if (reply.kind === "failed") opened.reject(failureToError(reply.failure));
+      else if (reply.kind === "failed") opened.reject(deserializeWriterError(reply.failure));
       else if (reply.kind === "opened") {
         early.reply = reply;
         start();
@@ -296,7 +296,7 @@ export class EmbeddedLog implements PartitionLog {
         this.#waiting.shift()?.resolve();
         break;
       case "failed":
-        this.#onFailed(failureToError(reply.failure));
+        this.#onFailed(deserializeWriterError(reply.failure));
         break;
       case "opened":
         throw new Error("Cannot open the log twice");
@@ -327,7 +327,7 @@ export class EmbeddedLog implements PartitionLog {
     this.#segments = reply.segments;
     const waiting = this.#waiting.shift();
     if (reply.failure === undefined) waiting?.resolve();
-    else waiting?.reject(failureToError(reply.failure));
+    else waiting?.reject(deserializeWriterError(reply.failure));
   }
 
   /**

@@ -17,18 +17,18 @@ export type FrameGroup = {
 /** Below this size, creating a `Buffer` costs about as much as it saves. */
 const LARGE_PART_BYTES = 2_048;
 
-export function groupBytes(payloadBytes: readonly number[]): number {
+export function frameGroupBytes(payloadBytes: readonly number[]): number {
   let total = 0;
   for (const bytes of payloadBytes) total += frameBytes(bytes);
   return total;
 }
 
 /** Packs batches into a group. Uses the memory of `reuse` if it is large enough. */
-export function packGroup(batches: readonly NewBatch[], reuse?: Uint8Array): FrameGroup {
+export function packFrameGroup(batches: readonly NewBatch[], reuse?: Uint8Array): FrameGroup {
   const [first] = batches;
   if (first === undefined) throw new Error("Cannot write a group without batches");
   const payloadBytes = batches.map(({ payload }) => partsLength(payload));
-  const total = groupBytes(payloadBytes);
+  const total = frameGroupBytes(payloadBytes);
   const bytes = reuse !== undefined && reuse.length >= total ? reuse : new Uint8Array(total);
 
   let offset = 0;
@@ -57,16 +57,16 @@ function copyPayload(payload: ByteParts, target: Uint8Array, offset: number): vo
 }
 
 /** Merges groups that wait for the same sync, so that they need only one write. */
-export function mergeGroups(groups: readonly FrameGroup[]): FrameGroup {
+export function mergeFrameGroups(groups: readonly FrameGroup[]): FrameGroup {
   const [first] = groups;
   if (first === undefined) throw new Error("Cannot merge an empty list of groups");
   if (groups.length === 1) return first;
 
   const payloadBytes = groups.flatMap((group) => group.payloadBytes);
-  const bytes = new Uint8Array(groupBytes(payloadBytes));
+  const bytes = new Uint8Array(frameGroupBytes(payloadBytes));
   let offset = 0;
   for (const group of groups) {
-    const length = groupBytes(group.payloadBytes);
+    const length = frameGroupBytes(group.payloadBytes);
     bytes.set(group.bytes.subarray(0, length), offset);
     offset += length;
   }

@@ -7,7 +7,7 @@ import fc from "fast-check";
 import {
   alignUp,
   decodeFrame,
-  decodeHeader,
+  decodeFrameHeader,
   encodeFrame,
   FRAME_ALIGNMENT,
   FRAME_HEADER_BYTES,
@@ -123,7 +123,7 @@ describe("a frame", () => {
       bytes[at] = value;
       new DataView(bytes.buffer).setUint32(60, crc32(bytes.subarray(0, 60)), true);
       const version = at === 4 ? 2 : 1;
-      assert.deepEqual(decodeHeader(bytes, 0, NONCE, crc32), { kind: "unsupported", version });
+      assert.deepEqual(decodeFrameHeader(bytes, 0, NONCE, crc32), { kind: "unsupported", version });
     }
   });
 

@@ -51,7 +51,7 @@ export type FrameHeader = {
   readonly payloadBytes: number;
 };
 
-export type HeaderResult =
+export type FrameHeaderResult =
   | { readonly kind: "header"; readonly header: FrameHeader }
   /** Not a frame: never written, partially written or damaged. */
   | { readonly kind: "torn" }
@@ -62,7 +62,7 @@ export type HeaderResult =
 
 export type FrameResult =
   | { readonly kind: "frame"; readonly header: FrameHeader; readonly payload: Uint8Array }
-  | Exclude<HeaderResult, { kind: "header" }>;
+  | Exclude<FrameHeaderResult, { kind: "header" }>;
 
 /** Returns the size of a frame in the file, including padding. */
 export function frameBytes(payloadBytes: number): number {
@@ -73,7 +73,7 @@ export function alignUp(bytes: number): number {
   return Math.ceil(bytes / FRAME_ALIGNMENT) * FRAME_ALIGNMENT;
 }
 
-export const SEAL_BYTES: number = frameBytes(0);
+export const SEAL_FRAME_BYTES: number = frameBytes(0);
 
 /**
  * Completes a frame in place by writing the header and checksums. The payload must already be at `offset +
@@ -114,12 +114,12 @@ export function mayBeFrame(bytes: Uint8Array, offset: number): boolean {
 }
 
 /** Decodes the frame header at `offset`. Returns a result for arbitrary bytes, and never allocates based on a length field. */
-export function decodeHeader(
+export function decodeFrameHeader(
   bytes: Uint8Array,
   offset: number,
   nonce: Uint8Array,
   crc32: Crc32,
-): HeaderResult {
+): FrameHeaderResult {
   if (bytes.length - offset < FRAME_HEADER_BYTES) return { kind: "torn" };
   const view = new DataView(bytes.buffer, bytes.byteOffset + offset, bytes.length - offset);
   if (view.getUint32(0, true) !== MAGIC) return { kind: "torn" };
@@ -153,7 +153,7 @@ export function decodeHeader(
 
 /** Decodes the whole frame at `offset`. The payload is a view into `bytes`. */
 export function decodeFrame(bytes: Uint8Array, offset: number, nonce: Uint8Array, crc32: Crc32): FrameResult {
-  const result = decodeHeader(bytes, offset, nonce, crc32);
+  const result = decodeFrameHeader(bytes, offset, nonce, crc32);
   if (result.kind !== "header") return result;
 
   const { header } = result;

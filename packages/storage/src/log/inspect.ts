@@ -41,7 +41,7 @@ export type InspectedSegment = {
   readonly damage: string | undefined;
 };
 
-export type InspectOptions = {
+export type InspectLogOptions = {
   readonly dir: string;
   /** The position that the checkpoint reflects, if it is known. */
   readonly minimumTail?: number;
@@ -53,7 +53,7 @@ export type InspectOptions = {
  * Reads a log directory without changing it. If an engine is writing to the log, the result might be slightly out of date,
  * and an in-flight write appears as a torn tail. Like opening the log, this can fail with `LogVersionError`.
  */
-export function inspectLog(options: InspectOptions): LogInspection {
+export function inspectLog(options: InspectLogOptions): LogInspection {
   const { dir, minimumTail } = options;
   const logScan = scanLog(options.disk ?? new NodeDisk(), dir, crc32);
   const segments = logScan.segments.map(describeSegment);

@@ -8,14 +8,14 @@ import { SegmentCursor } from "./segment-scan.ts";
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
 
 /** A segment as readers see it. Its last position is one less than the next segment's first position. */
-export type SegmentEntry = { readonly fileName: string; readonly firstPosition: number };
+export type ReadableSegment = { readonly fileName: string; readonly firstPosition: number };
 
-export type ReadOptions = {
+export type LogReadOptions = {
   readonly disk: Disk;
   readonly directory: string;
   readonly crc32: Crc32;
   /** The segments as of the start of the read, oldest first. */
-  readonly segments: readonly SegmentEntry[];
+  readonly segments: readonly ReadableSegment[];
   readonly from: number;
   /** The last position to read. It must be durable. */
   readonly to: number;
@@ -24,7 +24,7 @@ export type ReadOptions = {
 };
 
 /** Yields the batches `from` to `to`, verifying them again as they are read. Each payload is a separate copy. */
-export function* readBatches(options: ReadOptions): Generator<LogBatch, void, undefined> {
+export function* readBatches(options: LogReadOptions): Generator<LogBatch, void, undefined> {
   const { disk, directory, crc32, segments, from, to } = options;
   for (const [index, entry] of segments.entries()) {
     const lastPosition = Math.min(to, (segments[index + 1]?.firstPosition ?? Infinity) - 1);

@@ -12,9 +12,14 @@ import { crc32 } from "node:zlib";
 import { NONCE_BYTES } from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
 import { NodeDisk } from "./node-disk.ts";
-import { describeFailure, WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
-import type { WorkerMessage, WorkerOptions } from "./writer-link.ts";
+import type { LogWorkerMessage, LogWorkerOptions } from "./writer-link.ts";
 import { MailboxReceiver } from "./writer-mailbox.ts";
+import {
+  serializeWriterError,
+  WriterRequestHandler,
+  type WriterReply,
+  type WriterRequest,
+} from "./writer-request-handler.ts";
 
 /**
  * The idle time before a seal is written, in milliseconds. It is long enough to avoid sealing between the steps of one
@@ -28,7 +33,7 @@ function main(): void {
   const port = parentPort;
   if (port === null) throw new Error("Cannot run the log writer: not in a worker thread");
 
-  const options = workerData as WorkerOptions;
+  const options = workerData as LogWorkerOptions;
   const disk = new NodeDisk();
   const host = openHost(disk, options, (reply) => port.postMessage(toWorkerMessage(reply)));
   if (host !== undefined) serve(host, port, new MailboxReceiver(options.mailbox));
@@ -36,7 +41,7 @@ function main(): void {
   port.close();
 }
 
-function serve(host: WriterHost, port: MessagePort, mailbox: MailboxReceiver): void {
+function serve(host: WriterRequestHandler, port: MessagePort, mailbox: MailboxReceiver): void {
   const incoming = new Requests(port, mailbox);
   let hasToPrepare = false;
   let hasToSeal = true;
@@ -110,16 +115,16 @@ class Requests {
   }
 }
 
-function toWorkerMessage(reply: WriterReply): WorkerMessage {
+function toWorkerMessage(reply: WriterReply): LogWorkerMessage {
   const isPlain = reply.kind === "appended" && reply.outcome === "ok" && reply.segments === undefined;
   return isPlain ? reply.groups : reply;
 }
 
 function openHost(
   disk: NodeDisk,
-  options: WorkerOptions,
+  options: LogWorkerOptions,
   reply: (message: WriterReply) => void,
-): WriterHost | undefined {
+): WriterRequestHandler | undefined {
   const { directory, segmentBytes, minimumTail, tailWitness } = options;
   const nonce = (): Uint8Array => randomBytes(NONCE_BYTES);
   try {
@@ -133,9 +138,9 @@ function openHost(
       nonce,
     });
     disk.keepOpen(directory);
-    return new WriterHost(writer, reply);
+    return new WriterRequestHandler(writer, reply);
   } catch (error) {
-    reply({ kind: "failed", failure: describeFailure(error) });
+    reply({ kind: "failed", failure: serializeWriterError(error) });
     return undefined;
   }
 }

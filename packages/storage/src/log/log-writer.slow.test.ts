@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { crc32 } from "node:zlib";
 
-import { packGroup } from "./frame-group.ts";
+import { packFrameGroup } from "./frame-group.ts";
 import { encodeFrame, FRAME_ALIGNMENT, FRAME_HEADER_BYTES, FRAME_VERSION, frameBytes } from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
 import { batchOf, sequence } from "./log.contract.ts";
@@ -262,7 +262,7 @@ describe("the log writer", () => {
     for (let at = sectorAt; at < payload.length - FRAME_HEADER_BYTES; at += FRAME_ALIGNMENT)
       payload.set(laterHeader(), at);
     for (let count = 1; count <= 4; count++) {
-      writer.append(packGroup([{ position: writer.tail + 1, payload }]));
+      writer.append(packFrameGroup([{ position: writer.tail + 1, payload }]));
       writer.trim(writer.tail);
     }
     const { segments } = writer;
@@ -390,7 +390,7 @@ describe("the log writer", () => {
 
   it("rejects a group that does not start at the next position", () => {
     const { writer } = openLog();
-    assert.throws(() => writer.append(packGroup([batchOf(2, 10)])), /the next one is 1/);
+    assert.throws(() => writer.append(packFrameGroup([batchOf(2, 10)])), /the next one is 1/);
     assert.equal(append(writer, 10), "ok");
   });
 });

@@ -2,9 +2,9 @@ import { join } from "node:path";
 
 import { errorMessage } from "../error-message.ts";
 import { isOutOfSpace, pwriteAll } from "./disk.ts";
-import { groupBytes, type FrameGroup } from "./frame-group.ts";
-import { encodeFrame, frameBytes, SEAL_BYTES } from "./frame.ts";
-import type { SegmentEntry } from "./log-reader.ts";
+import { frameGroupBytes, type FrameGroup } from "./frame-group.ts";
+import { encodeFrame, frameBytes, SEAL_FRAME_BYTES } from "./frame.ts";
+import type { ReadableSegment } from "./log-reader.ts";
 import { LogFailedError } from "./log.ts";
 import {
   openLogDirectory,
@@ -50,7 +50,7 @@ export class LogWriter {
   readonly epoch: number;
   readonly report: LogOpenReport;
   readonly #options: LogWriterOptions;
-  #segments: readonly SegmentEntry[];
+  #segments: readonly ReadableSegment[];
   #active: ActiveSegment;
   /** The next segment while it is being filled with zeros. */
   #spare: SpareSegment | undefined;
@@ -92,7 +92,7 @@ export class LogWriter {
   }
 
   /** The current segments. The array is replaced, never mutated, when segments are added or removed. */
-  get segments(): readonly SegmentEntry[] {
+  get segments(): readonly ReadableSegment[] {
     return this.#segments;
   }
 
@@ -111,7 +111,7 @@ export class LogWriter {
         `Cannot write position ${group.firstPosition} to the log: the next one is ${this.#tail + 1}`,
       );
     }
-    const length = groupBytes(group.payloadBytes);
+    const length = frameGroupBytes(group.payloadBytes);
 
     // 1. Make room for the group and for a seal after it.
     if (!this.#makeSpace(length)) return "full";
@@ -146,13 +146,13 @@ export class LogWriter {
     this.#requireUsable();
     if (this.#sealed === this.#tail) return;
     const active = this.#active;
-    const bytes = new Uint8Array(SEAL_BYTES);
+    const bytes = new Uint8Array(SEAL_FRAME_BYTES);
     const position = this.#tail;
     const header = { kind: "seal", position, epoch: this.epoch, durable: position, payloadBytes: 0 } as const;
     encodeFrame(bytes, 0, header, active.header.nonce, this.#options.crc32);
     if (!this.#write(bytes)) return;
     this.#run("sync", () => active.file.datasync());
-    active.offset += SEAL_BYTES;
+    active.offset += SEAL_FRAME_BYTES;
     this.#sealed = position;
   }
 
@@ -236,7 +236,7 @@ export class LogWriter {
   }
 
   /** Turns a segment into a spare, if a spare is needed and the file has the standard size. */
-  #reuse({ fileName }: SegmentEntry): SpareSegment | undefined {
+  #reuse({ fileName }: ReadableSegment): SpareSegment | undefined {
     const spares = this.#reusable.length + (this.#spare === undefined ? 0 : 1);
     if (this.#spaceIsShort || spares >= SPARES_MAX) return undefined;
     const { disk, directory, segmentBytes } = this.#options;
@@ -259,13 +259,13 @@ export class LogWriter {
   /** Ensures that `length` bytes and a seal fit after the active offset. Returns false if the disk is full. */
   #makeSpace(length: number): boolean {
     const { capacity } = this.#active.header;
-    return this.#active.offset + length + SEAL_BYTES <= capacity || this.#roll(length);
+    return this.#active.offset + length + SEAL_FRAME_BYTES <= capacity || this.#roll(length);
   }
 
   /** Starts a new segment with room for at least `length` bytes and a seal. Returns false if the disk is full. */
   #roll(length: number): boolean {
     const { segmentBytes, directory, disk, crc32 } = this.#options;
-    const needed = SEGMENT_HEADER_BYTES + length + SEAL_BYTES;
+    const needed = SEGMENT_HEADER_BYTES + length + SEAL_FRAME_BYTES;
     const size = Math.max(this.#spare?.filled ?? 0, needed, Math.min(segmentBytes, FIRST_SEGMENT_BYTES));
 
     // 1. Use a trimmed segment or a zero-filled file. The file may be smaller than desired if the disk is nearly full.

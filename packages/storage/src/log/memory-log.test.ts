@@ -1,8 +1,8 @@
 import { logContract } from "./log.contract.ts";
-import { LogMemory, MemoryLog } from "./memory-log.ts";
+import { MemoryLogData, MemoryLog } from "./memory-log.ts";
 
 logContract("the memory log", () => {
-  const memory = new LogMemory();
+  const memory = new MemoryLogData();
   return Promise.resolve({
     open: () => MemoryLog.open({ memory }),
     crash: () => Promise.resolve(),

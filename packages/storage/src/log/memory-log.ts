@@ -11,7 +11,7 @@ import {
 import { queueMicrotask } from "./microtask.ts";
 
 /** The "disk" of a memory log. Reopening a log on it recovers the durable batches in a later epoch, as after a crash. */
-export class LogMemory {
+export class MemoryLogData {
   epoch = 0;
   head = 1;
   readonly payloads: Uint8Array[] = [];
@@ -21,7 +21,7 @@ export class LogMemory {
 }
 
 export type MemoryLogOptions = {
-  readonly memory?: LogMemory;
+  readonly memory?: MemoryLogData;
   /** Schedules the completion of an append. Defaults to a microtask. A test can pass its own scheduler. */
   readonly defer?: (run: () => void) => void;
 };
@@ -35,7 +35,7 @@ type Waiting = {
 /** An in-memory log for tests and the test engine. It implements the whole contract without files. */
 export class MemoryLog implements PartitionLog {
   readonly epoch: number;
-  readonly #memory: LogMemory;
+  readonly #memory: MemoryLogData;
   readonly #defer: (run: () => void) => void;
   #next: number;
   #waiting: Waiting[] = [];
@@ -46,7 +46,7 @@ export class MemoryLog implements PartitionLog {
   }
 
   private constructor(options: MemoryLogOptions) {
-    this.#memory = options.memory ?? new LogMemory();
+    this.#memory = options.memory ?? new MemoryLogData();
     this.#defer = options.defer ?? queueMicrotask;
     this.#memory.epoch += 1;
     this.epoch = this.#memory.epoch;

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 
 import { isOutOfSpace, type Disk, type DiskFile } from "./disk.ts";
-import { packGroup } from "./frame-group.ts";
-import { alignUp, encodeFrame, frameBytes, SEAL_BYTES, type Crc32 } from "./frame.ts";
-import { readBatches, type SegmentEntry } from "./log-reader.ts";
+import { packFrameGroup } from "./frame-group.ts";
+import { alignUp, encodeFrame, frameBytes, SEAL_FRAME_BYTES, type Crc32 } from "./frame.ts";
+import { readBatches, type ReadableSegment } from "./log-reader.ts";
 import type { LogBatch } from "./log.ts";
 import { recoverLog, scanLog, type LogRecovery, type TornTail, type DurableTailRecord } from "./recover.ts";
 import { FIRST_SEGMENT_BYTES, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
@@ -42,8 +42,8 @@ export type LogOpenReport = {
   readonly ignoredFiles: readonly string[];
 };
 
-export type OpenedDirectory = {
-  readonly segments: readonly SegmentEntry[];
+export type OpenedLogDirectory = {
+  readonly segments: readonly ReadableSegment[];
   readonly active: ActiveSegment;
   readonly tail: number;
   readonly report: LogOpenReport;
@@ -62,7 +62,7 @@ export type OpenedDirectory = {
  * process acted on such batches, a power cut could still lose them. The rest of the old segment is never read again, because
  * it follows that segment's last valid position and has a nonce that is never reused.
  */
-export function openLogDirectory(options: LogWriterOptions): OpenedDirectory {
+export function openLogDirectory(options: LogWriterOptions): OpenedLogDirectory {
   const { disk, directory, crc32, minimumTail } = options;
   disk.makeDirectory(directory);
 
@@ -134,7 +134,7 @@ function startSegment(
   const frames = packFrames(unproven, epoch, nonce, crc32, recovery.durable);
 
   // 2. Create a zero-filled file. Keep it small, so that a process that restarts in a loop does not fill the disk.
-  const needed = SEGMENT_HEADER_BYTES + frames.length + SEAL_BYTES;
+  const needed = SEGMENT_HEADER_BYTES + frames.length + SEAL_FRAME_BYTES;
   const wanted = Math.max(alignUp(Math.min(segmentBytes, FIRST_SEGMENT_BYTES)), needed);
   const sequence = recovery.lastSequence + 1;
   const spare = createSpare(disk, directory, sequence, { wanted, needed });
@@ -193,7 +193,7 @@ function packFrames(
   durable: number,
 ): Uint8Array {
   if (batches.length === 0) return new Uint8Array(0);
-  const { bytes } = packGroup(batches);
+  const { bytes } = packFrameGroup(batches);
   let offset = 0;
   for (const { position, payload } of batches) {
     encodeFrame(

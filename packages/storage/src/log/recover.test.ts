@@ -5,7 +5,7 @@ import { crc32 } from "node:zlib";
 
 import { seededRandom } from "@holdfast/testkit";
 
-import { packGroup } from "./frame-group.ts";
+import { packFrameGroup } from "./frame-group.ts";
 import { encodeFrame, FRAME_VERSION } from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
 import { batchOf, sequence } from "./log.contract.ts";
@@ -127,7 +127,7 @@ describe("recovery", () => {
       const writer = LogWriter.open({ ...options, segmentBytes: 16_384 });
       appendTo(writer, 100, 700);
       disk.stopAfter(2);
-      const group = packGroup([batchOf(3, 900), batchOf(4, 10), batchOf(5, 1500)]);
+      const group = packFrameGroup([batchOf(3, 900), batchOf(4, 10), batchOf(5, 1500)]);
       assert.throws(() => writer.append(group), /STOPPED/);
       disk.cutPower({ garbage: 0.2 });
       const recovery = recover(disk);

@@ -1,7 +1,7 @@
 import { preadAll, type DiskFile } from "./disk.ts";
 import {
   decodeFrame,
-  decodeHeader,
+  decodeFrameHeader,
   FRAME_ALIGNMENT,
   FRAME_HEADER_BYTES,
   frameBytes,
@@ -41,7 +41,7 @@ export class SegmentCursor {
 
   /** Reads the frame at `offset`. Checks its length against the file before it reads the body. */
   frame(offset: number, nonce: Uint8Array, crc32: Crc32): FrameResult {
-    const result = decodeHeader(this.view(offset, FRAME_ALIGNMENT), 0, nonce, crc32);
+    const result = decodeFrameHeader(this.view(offset, FRAME_ALIGNMENT), 0, nonce, crc32);
     if (result.kind !== "header") return result;
     const length = frameBytes(result.header.payloadBytes);
     if (offset + length > this.#capacity) return { kind: "torn" };
@@ -126,7 +126,7 @@ function scanRemainder(
     for (let at = 0; at < bytes.length; at += FRAME_ALIGNMENT) {
       if (!mayBeFrame(bytes, at)) continue;
       const header = bytes.subarray(at, at + FRAME_HEADER_BYTES);
-      const result = decodeHeader(header, 0, segment.nonce, crc32);
+      const result = decodeFrameHeader(header, 0, segment.nonce, crc32);
       if (result.kind !== "header" || result.header.epoch !== segment.epoch) continue;
       const { position, durable } = result.header;
       if (laterFrame === undefined || durable > laterFrame.durable)

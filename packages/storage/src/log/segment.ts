@@ -17,13 +17,13 @@
  * History: 1 = first version.
  */
 
-import { FRAME_ALIGNMENT, NONCE_BYTES, SEAL_BYTES, getUint53, setUint53, type Crc32 } from "./frame.ts";
+import { FRAME_ALIGNMENT, NONCE_BYTES, SEAL_FRAME_BYTES, getUint53, setUint53, type Crc32 } from "./frame.ts";
 
 export const SEGMENT_VERSION = 1;
 export const SEGMENT_HEADER_BYTES: number = FRAME_ALIGNMENT;
 
 /** The minimum segment size: a header, one small frame and the space reserved for a seal. */
-export const SEGMENT_BYTES_MIN: number = SEGMENT_HEADER_BYTES + FRAME_ALIGNMENT + SEAL_BYTES;
+export const SEGMENT_BYTES_MIN: number = SEGMENT_HEADER_BYTES + FRAME_ALIGNMENT + SEAL_FRAME_BYTES;
 export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
 
 /**

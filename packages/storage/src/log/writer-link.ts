@@ -2,14 +2,19 @@ import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 
 import { startWorker } from "../start-worker.ts";
-import { packGroup } from "./frame-group.ts";
+import { packFrameGroup } from "./frame-group.ts";
 import { LogWriter } from "./log-writer.ts";
 import { LogFailedError, type NewBatch } from "./log.ts";
 import { queueMicrotask } from "./microtask.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
 import type { DurableTailRecord } from "./recover.ts";
-import { describeFailure, WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
 import { MAILBOX_SLOTS, MailboxSender } from "./writer-mailbox.ts";
+import {
+  serializeWriterError,
+  WriterRequestHandler,
+  type WriterReply,
+  type WriterRequest,
+} from "./writer-request-handler.ts";
 
 /** The connection to the writer, which replies to requests in order. */
 export interface WriterLink {
@@ -17,7 +22,7 @@ export interface WriterLink {
   readonly canAppend: boolean;
   /** Sends one request to append consecutive batches. The batches are copied. */
   append(batches: readonly NewBatch[]): void;
-  post(request: ControlRequest): void;
+  post(request: WriterControlRequest): void;
   /** Keeps the process alive until `release`. */
   hold(): void;
   release(): void;
@@ -25,15 +30,15 @@ export interface WriterLink {
   close(): Promise<void>;
 }
 
-export type ControlRequest = Exclude<WriterRequest, { readonly kind: "append" }>;
+export type WriterControlRequest = Exclude<WriterRequest, { readonly kind: "append" }>;
 
 /**
  * A message from the thread: either a reply, or just the number of completed append requests if there is nothing else to
  * report. Sending a number costs a third as much as sending an object.
  */
-export type WorkerMessage = WriterReply | number;
+export type LogWorkerMessage = WriterReply | number;
 
-export type WorkerOptions = {
+export type LogWorkerOptions = {
   readonly directory: string;
   readonly segmentBytes: number;
   readonly minimumTail: number | undefined;
@@ -48,14 +53,14 @@ export class ThreadWriterLink implements WriterLink {
   readonly #exited: Promise<unknown>;
   #isHeld = true;
 
-  constructor(options: Omit<WorkerOptions, "mailbox">, onReply: (reply: WriterReply) => void) {
-    const workerData: WorkerOptions = { ...options, mailbox: this.#mailbox.memory };
+  constructor(options: Omit<LogWorkerOptions, "mailbox">, onReply: (reply: WriterReply) => void) {
+    const workerData: LogWorkerOptions = { ...options, mailbox: this.#mailbox.memory };
     this.#worker = startWorker(new URL("./log-worker.ts", import.meta.url), {
       workerData,
       name: "holdfast-log",
     });
     this.#exited = once(this.#worker, "exit").catch(() => undefined);
-    this.#worker.on("message", (message: WorkerMessage) => {
+    this.#worker.on("message", (message: LogWorkerMessage) => {
       const reply: WriterReply =
         typeof message === "number"
           ? { kind: "appended", groups: message, outcome: "ok", segments: undefined }
@@ -65,11 +70,11 @@ export class ThreadWriterLink implements WriterLink {
     });
     this.#worker.on("error", (cause) => {
       const error = new LogFailedError(`The log writer thread failed: ${String(cause)}`, { cause });
-      onReply({ kind: "failed", failure: describeFailure(error) });
+      onReply({ kind: "failed", failure: serializeWriterError(error) });
     });
     this.#worker.on("exit", () => {
       const error = new LogFailedError("The log writer thread has exited");
-      onReply({ kind: "failed", failure: describeFailure(error) });
+      onReply({ kind: "failed", failure: serializeWriterError(error) });
     });
   }
 
@@ -86,7 +91,7 @@ export class ThreadWriterLink implements WriterLink {
     this.#mailbox.ring();
   }
 
-  post(request: ControlRequest): void {
+  post(request: WriterControlRequest): void {
     this.#worker.postMessage(request);
     this.#mailbox.ring();
   }
@@ -121,7 +126,7 @@ const LOCAL_REQUESTS_MAX = MAILBOX_SLOTS;
  * schedules the requests and the replies.
  */
 export class LocalWriterLink implements WriterLink {
-  readonly #host: WriterHost | undefined;
+  readonly #host: WriterRequestHandler | undefined;
   readonly #defer: Defer;
   #requests: WriterRequest[] = [];
   #unanswered = 0;
@@ -133,12 +138,12 @@ export class LocalWriterLink implements WriterLink {
       onReply(reply);
     };
     try {
-      this.#host = new WriterHost(LogWriter.open(options), (reply) => {
+      this.#host = new WriterRequestHandler(LogWriter.open(options), (reply) => {
         if (defer === undefined || reply.kind === "opened") tell(reply);
         else defer(() => tell(reply));
       });
     } catch (error) {
-      onReply({ kind: "failed", failure: describeFailure(error) });
+      onReply({ kind: "failed", failure: serializeWriterError(error) });
     }
   }
 
@@ -148,10 +153,10 @@ export class LocalWriterLink implements WriterLink {
 
   append(batches: readonly NewBatch[]): void {
     this.#unanswered += 1;
-    this.#push({ kind: "append", group: packGroup(batches) });
+    this.#push({ kind: "append", group: packFrameGroup(batches) });
   }
 
-  post(request: ControlRequest): void {
+  post(request: WriterControlRequest): void {
     this.#push(request);
   }
 

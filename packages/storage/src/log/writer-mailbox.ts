@@ -14,7 +14,7 @@
 
 import { partsLength } from "@holdfast/engine/byte-parts";
 
-import { groupBytes, packGroup, type FrameGroup } from "./frame-group.ts";
+import { frameGroupBytes, packFrameGroup, type FrameGroup } from "./frame-group.ts";
 import type { NewBatch } from "./log.ts";
 
 /** The maximum number of requests in flight. */
@@ -48,7 +48,7 @@ function slotBytes(memory: SharedArrayBuffer, slot: number): Uint8Array {
 }
 
 function fitsSlot(payloadBytes: readonly number[]): boolean {
-  return groupBytes(payloadBytes) <= SLOT_BYTES;
+  return frameGroupBytes(payloadBytes) <= SLOT_BYTES;
 }
 
 export class MailboxSender {
@@ -76,7 +76,7 @@ export class MailboxSender {
   send(batches: readonly NewBatch[]): FrameGroup | undefined {
     const slot = this.#sent % MAILBOX_SLOTS;
     const memory = batches.length <= BATCHES_MAX ? this.#memoryFor(batches, slot) : undefined;
-    const group = packGroup(batches, memory);
+    const group = packFrameGroup(batches, memory);
     const fits = group.bytes === memory;
     const words = this.#words;
     let at = HEADER_WORDS + slot * SLOT_WORDS;

@@ -74,7 +74,7 @@ export interface EntryStore {
  * item for each existing log whose name starts with the name of this log: the rest of that name, which is empty for this log.
  * The backend may omit the call if this log has entries.
  */
-export type InspectLogs = (suffixes: readonly string[]) => void;
+export type BeforeLogOpenHook = (suffixes: readonly string[]) => void;
 
 /** A part of a shared file was lost, or the file was removed while it was being read. */
 export class FileIncompleteError extends Error {

@@ -2,7 +2,7 @@
 export type {
   EntryRange,
   EntryStore,
-  InspectLogs,
+  BeforeLogOpenHook,
   PutOutcome,
   SharedFiles,
   StoredEntry,
@@ -10,11 +10,11 @@ export type {
 export { FileIncompleteError } from "./entry-store.ts";
 export { decodeEntry, NO_HASH_BYTES } from "./entry-codec.ts";
 export {
-  newMarkerId,
+  newPartitionMarkerId,
   putPartitionMarker,
   readPartitionMarker,
   type PartitionMarker,
 } from "./partition-marker.ts";
 export { rechunk } from "./rechunk.ts";
 export { scanForGaps } from "./scan-for-gaps.ts";
-export { LogMovedError, SharedLog, LOG_USED_KEY } from "./shared-log.ts";
+export { LogMovedError, SharedLog, LOG_NONEMPTY_KEY } from "./shared-log.ts";

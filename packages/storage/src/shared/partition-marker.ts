@@ -30,7 +30,7 @@ export async function readPartitionMarker(store: EntryStore): Promise<PartitionM
   return edition === EDITION ? (JSON.parse(Buffer.from(payload).toString()) as PartitionMarker) : undefined;
 }
 
-export function newMarkerId(): string {
+export function newPartitionMarkerId(): string {
   return randomBytes(8).toString("hex");
 }
 
@@ -39,7 +39,7 @@ export async function putPartitionMarker(
   store: EntryStore,
   layout: PartitionLayout,
   isCopy: boolean,
-  id: string = newMarkerId(),
+  id: string = newPartitionMarkerId(),
 ): Promise<PartitionMarker | undefined> {
   const marker = { id, layout, isCopy };
   const { bytes } = encodeEntry({

@@ -55,7 +55,7 @@ const LOOKED_LATE_MS = 3 * LATE_MS;
 const LARGE_BYTES = 256 * 1024;
 const EMPTY = new Uint8Array(0);
 /** The name of an empty agreed value that is set once the log has its first entry. */
-export const LOG_USED_KEY = "is used";
+export const LOG_NONEMPTY_KEY = "is used";
 
 export type SharedLogOptions = {
   readonly store: EntryStore;
@@ -126,7 +126,7 @@ export class SharedLog implements PartitionLog {
   static async open(options: SharedLogOptions): Promise<SharedLog> {
     const { store } = options;
     // Read the flag before the range, because another server may write the first entry in between.
-    const isUsed = (await store.recall(LOG_USED_KEY)) !== undefined;
+    const isUsed = (await store.recall(LOG_NONEMPTY_KEY)) !== undefined;
     const { first, last } = await store.range();
     if (last >= first) {
       const [entry] = await readVerifiedEntries(store, last);
@@ -360,7 +360,7 @@ export class SharedLog implements PartitionLog {
     if (this.#unproved >= this.#first) await readVerifiedEntries(this.#store, this.#unproved);
     this.#unproved = undefined;
     // Set the flag on every takeover, because the first leader may have died before setting it.
-    await this.#store.agree(LOG_USED_KEY, EMPTY);
+    await this.#store.agree(LOG_NONEMPTY_KEY, EMPTY);
     this.#epoch = begin.end.epoch;
     this.#isLeading = true;
     this.#advance(begin.end);

@@ -11,7 +11,7 @@ import type {
   RowWrite,
   StoreTable,
 } from "./checkpoint-store.ts";
-import { sortPosition } from "./invocation-order.ts";
+import { sortPosition } from "./invocation-filter-sort.ts";
 
 /** Storage on which a store can be opened repeatedly. */
 export interface StoreUnderTest {

@@ -19,7 +19,7 @@ export const KEY_VALUE_TABLES = ["objects", "inbox", "promises", "timers", "depl
 export type StoreTable = "invocations" | "journal" | (typeof KEY_VALUE_TABLES)[number];
 
 /** All tables except `journal`. Journal chunks are read individually, because the invocation's row lists them. */
-export type ScannedTable = Exclude<StoreTable, "journal">;
+export type ScannableTable = Exclude<StoreTable, "journal">;
 
 export type { InvocationColumns };
 
@@ -65,14 +65,14 @@ export type InvocationConditions = {
 };
 
 /** The conditions that can be counted using an index. */
-export type CountedConditions = Omit<InvocationConditions, "idPrefix" | "expiredAt">;
+export type IndexedConditions = Omit<InvocationConditions, "idPrefix" | "expiredAt">;
 
 /**
  * The text columns by which a list can be sorted. Such a list is built one column value at a time, from the groups that have
  * that value.
  */
-export const GROUP_ORDERS = ["status", "reason", "service", "handler", "deployment"] as const;
-export type GroupOrder = (typeof GROUP_ORDERS)[number];
+export const TEXT_SORT_COLUMNS = ["status", "reason", "service", "handler", "deployment"] as const;
+export type TextSortColumn = (typeof TEXT_SORT_COLUMNS)[number];
 
 /**
  * The sort order of a query:
@@ -89,7 +89,7 @@ export type InvocationOrder =
   | "longest"
   | "shortest"
   | "expiry"
-  | `${GroupOrder} ${"asc" | "desc"}`;
+  | `${TextSortColumn} ${"asc" | "desc"}`;
 
 /** A row's position in an order. See `sortPosition`. */
 export type InvocationCursor = {
@@ -117,7 +117,7 @@ export type SearchQuery = InvocationQuery & {
 };
 
 /** Counts the invocations that meet the conditions and have `tags`, grouped by the value of the tag `name`. */
-export type TagQuery = CountedConditions & {
+export type TagCountQuery = IndexedConditions & {
   readonly name: string;
   readonly tags?: Tags;
   /** The maximum number of values in the result. Default: 1,000. */
@@ -125,10 +125,10 @@ export type TagQuery = CountedConditions & {
 };
 
 /** Selects the keys of objects and workflows that start with `prefix`. */
-export type KeyQuery = { readonly prefix: string; readonly service?: string; readonly limit: number };
+export type KeyPrefixQuery = { readonly prefix: string; readonly service?: string; readonly limit: number };
 
-/** The tags and idempotency keys that start with a string. See `LabelMatches`. */
-export type FoundLabels = {
+/** The tags and idempotency keys that start with a string. See `TagAndKeyMatcher`. */
+export type TagAndKeyMatches = {
   readonly tags: ReadonlyArray<{ readonly name: string; readonly value: string }>;
   readonly invocations: ReadonlyArray<{ readonly id: string; readonly idempotencyKey: string }>;
 };
@@ -159,7 +159,7 @@ export type FailureQuery = {
    * completed.
    */
   readonly limit: number;
-  /** If true, the result has every group and every tag value, for `mergeFailures`. */
+  /** If true, the result has every group and every tag value, for `mergeFailureGroups`. */
   readonly isWhole?: boolean;
 };
 
@@ -245,7 +245,7 @@ export interface CheckpointStore {
   get(table: StoreTable, key: string): Uint8Array | undefined;
   /** Returns up to `limit` rows with `from <= key < to`, in ascending order of UTF-16 code units. */
   scan(
-    table: ScannedTable,
+    table: ScannableTable,
     from: string,
     to: string,
     limit: number,
@@ -269,19 +269,19 @@ export interface CheckpointStore {
    */
   searchInvocations(query: SearchQuery): Promise<readonly InvocationHit[]>;
   /** Counts the matching invocations in each group, as of the last resolved commit or a later one. */
-  countMatching(conditions: CountedConditions): Promise<readonly MatchingCount[]>;
+  countMatching(conditions: IndexedConditions): Promise<readonly MatchingCount[]>;
   /**
    * Counts invocations by tag value, as of the last resolved commit or a later one. Reads the rows that may have the tag,
    * without blocking the caller's thread.
    */
-  countByTag(query: TagQuery): Promise<TagCounts>;
+  countByTag(query: TagCountQuery): Promise<TagCounts>;
   /**
    * Returns one invocation id for each of the first matching keys of each service, in key order. The work is bounded, so
    * the result can omit keys of `query.service` that sort after many matching keys of other services.
    */
-  findKeys(query: KeyQuery): Promise<readonly string[]>;
+  findKeys(query: KeyPrefixQuery): Promise<readonly string[]>;
   /** Finds tags and idempotency keys that start with `text`. They have no index, so older invocations may be omitted. */
-  findLabels(text: string): Promise<FoundLabels>;
+  findLabels(text: string): Promise<TagAndKeyMatches>;
   /** Returns failures grouped by cause, as of the last resolved commit or a later one. */
   findFailures(query: FailureQuery): Promise<FoundFailures>;
   /** The path of the SQLite file, for queries that open it directly. Absent if there is no file. */
@@ -309,7 +309,7 @@ export interface CheckpointStore {
 }
 
 /** Returns the reason why a store cannot start a commit, if there is one. */
-export function checkCommit(
+export function checkCanCommit(
   store: CheckpointStore,
   position: number,
   isClosed: boolean,
@@ -354,6 +354,6 @@ export class StoreCorruptError extends Error {
 export function rowSource(store: CheckpointStore): RowSource {
   return {
     get: (table, key) => store.get(table as StoreTable, key),
-    scan: (table, from, to, limit) => store.scan(table as ScannedTable, from, to, limit),
+    scan: (table, from, to, limit) => store.scan(table as ScannableTable, from, to, limit),
   };
 }

@@ -2,7 +2,7 @@
 
 import {
   decodeInvocation,
-  entriesFromEnd,
+  journalInReverse,
   failureGroupId,
   observedFailure,
   type Invocation,
@@ -44,7 +44,7 @@ export function readStoredFailure(
   chunkAt: (id: string, first: number) => Uint8Array | undefined,
 ): StoredFailure | undefined {
   const row = decodeInvocation(value);
-  const seen = observedFailure(row, () => entriesFromEnd(row, (first) => chunkAt(row.id, first)));
+  const seen = observedFailure(row, () => journalInReverse(row, (first) => chunkAt(row.id, first)));
   if (seen === undefined) return undefined;
   const { service, handler } = row.target;
   const isOpen = row.result === undefined;

@@ -16,7 +16,7 @@ import {
 } from "./failure-groups.ts";
 import { FAILURE_GROUP_FUNCTION } from "./invocation-search.ts";
 import type { StoreRows } from "./store-rows.ts";
-import type { StoredGroup } from "./store-state.ts";
+import type { InvocationGroupRow } from "./store-summary.ts";
 
 /** The maximum number of cached rows, which take about 30 MB. */
 const CACHED_ROWS_MAX = 300_000;
@@ -57,7 +57,7 @@ export class FailureSearch {
     });
   }
 
-  find(query: FailureQuery, all: readonly StoredGroup[]): FoundFailures {
+  find(query: FailureQuery, all: readonly InvocationGroupRow[]): FoundFailures {
     const { service, handler, limit } = query;
     const groups = all.filter(
       (group) =>

@@ -2,17 +2,17 @@
 
 import type { StatementSync } from "node:sqlite";
 
-import type { CountedConditions, MatchingCount, TagCounts, TagQuery } from "./checkpoint-store.ts";
-import { containsCondition, indexRanges } from "./invocation-search.ts";
+import type { IndexedConditions, MatchingCount, TagCounts, TagCountQuery } from "./checkpoint-store.ts";
+import { containsTextSql, indexRanges } from "./invocation-search.ts";
 import type { StoreRows } from "./store-rows.ts";
-import type { StoredGroup } from "./store-state.ts";
+import type { InvocationGroupRow } from "./store-summary.ts";
 import { TagValueCounter, tagSearchStrings } from "./tag-counts.ts";
 
 /** Counts the matches using an index, without reading rows. A million entries take about 100 ms. */
 export function countMatching(
   prepare: (sql: string) => StatementSync,
-  groups: readonly StoredGroup[],
-  conditions: CountedConditions,
+  groups: readonly InvocationGroupRow[],
+  conditions: IndexedConditions,
 ): MatchingCount[] {
   const isByDuration = conditions.longerThan !== undefined || conditions.shorterThan !== undefined;
   const order = isByDuration ? "shortest" : "oldest";
@@ -37,12 +37,12 @@ export function countMatching(
 export function countByTag(
   prepare: (sql: string) => StatementSync,
   rows: StoreRows,
-  groups: readonly StoredGroup[],
-  query: TagQuery,
+  groups: readonly InvocationGroupRow[],
+  query: TagCountQuery,
 ): TagCounts {
   const tally = new TagValueCounter();
-  const requested = tagSearchStrings(query.tags).map(containsCondition);
-  const named = containsCondition(`${JSON.stringify(query.name)}:"`);
+  const requested = tagSearchStrings(query.tags).map(containsTextSql);
+  const named = containsTextSql(`${JSON.stringify(query.name)}:"`);
   for (const range of indexRanges({ ...query, order: "oldest", limit: 1 }, groups)) {
     const conditions = [...range.conditions, ...requested];
     const sql = `

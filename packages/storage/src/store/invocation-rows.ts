@@ -6,7 +6,7 @@ import { readStoredKey, selectKeySql } from "./stored-key.ts";
 import { decompressValue } from "./value-compression.ts";
 
 /**
- * Selects the columns that `readColumns` reads, plus id, number, value and checksum. Callers append a condition on `i`. A row
+ * Selects the columns that `readInvocationColumns` reads, plus id, number, value and checksum. Callers append a condition on `i`. A row
  * whose group is missing is also returned, and its checksum then reveals the damage.
  */
 export const SELECT_INVOCATIONS = `
@@ -16,7 +16,7 @@ export const SELECT_INVOCATIONS = `
 
 type Row = Readonly<Record<string, unknown>>;
 
-export function readColumns(row: Row): InvocationColumns {
+export function readInvocationColumns(row: Row): InvocationColumns {
   const createdAt = Number(row["created_at"]);
   return {
     status: String(row["status"]),

@@ -12,26 +12,26 @@ import type { StatementSync } from "node:sqlite";
 import { mayHaveFailed } from "@holdfast/engine";
 
 import type {
-  GroupOrder,
+  TextSortColumn,
   InvocationHit,
   InvocationOrder,
   InvocationCursor,
   SearchQuery,
 } from "./checkpoint-store.ts";
 import {
-  comparePositions,
+  compareSortCursors,
   compareSortValues,
   groupSortColumn,
   isDescending,
-  groupMatches,
+  groupMeetsConditions,
   matchesQuery,
   sortPosition,
-  withCurrentReason,
-} from "./invocation-order.ts";
-import { readBlob, readColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
+  withCurrentWaitReason,
+} from "./invocation-filter-sort.ts";
+import { readBlob, readInvocationColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
-import type { StoredGroup } from "./store-state.ts";
+import type { InvocationGroupRow } from "./store-summary.ts";
 import { IS_COMPRESSED_SQL } from "./value-compression.ts";
 
 const SELECT_BY_ID = `${SELECT_INVOCATIONS} WHERE i.id = ?`;
@@ -76,7 +76,7 @@ type Candidate = InvocationCursor & { readonly number: number };
 export type InvocationSearchOptions = {
   readonly prepare: (sql: string) => StatementSync;
   /** Returns the stored groups. */
-  readonly groups: () => readonly StoredGroup[];
+  readonly groups: () => readonly InvocationGroupRow[];
   /** The path of the store's file, for error messages. */
   readonly path: string;
 };
@@ -106,11 +106,11 @@ export class InvocationSearch {
   }
 
   /** Sorts by a group column. Reads one list per value of that column, newest first, until the limit is reached. */
-  #inGroups(query: SearchQuery, name: GroupOrder, contents: readonly Condition[]): InvocationHit[] {
+  #inGroups(query: SearchQuery, name: TextSortColumn, contents: readonly Condition[]): InvocationHit[] {
     const { order, after, limit, ...conditions } = query;
     const direction = isDescending(order) ? -1 : 1;
-    const groups = this.#options.groups().filter((group) => groupMatches(query, group));
-    const texts = new Set(groups.map((group) => withCurrentReason(group, query.reachable)[name]));
+    const groups = this.#options.groups().filter((group) => groupMeetsConditions(query, group));
+    const texts = new Set(groups.map((group) => withCurrentWaitReason(group, query.reachable)[name]));
     const found: InvocationHit[] = [];
     for (const text of [...texts].sort((a, b) => direction * compareSortValues(a, b))) {
       const position = after === undefined ? 1 : direction * compareSortValues(text, after.sortValue);
@@ -141,11 +141,11 @@ export class InvocationSearch {
    * takes most of the time.
    */
   #containing(query: SearchQuery, texts: readonly string[]): readonly Condition[] {
-    const contents = texts.map(containsCondition);
+    const contents = texts.map(containsTextSql);
     const all = this.#options.groups();
     const conditions = [
       ...ofGroups(
-        all.filter((group) => groupMatches(query, group)),
+        all.filter((group) => groupMeetsConditions(query, group)),
         all,
       ),
       ...contents,
@@ -183,13 +183,13 @@ export class InvocationSearch {
     const [only] = ranges;
     if (only !== undefined && ranges.length === 1) return this.#read(query, only, limit);
     const starts = ranges.flatMap((range) => this.#read(query, range, 1).map((first) => ({ range, first })));
-    starts.sort((a, b) => comparePositions(order, a.first, b.first));
+    starts.sort((a, b) => compareSortCursors(order, a.first, b.first));
     let found: Candidate[] = [];
     for (const { range, first } of starts) {
       const last = found[limit - 1];
-      if (last !== undefined && comparePositions(order, first, last) > 0) break;
+      if (last !== undefined && compareSortCursors(order, first, last) > 0) break;
       found.push(...this.#read(query, last === undefined ? range : upTo(query, range, last), limit));
-      found = found.sort((a, b) => comparePositions(order, a, b)).slice(0, limit);
+      found = found.sort((a, b) => compareSortCursors(order, a, b)).slice(0, limit);
     }
     return found;
   }
@@ -220,10 +220,10 @@ export class InvocationSearch {
     const position = sortPosition(query.order, hit.id, hit.columns);
     if (
       position !== undefined &&
-      comparePositions(query.order, position, found) === 0 &&
+      compareSortCursors(query.order, position, found) === 0 &&
       matchesQuery(query, hit)
     )
-      return { ...hit, columns: withCurrentReason(hit.columns, query.reachable) };
+      return { ...hit, columns: withCurrentWaitReason(hit.columns, query.reachable) };
     throw this.#damage(found.id, "it does not match its index entry");
   }
 
@@ -231,7 +231,7 @@ export class InvocationSearch {
     id: string,
     row: Readonly<Record<string, unknown>>,
   ): InvocationHit & { readonly value: Uint8Array } {
-    const columns = readColumns(row);
+    const columns = readInvocationColumns(row);
     const value = readBlob(row["value"]);
     if (row["checksum"] === invocationChecksum(id, columns, value)) return { id, value, columns };
     throw this.#damage(id, "it does not match its checksum");
@@ -243,9 +243,9 @@ export class InvocationSearch {
 }
 
 /** Returns the index ranges that together contain all matches. */
-export function indexRanges(query: IndexQuery, all: readonly StoredGroup[]): readonly IndexRange[] {
+export function indexRanges(query: IndexQuery, all: readonly InvocationGroupRow[]): readonly IndexRange[] {
   const { key, idPrefix, order } = query;
-  const groups = all.filter((group) => groupMatches(query, group));
+  const groups = all.filter((group) => groupMeetsConditions(query, group));
   if (groups.length === 0) return [];
   const conditions = [...conditionsOn(query), ...continuation(query)];
   if (order === "expiry" || (idPrefix !== undefined && idPrefix.length >= PREFIX_LENGTH_MIN)) {
@@ -278,7 +278,10 @@ function otherRange(query: IndexQuery, index: string, ofGroup: Condition): Index
   return { index: other, conditions: [ofGroup, ...conditions] };
 }
 
-function ofGroups(groups: readonly StoredGroup[], all: readonly StoredGroup[]): readonly Condition[] {
+function ofGroups(
+  groups: readonly InvocationGroupRow[],
+  all: readonly InvocationGroupRow[],
+): readonly Condition[] {
   if (groups.length === all.length) return [];
   const ids = JSON.stringify(groups.map(({ id }) => id));
   return [condition("group_id IN (SELECT value FROM json_each(?))", ids)];
@@ -326,7 +329,7 @@ function upTo({ order }: IndexQuery, range: IndexRange, { sortValue }: Invocatio
  * Returns a SQL condition that selects the values that might contain `text`. It compares UTF-8 bytes, and always selects
  * compressed values.
  */
-export function containsCondition(text: string): Condition {
+export function containsTextSql(text: string): Condition {
   return condition(`(instr(value, ?) > 0 OR ${IS_COMPRESSED_SQL})`, new TextEncoder().encode(text));
 }
 

@@ -6,9 +6,9 @@
 /** The number of bits for an entry's index. This limits a journal to about a billion entries. */
 export const ENTRY_INDEX_BITS = 30;
 
-export type ChunkName = { readonly id: string; readonly first: number };
+export type JournalChunkId = { readonly id: string; readonly first: number };
 
-export function parseChunkKey(key: string): ChunkName {
+export function parseChunkKey(key: string): JournalChunkId {
   const at = key.lastIndexOf("/");
   const first = Number(key.slice(at + 1));
   if (at > 0 && first >= 0 && first < 2 ** ENTRY_INDEX_BITS && Number.isSafeInteger(first))

@@ -2,24 +2,24 @@ import { journalChunkKey, decodeInvocation, mayHaveFailed } from "@holdfast/engi
 
 import { queueMicrotask } from "../log/microtask.ts";
 import {
-  checkCommit,
+  checkCanCommit,
   type CheckpointStore,
-  type CountedConditions,
+  type IndexedConditions,
   type FailureQuery,
   type FoundFailures,
-  type FoundLabels,
+  type TagAndKeyMatches,
   type InvocationColumns,
   type InvocationCount,
   type InvocationHit,
   type InvocationQuery,
-  type KeyQuery,
+  type KeyPrefixQuery,
   type MatchingCount,
   type RowWrite,
-  type ScannedTable,
+  type ScannableTable,
   type SearchQuery,
   type StoreTable,
   type TagCounts,
-  type TagQuery,
+  type TagCountQuery,
 } from "./checkpoint-store.ts";
 import { FailureGrouper, readStoredFailure, type StoredFailure } from "./failure-groups.ts";
 import {
@@ -27,28 +27,28 @@ import {
   compareSortValues,
   matchesQuery,
   meetsConditions,
-  withCurrentReason,
-} from "./invocation-order.ts";
-import { LabelMatches } from "./label-matches.ts";
+  withCurrentWaitReason,
+} from "./invocation-filter-sort.ts";
+import { TagAndKeyMatcher } from "./tag-and-key-matcher.ts";
 import { TagValueCounter } from "./tag-counts.ts";
 
 type Row = { readonly value: Uint8Array; readonly columns: InvocationColumns | undefined };
 
 /** The "disk" of a memory store. Reopening a store on it recovers the last commit, as after a crash. */
-export class StoreMemory {
+export class MemoryStoreData {
   appliedPosition = 0;
   readonly tables = new Map<StoreTable, Map<string, Row>>();
 }
 
 export type MemoryStoreOptions = {
-  readonly memory?: StoreMemory;
+  readonly memory?: MemoryStoreData;
   /** Schedules the completion of a commit. Defaults to a microtask. A test can pass its own scheduler. */
   readonly defer?: (run: () => void) => void;
 };
 
 /** An in-memory store for tests and the test engine. It implements the whole contract without a file. */
 export class MemoryStore implements CheckpointStore {
-  readonly #memory: StoreMemory;
+  readonly #memory: MemoryStoreData;
   readonly #defer: (run: () => void) => void;
   /** A cache of each table's sorted keys, which is invalidated when the table changes. */
   readonly #sortedKeys = new Map<StoreTable, readonly string[]>();
@@ -60,7 +60,7 @@ export class MemoryStore implements CheckpointStore {
   }
 
   private constructor(options: MemoryStoreOptions) {
-    this.#memory = options.memory ?? new StoreMemory();
+    this.#memory = options.memory ?? new MemoryStoreData();
     this.#defer = options.defer ?? queueMicrotask;
   }
 
@@ -73,7 +73,7 @@ export class MemoryStore implements CheckpointStore {
   }
 
   scan(
-    table: ScannedTable,
+    table: ScannableTable,
     from: string,
     to: string,
     limit: number,
@@ -101,7 +101,7 @@ export class MemoryStore implements CheckpointStore {
   findInvocations(query: InvocationQuery): InvocationHit[] {
     const all = this.#invocations().map(({ id, columns }) => ({
       id,
-      columns: withCurrentReason(columns, query.reachable),
+      columns: withCurrentWaitReason(columns, query.reachable),
     }));
     const hits = all.filter((hit) => matchesQuery(query, hit));
     hits.sort((a, b) => compareInvocations(query.order, a, b));
@@ -124,18 +124,18 @@ export class MemoryStore implements CheckpointStore {
     return this.#counted({}).map(({ oldest: _oldest, ...group }) => group);
   }
 
-  countMatching(conditions: CountedConditions): Promise<MatchingCount[]> {
+  countMatching(conditions: IndexedConditions): Promise<MatchingCount[]> {
     return Promise.resolve(this.#counted(conditions));
   }
 
-  countByTag(query: TagQuery): Promise<TagCounts> {
+  countByTag(query: TagCountQuery): Promise<TagCounts> {
     const tally = new TagValueCounter();
     for (const [id, { columns, value }] of this.#memory.tables.get("invocations") ?? [])
       if (columns !== undefined && meetsConditions(query, id, columns)) tally.addRow(query, value);
     return Promise.resolve(tally.counts(query.valuesMax));
   }
 
-  findKeys({ prefix, service, limit }: KeyQuery): Promise<readonly string[]> {
+  findKeys({ prefix, service, limit }: KeyPrefixQuery): Promise<readonly string[]> {
     const hits = this.#invocations()
       .filter(({ columns }) => columns.key !== "" && columns.key.startsWith(prefix))
       .filter(({ columns }) => columns.service === (service ?? columns.service))
@@ -144,8 +144,8 @@ export class MemoryStore implements CheckpointStore {
     return Promise.resolve([...ids.values()].slice(0, limit));
   }
 
-  findLabels(text: string): Promise<FoundLabels> {
-    const labels = new LabelMatches(text);
+  findLabels(text: string): Promise<TagAndKeyMatches> {
+    const labels = new TagAndKeyMatcher(text);
     for (const { value } of this.#memory.tables.get("invocations")?.values() ?? [])
       labels.add(decodeInvocation(value));
     return Promise.resolve(labels.found());
@@ -174,7 +174,7 @@ export class MemoryStore implements CheckpointStore {
     return readStoredFailure(value, (id, first) => this.get("journal", journalChunkKey(id, first)));
   }
 
-  #counted(conditions: CountedConditions): MatchingCount[] {
+  #counted(conditions: IndexedConditions): MatchingCount[] {
     const counts = new Map<string, MatchingCount>();
     for (const { id, columns } of this.#invocations()) {
       if (!meetsConditions(conditions, id, columns)) continue;
@@ -220,7 +220,7 @@ export class MemoryStore implements CheckpointStore {
   }
 
   #rejection(writes: Iterable<RowWrite>, appliedPosition: number): Error | undefined {
-    const rejection = checkCommit(this, appliedPosition, this.#closed, this.#committing !== undefined);
+    const rejection = checkCanCommit(this, appliedPosition, this.#closed, this.#committing !== undefined);
     if (rejection !== undefined) return rejection;
     const incomplete = [...writes].find(
       ({ table, value, columns }) => table === "invocations" && value !== undefined && columns === undefined,

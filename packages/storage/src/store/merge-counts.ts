@@ -16,7 +16,7 @@ export function mergeTagCounts(all: readonly TagCounts[]): TagCounts {
 }
 
 /** `all` are the results of queries with `isWhole`. */
-export function mergeFailures(all: readonly FoundFailures[]): FoundFailures {
+export function mergeFailureGroups(all: readonly FoundFailures[]): FoundFailures {
   const byCause = Map.groupBy(
     all.flatMap(({ groups }) => groups),
     ({ id }) => id,

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
-import { findKeys, SELECT_LABELED, SELECT_NEXT_KEY } from "./prefix-search.ts";
-import { INVOCATION_INDEXES, TABLES_SQL } from "./store-tables.ts";
+import { findKeysByPrefix, SELECT_BY_TAG_OR_KEY, SELECT_NEXT_KEY } from "./prefix-search.ts";
+import { INVOCATION_INDEXES, TABLES_SQL } from "./store-schema.ts";
 
 function openEmpty(): DatabaseSync {
   const database = new DatabaseSync(":memory:");
@@ -23,8 +23,8 @@ test("prefix searches read index ranges, and neither scan the table nor sort", (
     planOf(SELECT_NEXT_KEY),
     /^SEARCH .* invocations_by_key \(\(key,group_id\)>\(\?,\?\) AND key<\?\)$/,
   );
-  assert.match(planOf(SELECT_LABELED), /COVERING INDEX invocations_by_time \(group_id=\?\)/);
-  assert.doesNotMatch(planOf(SELECT_LABELED), /SCAN invocations|TEMP B-TREE/);
+  assert.match(planOf(SELECT_BY_TAG_OR_KEY), /COVERING INDEX invocations_by_time \(group_id=\?\)/);
+  assert.doesNotMatch(planOf(SELECT_BY_TAG_OR_KEY), /SCAN invocations|TEMP B-TREE/);
 });
 
 test("a key with many invocations does not hide the keys after it", () => {
@@ -38,7 +38,7 @@ test("a key with many invocations does not hide the keys after it", () => {
     { id: 1, service: "cart" },
     { id: 2, service: "signup" },
   ];
-  const find = (query) => findKeys((sql) => database.prepare(sql), groups, { limit: 5, ...query });
+  const find = (query) => findKeysByPrefix((sql) => database.prepare(sql), groups, { limit: 5, ...query });
   assert.deepEqual(find({ prefix: "ad" }), ["busy0", "other-service", "with-nul"]);
   assert.deepEqual(find({ prefix: "", service: "signup" }), ["other-service"]);
   assert.deepEqual(find({ prefix: "ad", limit: 1 }), ["busy0"]);

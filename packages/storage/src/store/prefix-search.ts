@@ -7,12 +7,12 @@ import type { StatementSync } from "node:sqlite";
 
 import { decodeInvocation } from "@holdfast/engine";
 
-import type { FoundLabels, KeyQuery } from "./checkpoint-store.ts";
+import type { TagAndKeyMatches, KeyPrefixQuery } from "./checkpoint-store.ts";
 import { prefixUpperBound } from "./invocation-search.ts";
-import { LabelMatches } from "./label-matches.ts";
 import type { StoreRows } from "./store-rows.ts";
-import type { StoredGroup } from "./store-state.ts";
+import type { InvocationGroupRow } from "./store-summary.ts";
 import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { TagAndKeyMatcher } from "./tag-and-key-matcher.ts";
 import { IS_COMPRESSED_SQL } from "./value-compression.ts";
 
 type Prepare = (sql: string) => StatementSync;
@@ -33,7 +33,7 @@ export const SELECT_NEXT_KEY: string = `
   WHERE key <> '' AND (key, group_id) >= (?, ?) AND key < ? ORDER BY key, group_id LIMIT 1`;
 
 /** The parameters are the group and its row limit, two strings for tags, and a string for the idempotency key. */
-export const SELECT_LABELED: string = `
+export const SELECT_BY_TAG_OR_KEY: string = `
   SELECT number, (instr(value, ?3) > 0 OR instr(value, ?4) > 0 OR ${IS_COMPRESSED_SQL}) AS is_tagged
   FROM (
     SELECT number AS recent FROM invocations INDEXED BY invocations_by_time
@@ -41,7 +41,11 @@ export const SELECT_LABELED: string = `
   ) CROSS JOIN invocations ON number = recent
   WHERE CASE WHEN length(value) <= ${ROW_BYTES_MAX} THEN is_tagged OR instr(value, ?5) > 0 END`;
 
-export function findKeys(prepare: Prepare, groups: readonly StoredGroup[], query: KeyQuery): string[] {
+export function findKeysByPrefix(
+  prepare: Prepare,
+  groups: readonly InvocationGroupRow[],
+  query: KeyPrefixQuery,
+): string[] {
   const services = new Map(groups.map(({ id, service }) => [id, service]));
   const found = new Map<string, string>();
   let [key, group] = [query.prefix, 0];
@@ -59,13 +63,13 @@ export function findKeys(prepare: Prepare, groups: readonly StoredGroup[], query
  * Examines the newest rows of each group. The groups share the limits equally, so a busy handler does not hide the others.
  * Small groups come first, and leave the rest of their share to the larger ones.
  */
-export function findLabels(
+export function findTagsAndKeys(
   prepare: Prepare,
   rows: StoreRows,
-  groups: readonly StoredGroup[],
+  groups: readonly InvocationGroupRow[],
   text: string,
-): FoundLabels {
-  const matches = new LabelMatches(text);
+): TagAndKeyMatches {
+  const matches = new TagAndKeyMatcher(text);
   const [ofValue = "", ofName = ofValue] = matches.tagTexts;
   const texts = [ofValue, ofName, text].map((each) => Buffer.from(each));
   const left = {
@@ -79,7 +83,7 @@ export function findLabels(
     const examined = Math.min(count, shareOf(left.rows));
     const share = { tagged: shareOf(left.tagged), other: shareOf(left.other) };
     left.rows -= examined;
-    for (const { number, is_tagged } of prepare(SELECT_LABELED).iterate(id, examined, ...texts)) {
+    for (const { number, is_tagged } of prepare(SELECT_BY_TAG_OR_KEY).iterate(id, examined, ...texts)) {
       const kind = is_tagged === 1 ? "tagged" : "other";
       if (left.bytes <= 0 || share.tagged + share.other === 0) break;
       const stored = share[kind] > 0 ? rows.invocationByNumber(Number(number)) : undefined;

@@ -4,7 +4,7 @@ import type { Worker } from "node:worker_threads";
 import { startWorker } from "../start-worker.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
 import type {
-  Searches,
+  SearchSignatures,
   SearchKind,
   SearchReply,
   SearchRequest,
@@ -41,7 +41,7 @@ export class SearchThread {
 
   async run<Kind extends SearchKind>(
     kind: Kind,
-    query: Searches[Kind]["query"],
+    query: SearchSignatures[Kind]["query"],
   ): Promise<SearchResult<Kind>> {
     if (this.#isClosed) throw new Error("Cannot search the store: it is closed");
     const { worker, waiting } = (this.#running ??= this.#start());

@@ -6,43 +6,43 @@ import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage } from "../error-message.ts";
 import {
   StoreCorruptError,
-  type CountedConditions,
+  type IndexedConditions,
   type FailureQuery,
   type FoundFailures,
-  type FoundLabels,
+  type TagAndKeyMatches,
   type InvocationHit,
-  type KeyQuery,
+  type KeyPrefixQuery,
   type MatchingCount,
   type SearchQuery,
   type StoreDamageReport,
   type TagCounts,
-  type TagQuery,
+  type TagCountQuery,
 } from "./checkpoint-store.ts";
 import { FailureSearch } from "./failure-search.ts";
 import { countByTag, countMatching } from "./invocation-count.ts";
 import { InvocationSearch } from "./invocation-search.ts";
-import { findKeys, findLabels } from "./prefix-search.ts";
+import { findKeysByPrefix, findTagsAndKeys } from "./prefix-search.ts";
 import { openForReading } from "./store-connection.ts";
 import { toCorruptError, UnreadableValueError } from "./store-damage.ts";
 import { statementCache } from "./store-file.ts";
 import { StoreRows } from "./store-rows.ts";
 import { scrubStore } from "./store-scrub.ts";
-import { SELECT_STATE, parseStoreState, type StoreState } from "./store-state.ts";
+import { SELECT_STORE_SUMMARY, parseStoreSummary, type StoreSummary } from "./store-summary.ts";
 
 /** The argument and the result of each kind of request. */
-export type Searches = {
+export type SearchSignatures = {
   find: { query: SearchQuery; result: readonly InvocationHit[] };
-  count: { query: CountedConditions; result: readonly MatchingCount[] };
+  count: { query: IndexedConditions; result: readonly MatchingCount[] };
   failures: { query: FailureQuery; result: FoundFailures };
-  tag: { query: TagQuery; result: TagCounts };
-  keys: { query: KeyQuery; result: readonly string[] };
-  labels: { query: string; result: FoundLabels };
+  tag: { query: TagCountQuery; result: TagCounts };
+  keys: { query: KeyPrefixQuery; result: readonly string[] };
+  labels: { query: string; result: TagAndKeyMatches };
   /** Runs the next slice of this thread's scrub. The result is true when the whole store has been checked. */
   scrub: { query: { file: number; sliceMs: number }; result: boolean };
 };
-export type SearchKind = keyof Searches;
-export type SearchResult<Kind extends SearchKind = SearchKind> = Searches[Kind]["result"];
-type Search = { [Kind in SearchKind]: { kind: Kind; query: Searches[Kind]["query"] } }[SearchKind];
+export type SearchKind = keyof SearchSignatures;
+export type SearchResult<Kind extends SearchKind = SearchKind> = SearchSignatures[Kind]["result"];
+type Search = { [Kind in SearchKind]: { kind: Kind; query: SearchSignatures[Kind]["query"] } }[SearchKind];
 export type SearchRequest = Search | { readonly kind: "close" };
 
 /** The thread sends one reply for each request except "close", in order. */
@@ -61,7 +61,7 @@ class Searcher {
   readonly #rows: StoreRows;
   readonly #failures: FailureSearch;
   #scrub: Iterator<void> | undefined;
-  #state: StoreState | undefined;
+  #state: StoreSummary | undefined;
 
   constructor(path: string) {
     this.#path = path;
@@ -86,8 +86,8 @@ class Searcher {
       if (kind === "count") return countMatching(this.#statement, groups, query);
       if (kind === "failures") return this.#failures.find(query, groups);
       if (kind === "tag") return countByTag(this.#statement, this.#rows, groups, query);
-      if (kind === "keys") return findKeys(this.#statement, groups, query);
-      if (kind === "labels") return findLabels(this.#statement, this.#rows, groups, query);
+      if (kind === "keys") return findKeysByPrefix(this.#statement, groups, query);
+      if (kind === "labels") return findTagsAndKeys(this.#statement, this.#rows, groups, query);
       this.#scrub ??= scrubStore({ ...query, database: this.#database, path: this.#path });
       return this.#scrub.next().done === true;
     } catch (error) {
@@ -101,8 +101,8 @@ class Searcher {
     this.#database.close();
   }
 
-  #currentState(): StoreState {
-    this.#state ??= parseStoreState(this.#statement(SELECT_STATE).all());
+  #currentState(): StoreSummary {
+    this.#state ??= parseStoreSummary(this.#statement(SELECT_STORE_SUMMARY).all());
     if (this.#state === undefined) throw new UnreadableValueError("its counts do not match their checksum");
     return this.#state;
   }

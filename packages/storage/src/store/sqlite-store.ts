@@ -7,25 +7,25 @@ import { readBlockKeys, PackedWrites } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
 import {
-  checkCommit,
+  checkCanCommit,
   type CheckpointStore,
-  type CountedConditions,
+  type IndexedConditions,
   type FailureQuery,
   type FoundFailures,
-  type FoundLabels,
+  type TagAndKeyMatches,
   type InvocationCount,
   type InvocationHit,
   type InvocationQuery,
-  type KeyQuery,
+  type KeyPrefixQuery,
   type MatchingCount,
   type RowWrite,
-  type ScannedTable,
+  type ScannableTable,
   type SearchQuery,
   StoreCorruptError,
   type StoreFileCopy,
   type StoreTable,
   type TagCounts,
-  type TagQuery,
+  type TagCountQuery,
 } from "./checkpoint-store.ts";
 import { InvocationSearch } from "./invocation-search.ts";
 import { KeyVerifier } from "./key-verifier.ts";
@@ -36,10 +36,10 @@ import { toCorruptError, storeCorruptError, type DamageLocation } from "./store-
 import { statementCache } from "./store-file.ts";
 import { markDamaged, prepareStoreFile } from "./store-preparation.ts";
 import { StoreRows } from "./store-rows.ts";
-import { SELECT_STATE, parseStoreState, type StoreState } from "./store-state.ts";
+import { SELECT_STORE_SUMMARY, parseStoreSummary, type StoreSummary } from "./store-summary.ts";
 import { StoreThread } from "./store-thread.ts";
 import { readStoredKey, selectKeySql } from "./stored-key.ts";
-import { FILTERED_TABLES, TableKeyFilters } from "./table-key-filters.ts";
+import { BLOOM_FILTERED_TABLES, TableBloomFilters } from "./table-bloom-filters.ts";
 
 const FILE_NAME = "checkpoint.db";
 const DIRECTORY_MODE = 0o700;
@@ -76,9 +76,9 @@ export class SqliteStore implements CheckpointStore {
   readonly #longSearches: SearchThread;
   readonly #scrubs: ScrubSchedule;
   readonly #keys: KeyVerifier;
-  readonly #filters: TableKeyFilters;
+  readonly #filters: TableBloomFilters;
   /** The state as of the last commit. It is reloaded on the first use after each commit. */
-  #state: StoreState | undefined;
+  #state: StoreSummary | undefined;
   #appliedPosition: number;
   #damage: StoreCorruptError | undefined;
   #onDamaged: ((reason: StoreCorruptError) => void) | undefined;
@@ -121,7 +121,7 @@ export class SqliteStore implements CheckpointStore {
     this.#rows = this.#reading({ table: "store" }, () => new StoreRows(reader, path));
     this.#keys = new KeyVerifier(this.#statement, path);
     // With a damaged key in the filter, a lookup would report the row as missing without reading the file.
-    this.#filters = new TableKeyFilters({
+    this.#filters = new TableBloomFilters({
       readKeys: (table, after, limit) =>
         this.#reading({ table }, () => this.#keys.keysAfter(table, after, limit)),
     });
@@ -158,7 +158,7 @@ export class SqliteStore implements CheckpointStore {
   }
 
   scan(
-    table: ScannedTable,
+    table: ScannableTable,
     from: string,
     to: string,
     limit: number,
@@ -224,19 +224,19 @@ export class SqliteStore implements CheckpointStore {
     return this.#searched(thread.run("find", query));
   }
 
-  async countMatching(conditions: CountedConditions): Promise<readonly MatchingCount[]> {
+  async countMatching(conditions: IndexedConditions): Promise<readonly MatchingCount[]> {
     return this.#searched(this.#searches.run("count", conditions));
   }
 
-  async countByTag(query: TagQuery): Promise<TagCounts> {
+  async countByTag(query: TagCountQuery): Promise<TagCounts> {
     return this.#searched(this.#longSearches.run("tag", query));
   }
 
-  async findKeys(query: KeyQuery): Promise<readonly string[]> {
+  async findKeys(query: KeyPrefixQuery): Promise<readonly string[]> {
     return this.#searched(this.#searches.run("keys", query));
   }
 
-  async findLabels(text: string): Promise<FoundLabels> {
+  async findLabels(text: string): Promise<TagAndKeyMatches> {
     return this.#searched(this.#searches.run("labels", text));
   }
 
@@ -266,7 +266,7 @@ export class SqliteStore implements CheckpointStore {
   }
 
   commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void> {
-    const rejection = checkCommit(this, appliedPosition, this.#closed, this.#committing !== undefined);
+    const rejection = checkCanCommit(this, appliedPosition, this.#closed, this.#committing !== undefined);
     if (rejection !== undefined) return Promise.reject(rejection);
     const committing = this.#commit(writes, appliedPosition).finally(() => {
       this.#committing = undefined;
@@ -373,7 +373,7 @@ export class SqliteStore implements CheckpointStore {
       // 3. Send the rows in slices, so that this thread can serve callers in between.
       let sentBytes = 0;
       for (const block of PackedWrites.of(writes).blocks()) {
-        for (const table of FILTERED_TABLES)
+        for (const table of BLOOM_FILTERED_TABLES)
           for (const key of readBlockKeys(block, table)) this.#filters.add(table, key);
         sentBytes += await thread.write(block);
         if (sentBytes < SLICE_BYTES) continue;
@@ -398,8 +398,8 @@ export class SqliteStore implements CheckpointStore {
     }
   }
 
-  #currentState(): StoreState {
-    this.#state ??= parseStoreState(this.#statement(SELECT_STATE).all());
+  #currentState(): StoreSummary {
+    this.#state ??= parseStoreSummary(this.#statement(SELECT_STORE_SUMMARY).all());
     if (this.#state === undefined)
       throw storeCorruptError(this.#path, { table: "store" }, "it does not match its checksum");
     return this.#state;

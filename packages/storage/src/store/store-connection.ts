@@ -2,8 +2,8 @@ import { DatabaseSync } from "node:sqlite";
 
 import { StoreFormatError } from "./checkpoint-store.ts";
 import { toCorruptError } from "./store-damage.ts";
-import { OLD_FORMATS, CURRENT_FORMAT, RENUMBERED_FORMATS, type StoreFormat } from "./store-format.ts";
-import { APPLICATION_ID } from "./store-tables.ts";
+import { OLD_FORMATS, CURRENT_FORMAT, SAME_SCHEMA_FORMATS, type StoreFormat } from "./store-format.ts";
+import { SQLITE_APPLICATION_ID } from "./store-schema.ts";
 
 /** The result code SQLITE_NOTADB. */
 const NOT_A_DATABASE = 26;
@@ -54,10 +54,10 @@ function open(path: string, readOnly: boolean): DatabaseSync {
 }
 
 /** Returns the store's format. Throws `StoreFormatError` if the file is not a store or has an unknown format. */
-export function requireFormat(database: DatabaseSync, path: string): StoreFormat {
-  if (pragma(database, "application_id") !== APPLICATION_ID) throw notAStore(path, undefined);
+export function requireStoreFormat(database: DatabaseSync, path: string): StoreFormat {
+  if (pragma(database, "application_id") !== SQLITE_APPLICATION_ID) throw notAStore(path, undefined);
   const version = Number(pragma(database, "user_version"));
-  const format = [CURRENT_FORMAT, ...RENUMBERED_FORMATS, ...OLD_FORMATS].find(
+  const format = [CURRENT_FORMAT, ...SAME_SCHEMA_FORMATS, ...OLD_FORMATS].find(
     (each) => each.version === version,
   );
   if (format !== undefined) return format;

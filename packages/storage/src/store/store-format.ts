@@ -6,14 +6,14 @@ import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import type { InvocationGroup } from "./checkpoint-store.ts";
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
-import { SELECT_STATE, parseStoreState } from "./store-state.ts";
-import { SCHEMA_SQL } from "./store-tables.ts";
+import { SCHEMA_SQL } from "./store-schema.ts";
+import { SELECT_STORE_SUMMARY, parseStoreSummary } from "./store-summary.ts";
 import { selectKeySql } from "./stored-key.ts";
 
 type StateRow = Readonly<Record<string, unknown>>;
 
 /** The number of invocations per service, handler and status. Format 3 did not count by any other column. */
-export type OldFormatCount = Pick<InvocationGroup, "service" | "handler" | "status"> & {
+export type LegacyInvocationCount = Pick<InvocationGroup, "service" | "handler" | "status"> & {
   readonly count: number;
 };
 
@@ -29,7 +29,7 @@ export type StoreFormat = {
   readonly summaryOf: (rows: readonly StateRow[]) => Summary | undefined;
 };
 
-type OldSummary = Summary & { readonly counts: readonly OldFormatCount[] };
+type OldSummary = Summary & { readonly counts: readonly LegacyInvocationCount[] };
 
 /** A format that `store-upgrade.ts` reads. */
 export type OldFormat = Omit<StoreFormat, "summaryOf"> & {
@@ -40,12 +40,12 @@ export const CURRENT_FORMAT: StoreFormat = {
   version: STORE_VERSION,
   schema: SCHEMA_SQL,
   selectInvocations: SELECT_INVOCATIONS,
-  selectState: SELECT_STATE,
-  summaryOf: parseStoreState,
+  selectState: SELECT_STORE_SUMMARY,
+  summaryOf: parseStoreSummary,
 };
 
 /** Older formats whose tables match the current format. Upgrading such a store only changes its format number. */
-export const RENUMBERED_FORMATS: readonly StoreFormat[] = [5, 6, 7, 8].map((version) => ({
+export const SAME_SCHEMA_FORMATS: readonly StoreFormat[] = [5, 6, 7, 8].map((version) => ({
   ...CURRENT_FORMAT,
   version,
 }));
@@ -114,7 +114,7 @@ const FORMAT_4: OldFormat = {
   version: 4,
   schema: SCHEMA_SQL.replace(/ +reason TEXT NOT NULL,\n/, ""),
   selectInvocations: SELECT_INVOCATIONS.replace("reason,", "'' AS reason,"),
-  selectState: SELECT_STATE.replace("reason,", ""),
+  selectState: SELECT_STORE_SUMMARY.replace("reason,", ""),
   summaryOf(rows) {
     const counts = rows
       .filter((row) => row["group_id"] !== null)
@@ -133,14 +133,14 @@ const FORMAT_4: OldFormat = {
 
 export const OLD_FORMATS: readonly OldFormat[] = [FORMAT_3, FORMAT_4];
 
-function parseCount({ service, handler, status, count }: StateRow): OldFormatCount {
+function parseCount({ service, handler, status, count }: StateRow): LegacyInvocationCount {
   return { service: String(service), handler: String(handler), status: String(status), count: Number(count) };
 }
 
 /** The checksum covers the values of each count in the order of its properties. */
 function verifiedSummary(
   [first]: readonly StateRow[],
-  counts: readonly OldFormatCount[],
+  counts: readonly LegacyInvocationCount[],
 ): OldSummary | undefined {
   if (first === undefined) return undefined;
   const appliedPosition = Number(first["applied_position"]);

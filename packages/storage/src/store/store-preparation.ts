@@ -9,11 +9,11 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
-import { openForWriting, pragma, requireFormat } from "./store-connection.ts";
+import { openForWriting, pragma, requireStoreFormat } from "./store-connection.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
 import { syncFile } from "./store-file.ts";
-import { OLD_FORMATS, CURRENT_FORMAT, RENUMBERED_FORMATS } from "./store-format.ts";
-import { SCHEMA_SQL } from "./store-tables.ts";
+import { OLD_FORMATS, CURRENT_FORMAT, SAME_SCHEMA_FORMATS } from "./store-format.ts";
+import { SCHEMA_SQL } from "./store-schema.ts";
 import { upgradedNotice, upgradeStore } from "./store-upgrade.ts";
 import { findDamage, schemaDamage } from "./store-verification.ts";
 
@@ -35,7 +35,7 @@ export function markDamaged(path: string): void {
   }
 }
 
-export type PrepareOptions = {
+export type PrepareStoreOptions = {
   /** The size of the largest store that is fully checked. */
   readonly checkedBytesMax?: number | undefined;
   readonly fileBytesMax?: number | undefined;
@@ -47,12 +47,12 @@ export type PrepareOptions = {
  * Creates the file if needed, migrates it to the current format, and checks its contents. For a large store, only the schema
  * is checked.
  */
-export async function prepareStoreFile(path: string, options: PrepareOptions): Promise<void> {
+export async function prepareStoreFile(path: string, options: PrepareStoreOptions): Promise<void> {
   closeSync(openSync(path, "a", FILE_MODE));
   let database = openForWriting(path);
   try {
     if (isBlank(database)) database.exec(`BEGIN IMMEDIATE; ${SCHEMA_SQL} COMMIT;`);
-    const format = requireFormat(database, path);
+    const format = requireStoreFormat(database, path);
     const old = OLD_FORMATS.find((each) => each === format);
     if (old !== undefined) {
       await upgradeStore(database, old, { path, ...options });
@@ -67,7 +67,7 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
     if (found !== undefined) throw storeCorruptError(path, found, found.what);
     // An empty store may be replaced by a shared checkpoint that was copied from the damaged store.
     if (isMarked && hasAppliedEntries(database)) rmSync(path + DAMAGED);
-    if (RENUMBERED_FORMATS.includes(format)) {
+    if (SAME_SCHEMA_FORMATS.includes(format)) {
       // Update the format number in one synced commit. The log is opened only afterward, so an older program never finds new
       // records together with the old format number.
       database.exec(`PRAGMA user_version = ${STORE_VERSION}`);

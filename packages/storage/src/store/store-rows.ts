@@ -5,7 +5,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import type { RowSource } from "@holdfast/engine";
 
 import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
-import { readBlob, readColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
+import { readBlob, readInvocationColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { parseChunkKey, chunkKeySql } from "./journal-chunk-key.ts";
 import { scanByCodeUnit } from "./key-range.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
@@ -89,7 +89,7 @@ export class StoreRows implements RowSource {
   #checkedInvocation(row: Row): Uint8Array {
     const id = String(row["id"]);
     const value = readBlob(row["value"]);
-    if (row["checksum"] === invocationChecksum(id, readColumns(row), value)) return value;
+    if (row["checksum"] === invocationChecksum(id, readInvocationColumns(row), value)) return value;
     throw this.#damage("invocations", id);
   }
 

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 
-import { copiedBlock, partsOfBlock, type WriteBlock } from "@holdfast/engine/packed-writes";
+import { writeBlockFromCopy, writeBlockParts, type WriteBlock } from "@holdfast/engine/packed-writes";
 
 import { copyInSlices } from "../sliced-copy.ts";
 import { startWorker } from "../start-worker.ts";
@@ -53,9 +53,9 @@ export class StoreThread {
 
   /** Sends a copy of the block, because the in-memory tables still read the original. Returns its size in bytes. */
   async write(block: WriteBlock): Promise<number> {
-    const copy = await copyInSlices(partsOfBlock(block));
+    const copy = await copyInSlices(writeBlockParts(block));
     const { length } = copy;
-    this.#post({ kind: "write", block: copiedBlock(block, copy) }, [copy.buffer]);
+    this.#post({ kind: "write", block: writeBlockFromCopy(block, copy) }, [copy.buffer]);
     return length;
   }
 

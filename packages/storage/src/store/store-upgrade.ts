@@ -20,13 +20,13 @@ import { STORE_VERSION } from "@holdfast/engine/versions";
 import { errorMessage } from "../error-message.ts";
 import { NodeDisk } from "../log/node-disk.ts";
 import { KEY_VALUE_TABLES, StoreCorruptError, StoreUpgradeError } from "./checkpoint-store.ts";
-import { readBlob, readColumns } from "./invocation-rows.ts";
+import { readBlob, readInvocationColumns } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
 import { limitFileSize, syncFile } from "./store-file.ts";
-import type { OldFormatCount, OldFormat } from "./store-format.ts";
-import { stateChecksum, type StoredGroup } from "./store-state.ts";
-import { INVOCATION_INDEXES, TABLES_SQL } from "./store-tables.ts";
+import type { LegacyInvocationCount, OldFormat } from "./store-format.ts";
+import { INVOCATION_INDEXES, TABLES_SQL } from "./store-schema.ts";
+import { summaryChecksum, type InvocationGroupRow } from "./store-summary.ts";
 import {
   CHECKSUM_MISMATCH,
   chunkDamage,
@@ -141,7 +141,7 @@ class Copy {
   readonly #old: DatabaseSync;
   readonly #made: DatabaseSync;
   readonly #options: CopyOptions;
-  readonly #groups = new Map<string, StoredGroup>();
+  readonly #groups = new Map<string, InvocationGroupRow>();
   #completedBytes = 0;
   #rows = 0;
   #toldAt = performance.now();
@@ -182,7 +182,7 @@ class Copy {
         throw this.#damage({ table: "invocations", key: id, what: CHECKSUM_MISMATCH });
       const content = readBlob(row["value"]);
       const { result, reason } = columnsIn(decodeInvocation(content));
-      const columns = { ...readColumns(row), result, reason };
+      const columns = { ...readInvocationColumns(row), result, reason };
       const group = this.#count(columns);
       if (columns.completedAt !== undefined) this.#completedBytes += columns.size;
       const { key } = columns;
@@ -200,7 +200,7 @@ class Copy {
   }
 
   /** Counts a row and returns the id of its group. */
-  #count(columns: Omit<StoredGroup, "id" | "count">): number {
+  #count(columns: Omit<InvocationGroupRow, "id" | "count">): number {
     const { service, handler, status, deployment, result, reason } = columns;
     const name = JSON.stringify([service, handler, status, deployment, result, reason]);
     const known = this.#groups.get(name);
@@ -212,7 +212,7 @@ class Copy {
   /** Checks that the copied rows match the old store's counts, because a damaged page can hide rows. */
   #requireCounts({ counts, completedBytes }: NonNullable<ReturnType<OldFormat["summaryOf"]>>): void {
     const left = new Map<string, number>();
-    const add = (of: OldFormatCount, sign: 1 | -1): void => {
+    const add = (of: LegacyInvocationCount, sign: 1 | -1): void => {
       const name = `${of.service}/${of.handler}, ${of.status}`;
       left.set(name, (left.get(name) ?? 0) + sign * of.count);
     };
@@ -251,7 +251,7 @@ class Copy {
     const completedBytes = this.#completedBytes;
     this.#made
       .prepare("UPDATE store SET applied_position = ?, completed_bytes = ?, checksum = ?")
-      .run(appliedPosition, completedBytes, stateChecksum({ appliedPosition, completedBytes, groups }));
+      .run(appliedPosition, completedBytes, summaryChecksum({ appliedPosition, completedBytes, groups }));
   }
 
   async #each(sql: string, what: string, copy: (row: Row) => void): Promise<void> {

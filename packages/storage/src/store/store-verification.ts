@@ -7,7 +7,7 @@ import { DatabaseSync } from "node:sqlite";
 
 import { errorMessage } from "../error-message.ts";
 import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
-import { readBlob, readColumns } from "./invocation-rows.ts";
+import { readBlob, readInvocationColumns } from "./invocation-rows.ts";
 import { ENTRY_INDEX_BITS } from "./journal-chunk-key.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import type { StoreFormat } from "./store-format.ts";
@@ -93,7 +93,10 @@ function* changedRows(
 }
 
 export function isInvocationIntact(row: Row): boolean {
-  return row["checksum"] === invocationChecksum(String(row["id"]), readColumns(row), readBlob(row["value"]));
+  return (
+    row["checksum"] ===
+    invocationChecksum(String(row["id"]), readInvocationColumns(row), readBlob(row["value"]))
+  );
 }
 
 /** Describes the damage in a row of `SELECT_CHUNKS`, or returns undefined if the row is intact. */

@@ -10,7 +10,12 @@ import { BUSY_TIMEOUT_MS, openForWriting } from "./store-connection.ts";
 import { StoreCopy } from "./store-copy.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import { limitFileSize, statementCache } from "./store-file.ts";
-import { SELECT_STATE, stateChecksum, parseStoreState, type StoredGroup } from "./store-state.ts";
+import {
+  SELECT_STORE_SUMMARY,
+  summaryChecksum,
+  parseStoreSummary,
+  type InvocationGroupRow,
+} from "./store-summary.ts";
 import { compressValue } from "./value-compression.ts";
 
 /** The size in pages (16 MiB) at which the write-ahead log is moved into the database. */
@@ -56,7 +61,7 @@ type StoredRow = Counted & { readonly number: number };
 
 type Chunk = { readonly first: number; readonly value: Uint8Array; readonly checksum: number };
 
-type Group = Omit<StoredGroup, "count"> & { count: number; isChanged: boolean };
+type Group = Omit<InvocationGroupRow, "count"> & { count: number; isChanged: boolean };
 
 /** The invocation groups during one transaction. */
 class Groups {
@@ -64,7 +69,7 @@ class Groups {
   readonly #byName = new Map<string, Group>();
   #lastId = 0;
 
-  constructor(stored: readonly StoredGroup[]) {
+  constructor(stored: readonly InvocationGroupRow[]) {
     for (const group of stored) this.#add({ ...group, isChanged: false });
   }
 
@@ -147,7 +152,7 @@ export class StoreWriter {
     }
     const completedBytes = this.#completedBytes;
     const stored = groups.all().filter(({ count }) => count > 0);
-    const checksum = stateChecksum({ appliedPosition, completedBytes, groups: stored });
+    const checksum = summaryChecksum({ appliedPosition, completedBytes, groups: stored });
     this.#run(WRITE_STATE, appliedPosition, completedBytes, checksum);
     this.#database.exec("COMMIT");
     this.#end();
@@ -200,7 +205,7 @@ export class StoreWriter {
     this.endCopy();
     const { log, checkpointed } = this.#withoutWaiting(() => this.#moveLog());
     if (log !== checkpointed) return undefined;
-    const state = parseStoreState(this.#statement(SELECT_STATE).all());
+    const state = parseStoreSummary(this.#statement(SELECT_STORE_SUMMARY).all());
     if (state === undefined) throw this.#damage("store");
     const pages = this.#pages("page_count");
     const pageBytes = Number(this.#statement("PRAGMA page_size").get()?.["page_size"]);
@@ -282,7 +287,7 @@ export class StoreWriter {
     if (this.#groups !== undefined) return this.#groups;
     this.#database.exec("BEGIN IMMEDIATE");
     // Verify the stored state first, so that damaged values never get a new checksum.
-    const state = parseStoreState(this.#statement(SELECT_STATE).all());
+    const state = parseStoreSummary(this.#statement(SELECT_STORE_SUMMARY).all());
     if (state === undefined) throw this.#damage("store");
     this.#completedBytes = state.completedBytes;
     return (this.#groups = new Groups(state.groups));

@@ -3,7 +3,7 @@
 import { decodeInvocation } from "@holdfast/engine";
 import { hasTags, getTag, type Tags, type TagValues } from "@holdfast/engine";
 
-import type { TagCounts, TagQuery } from "./checkpoint-store.ts";
+import type { TagCounts, TagCountQuery } from "./checkpoint-store.ts";
 
 /**
  * The maximum number of values in a response, most frequent first. A tag such as an order id has a different value for each
@@ -30,7 +30,7 @@ export class TagValueCounter {
   }
 
   /** Counts a stored row if it has the query's tags. */
-  addRow({ name, tags = {} }: TagQuery, stored: Uint8Array): void {
+  addRow({ name, tags = {} }: TagCountQuery, stored: Uint8Array): void {
     const { extras, createdAt } = decodeInvocation(stored);
     if (hasTags(extras?.tags, tags)) this.add(getTag(extras?.tags, name), createdAt);
   }

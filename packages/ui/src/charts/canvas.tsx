@@ -8,7 +8,7 @@ import { useTheme } from "../browser/theme.tsx";
 import { formatClock, formatDay } from "../text/format-time.ts";
 import { axisTicks } from "./axis-ticks.ts";
 import { formatChartValue, type ChartLine, type ChartSpec } from "./chart-spec.ts";
-import { intervalCount, unfinishedShare, type Intervals, type IntervalValues } from "./intervals.ts";
+import { intervalCount, lastIntervalRemainder, type Intervals, type IntervalValues } from "./intervals.ts";
 
 /** The space around the plot area, in pixels. */
 export const PLOT_INSET = { top: 20, right: 8, bottom: 24, left: 62 } as const;
@@ -56,7 +56,9 @@ function draw(box: HTMLElement, spec: ChartSpec, intervals: Intervals): uPlot {
   // The first line is the most important one, so it is drawn last.
   const parts = lines
     .toReversed()
-    .flatMap((line) => splitLine(line, resolveColor(box, strokeColor(line)), unfinishedShare(intervals) > 0));
+    .flatMap((line) =>
+      splitLine(line, resolveColor(box, strokeColor(line)), lastIntervalRemainder(intervals) > 0),
+    );
   const options: uPlot.Options = {
     width: box.clientWidth,
     height: box.clientHeight,

@@ -1,5 +1,5 @@
 /** A time series chart with a summary, a legend, named markers and a tooltip. */
-import { formatLine } from "@holdfast/protocol";
+import { escapeLine } from "@holdfast/protocol";
 import type { JSX, RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
@@ -8,23 +8,26 @@ import { UserText } from "../components/user-text.tsx";
 import { formatTimeRange } from "../text/format-time.ts";
 import { ChartCanvas, PLOT_INSET } from "./canvas.tsx";
 import { formatChartValue, type ChartMarker, type ChartSpec } from "./chart-spec.ts";
-import { intervalCount, unfinishedShare, type Intervals } from "./intervals.ts";
+import { intervalCount, lastIntervalRemainder, type Intervals } from "./intervals.ts";
 import { markerLabels, type PlacedMarker } from "./marker-labels.ts";
-import { useCursor, type CursorProps } from "./use-cursor.ts";
+import { useChartCursor, type ChartCursorProps } from "./use-cursor.ts";
 
-export type ChartProps = CursorProps & { readonly spec: ChartSpec; readonly markers: readonly ChartMarker[] };
+export type ChartProps = ChartCursorProps & {
+  readonly spec: ChartSpec;
+  readonly markers: readonly ChartMarker[];
+};
 
 export function Chart(props: ChartProps): JSX.Element {
   const { spec, intervals, markers, cursor } = props;
   const { title, lines, link } = spec;
-  const { handlers, selection, isActive } = useCursor(props);
+  const { handlers, selection, isActive } = useChartCursor(props);
   const [body, width] = useWidth();
   const count = intervalCount(intervals);
   const percent = (index: number): string => `${(index / count) * 100}%`;
   const reading = readingAt(props, cursor ?? count - 1);
   const { top, right, bottom, left } = PLOT_INSET;
   return (
-    <figure class="chart" aria-label={formatLine(title)}>
+    <figure class="chart" aria-label={escapeLine(title)}>
       <div class="chart-head">
         <ChartSummary spec={spec} />
         {link !== undefined && (
@@ -40,7 +43,7 @@ export function Chart(props: ChartProps): JSX.Element {
           style={{ inset: `${top}px ${right}px ${bottom}px ${left}px` }}
           role="slider"
           tabIndex={0}
-          aria-label={formatLine(title)}
+          aria-label={escapeLine(title)}
           aria-valuemin={0}
           aria-valuemax={count - 1}
           aria-valuenow={cursor ?? count - 1}
@@ -144,11 +147,11 @@ function readingAt({ spec, intervals, markers }: ChartProps, index: number): Rea
 }
 
 function isUnfinished(intervals: Intervals, index: number): boolean {
-  return index === intervalCount(intervals) - 1 && unfinishedShare(intervals) > 0;
+  return index === intervalCount(intervals) - 1 && lastIntervalRemainder(intervals) > 0;
 }
 
 function screenReaderText({ time, values, notes }: Reading): string {
-  return formatLine(
+  return escapeLine(
     `${time}: ${[...values.map(({ name, text }) => `${name} ${text}`), ...notes].join(", ")}`,
   );
 }

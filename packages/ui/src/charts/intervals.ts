@@ -12,7 +12,7 @@ export function intervalCount({ from, to, stepMs }: Intervals): number {
 }
 
 /** Returns the share of the last interval that has not happened yet. It is 0 if the interval is complete. */
-export function unfinishedShare(intervals: Intervals): number {
+export function lastIntervalRemainder(intervals: Intervals): number {
   const { from, to, stepMs } = intervals;
   return (from + intervalCount(intervals) * stepMs - to) / stepMs;
 }
@@ -37,7 +37,7 @@ export function bucketPoints(
  * the previous interval, so that steady traffic does not appear to drop.
  */
 export function estimatedCounts(intervals: Intervals, counts: IntervalValues): readonly number[] {
-  const expected = (counts.at(-2) ?? 0) * unfinishedShare(intervals);
+  const expected = (counts.at(-2) ?? 0) * lastIntervalRemainder(intervals);
   return counts.map((count = 0, index) => (index === counts.length - 1 ? count + expected : count));
 }
 

@@ -7,7 +7,7 @@ import { useState } from "preact/hooks";
 
 import { intervalCount, type Intervals } from "./intervals.ts";
 
-export type CursorProps = {
+export type ChartCursorProps = {
   readonly intervals: Intervals;
   /** The index of the interval under the cursor. The charts of a group share one cursor. */
   readonly cursor: number | undefined;
@@ -44,7 +44,7 @@ const MOVES: Readonly<Record<string, number>> = {
 /** A pointer must move this many pixels to select a range, so that a click or a tap does not zoom. */
 const DRAG_PIXELS_MIN = 8;
 
-export function useCursor({ intervals, cursor, onCursor, onZoom }: CursorProps): Cursor {
+export function useChartCursor({ intervals, cursor, onCursor, onZoom }: ChartCursorProps): Cursor {
   /** Where the selection began. `x` is the position of the pointer, if the selection began with a pointer. */
   const [anchor, setAnchor] = useState<{ readonly index: number; readonly x?: number }>();
   const [isActive, setIsActive] = useState(false);

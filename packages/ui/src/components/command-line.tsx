@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { CopyButton } from "./copy-button.tsx";
 
 /** Shows a shell command with a button that copies it. */
-export function CommandLine({ command }: { readonly command: string }): JSX.Element {
+export function CopyableCommand({ command }: { readonly command: string }): JSX.Element {
   return (
     <div class="command-line">
       <code dir="ltr">{command}</code>

@@ -1,6 +1,6 @@
 import type { ComponentChildren, JSX } from "preact";
 
-import { CommandLine } from "./command-line.tsx";
+import { CopyableCommand } from "./command-line.tsx";
 import { Icon, type IconName } from "./icon.tsx";
 
 type EmptyStateProps = {
@@ -19,7 +19,7 @@ export function EmptyState({ icon, title, children, command }: EmptyStateProps):
       <Icon name={icon} />
       <b>{title}</b>
       <p>{children}</p>
-      {command !== undefined && <CommandLine command={command} />}
+      {command !== undefined && <CopyableCommand command={command} />}
     </div>
   );
 }

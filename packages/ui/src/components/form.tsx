@@ -20,7 +20,7 @@ type FormProps = {
  * The attributes of a textarea whose text is used verbatim. Enter acts as in a single-line field, because a trailing line break
  * would be an invisible part of the value.
  */
-export const VERBATIM_TEXT = { "data-verbatim": "", placeholder: "Shift+Enter adds a line" } as const;
+export const VERBATIM_TEXT_PROPS = { "data-verbatim": "", placeholder: "Shift+Enter adds a line" } as const;
 
 export function Form({ onSubmit, ...props }: FormProps): JSX.Element {
   const submit = (event: SubmitEvent): void => {

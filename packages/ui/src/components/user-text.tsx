@@ -1,4 +1,4 @@
-import { formatLine } from "@holdfast/protocol";
+import { escapeLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 /**
@@ -6,7 +6,7 @@ import type { JSX } from "preact";
  * surrounding text.
  */
 export function UserText({ children }: { readonly children: string }): JSX.Element {
-  return <bdi>{formatLine(children)}</bdi>;
+  return <bdi>{escapeLine(children)}</bdi>;
 }
 
 type TextLinkProps = { readonly href: string; readonly text: string; readonly class?: string };
@@ -22,6 +22,6 @@ export function TextLink({ text, ...link }: TextLinkProps): JSX.Element {
 
 /** Displays a sentence that was written for a terminal. A name in backticks is displayed as code. */
 export function MessageText({ children }: { readonly children: string }): JSX.Element {
-  const parts = formatLine(children).split(/`([^`]+)`/);
+  const parts = escapeLine(children).split(/`([^`]+)`/);
   return <bdi>{parts.map((part, index) => (index % 2 === 0 ? part : <code key={index}>{part}</code>))}</bdi>;
 }

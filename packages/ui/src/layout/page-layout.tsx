@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { CommandLine } from "../components/command-line.tsx";
+import { CopyableCommand } from "../components/command-line.tsx";
 import { Icon } from "../components/icon.tsx";
 import { Badge, type BadgeState } from "../components/status-badge.tsx";
 import { TextLink } from "../components/user-text.tsx";
@@ -10,7 +10,7 @@ import { TextLink } from "../components/user-text.tsx";
 export type Breadcrumb = { readonly name: string; readonly href: string };
 
 /** A command that returns the same data as a page. */
-export type PageCommand = {
+export type EquivalentCommand = {
   /** The label, such as "CLI" or "curl". */
   readonly name: string;
   readonly command: string;
@@ -29,7 +29,7 @@ export type PageLayoutProps = {
   /** One sentence with the most important information on the page. */
   readonly summary?: ComponentChildren;
   readonly actions?: ComponentChildren;
-  readonly commands?: readonly PageCommand[];
+  readonly commands?: readonly EquivalentCommand[];
   readonly children?: ComponentChildren;
 };
 
@@ -74,7 +74,7 @@ export function PageLayout(props: PageLayoutProps): JSX.Element {
   );
 }
 
-function Commands({ commands }: { readonly commands: readonly PageCommand[] }): JSX.Element {
+function Commands({ commands }: { readonly commands: readonly EquivalentCommand[] }): JSX.Element {
   return (
     <section class="commands" aria-label="Equivalent commands">
       {commands.map(({ name, command, href }) => (
@@ -86,7 +86,7 @@ function Commands({ commands }: { readonly commands: readonly PageCommand[] }): 
               {name}
             </a>
           )}
-          <CommandLine command={command} />
+          <CopyableCommand command={command} />
         </div>
       ))}
     </section>

@@ -1,6 +1,6 @@
 /** Formats aligned tables for terminals. */
 
-import { formatLine } from "@holdfast/protocol";
+import { escapeLine } from "@holdfast/protocol";
 
 export const COLUMN_GAP = "  ";
 
@@ -26,8 +26,8 @@ export function tableLines<Style>(
     columns.map((_, index) => {
       const cell = row[index] ?? "";
       return typeof cell === "string"
-        ? { text: formatLine(cell), style: undefined }
-        : { ...cell, text: formatLine(cell.text) };
+        ? { text: escapeLine(cell), style: undefined }
+        : { ...cell, text: escapeLine(cell.text) };
     }),
   );
   const widths = columns.map((_, index) =>

@@ -1,6 +1,6 @@
 /** The parts of a base image's configuration that affect the instructions of a stage. */
 
-import { parseDockerfile, splitPair, type Instruction } from "./dockerfile-syntax.ts";
+import { parseDockerfile, splitKeyValue, type Instruction } from "./dockerfile-syntax.ts";
 
 export interface BaseImageConfig {
   readonly env: ReadonlyMap<string, string>;
@@ -21,7 +21,7 @@ export function parseBaseConfig(text = ""): BaseImageConfig | undefined {
   try {
     const { config } = JSON.parse(text) as Stored;
     return {
-      env: new Map((config?.Env ?? []).map(splitPair).map(([name, value = ""]) => [name, value])),
+      env: new Map((config?.Env ?? []).map(splitKeyValue).map(([name, value = ""]) => [name, value])),
       user: config?.User ?? "",
       triggers: parseDockerfile((config?.OnBuild ?? []).join("\n")).instructions,
     };

@@ -8,9 +8,9 @@ import {
   expandVariables,
   parseExecForm,
   parseMounts,
-  splitPair,
+  splitKeyValue,
   unquote,
-  VALUE_CHARACTERS_MAX,
+  VARIABLE_LENGTH_MAX,
   splitWords,
   type Instruction,
 } from "./dockerfile-syntax.ts";
@@ -78,7 +78,7 @@ export function resolveStages(
       continue;
     }
     (all.at(-1)?.instructions ?? preamble).push(instruction);
-    if (all.length === 0) declareArgs(instruction, globals, input);
+    if (all.length === 0) applyArgInstruction(instruction, globals, input);
     if (instruction.keyword === "ARG" && !instruction.isTrigger) all.at(-1)?.args.push(instruction);
   }
   // A Set also iterates over the members that are added during the loop.
@@ -88,8 +88,8 @@ export function resolveStages(
     const values = new Map(globals);
     const before = stage.parent === undefined ? triggersOf(stage.base) : stage.parent.args;
     for (const instruction of [...before, ...stage.instructions]) {
-      declareArgs(instruction, values, input);
-      for (const from of fromReferences(instruction).map((origin) => expandVariables(origin, values))) {
+      applyArgInstruction(instruction, values, input);
+      for (const from of referencedStages(instruction).map((origin) => expandVariables(origin, values))) {
         const other = named.get(from.toLowerCase()) ?? all[/^\d+$/.test(from) ? +from : -1];
         if (other !== undefined) used.add(other);
       }
@@ -99,7 +99,7 @@ export function resolveStages(
 }
 
 /** Applies an ARG instruction to `values`. `input` overrides the defaults. */
-export function declareArgs(
+export function applyArgInstruction(
   instruction: Instruction,
   values: Map<string, string>,
   input: ReadonlyMap<string, string>,
@@ -108,7 +108,7 @@ export function declareArgs(
     const value =
       input.get(name) ??
       (fallback && (evaluateWord(fallback, values) ?? expandVariables(unquote(fallback), values)));
-    if (value !== undefined) values.set(name, value.slice(0, VALUE_CHARACTERS_MAX));
+    if (value !== undefined) values.set(name, value.slice(0, VARIABLE_LENGTH_MAX));
   }
 }
 
@@ -117,11 +117,11 @@ export function parseArgDefaults({
   keyword,
   rest,
 }: Instruction): readonly (readonly [string, string | undefined])[] {
-  return keyword === "ARG" ? splitWords(rest).map(splitPair) : [];
+  return keyword === "ARG" ? splitWords(rest).map(splitKeyValue) : [];
 }
 
 /** Returns the stages and images referenced by `--from` and `--mount=from=`. */
-export function fromReferences(instruction: Instruction): readonly string[] {
+export function referencedStages(instruction: Instruction): readonly string[] {
   const flags = instruction.flags.filter(({ name }) => name === "from").map(({ value }) => value);
   return [...flags, ...parseMounts(instruction).map((mount) => mount.get("from"))].flatMap(
     (from) => from || [],
@@ -129,15 +129,15 @@ export function fromReferences(instruction: Instruction): readonly string[] {
 }
 
 /** The sources of a COPY or ADD, as written. */
-export function copySources({ rest }: Instruction): readonly string[] {
+export function copySourcePaths({ rest }: Instruction): readonly string[] {
   return (parseExecForm(rest) ?? splitWords(rest).map(unquote)).slice(0, -1);
 }
 
 /** The paths and patterns that an instruction reads from the build context, relative to it. "" is the whole context. */
-export function contextPaths(instruction: Instruction): readonly string[] {
+export function buildContextPaths(instruction: Instruction): readonly string[] {
   const { keyword } = instruction;
-  const copies = (keyword === "COPY" || keyword === "ADD") && fromReferences(instruction).length === 0;
-  const copied = copies ? copySources(instruction) : [];
+  const copies = (keyword === "COPY" || keyword === "ADD") && referencedStages(instruction).length === 0;
+  const copied = copies ? copySourcePaths(instruction) : [];
   const mounted = parseMounts(instruction)
     .filter((mount) => mount.get("type") === "bind" && !mount.get("from"))
     .map((mount) => mount.get("source") ?? "");

@@ -88,7 +88,7 @@ function splitInstruction(text: string): Omit<Instruction, "line" | "heredocs"> 
   let end = head.length;
   for (const { 0: word, index } of text.slice(head.length).matchAll(WORD)) {
     if (!/^--./.test(word)) break;
-    const [name, value] = splitPair(unquote(word.slice(2)));
+    const [name, value] = splitKeyValue(unquote(word.slice(2)));
     flags.push({ name, value });
     end = head.length + index + word.length;
   }
@@ -119,7 +119,7 @@ export function unquote(word: string): string {
 }
 
 /** Splits at the first "=". */
-export function splitPair(text: string): readonly [string, string | undefined] {
+export function splitKeyValue(text: string): readonly [string, string | undefined] {
   const at = text.indexOf("=");
   return at === -1 ? [text, undefined] : [text.slice(0, at), text.slice(at + 1)];
 }
@@ -152,7 +152,7 @@ export function expandVariables(text: string, values: ReadonlyMap<string, string
 const QUOTED_PART = new RegExp(String.raw`\\(["\\$])|${VARIABLE.source}|\$\{`, "g");
 const WORD_PART = new RegExp(String.raw`\\(.)|'[^']*'|"(?:\\.|[^"\\])*"|${VARIABLE.source}|\$\{`, "g");
 /** The maximum length of a variable's value. Without a limit, each ARG or ENV could multiply the length of the previous one. */
-export const VALUE_CHARACTERS_MAX = 4_096;
+export const VARIABLE_LENGTH_MAX = 4_096;
 
 /**
  * Removes quotes and substitutes variables in one pass, so that `'$A'` and `\$A` stay literal. In `values`, undefined marks an unknown
@@ -179,7 +179,7 @@ export function evaluateWord(
   let [result, end] = ["", 0];
   for (const match of text.matchAll(parts)) {
     const part = evaluatePart(match);
-    if (part === undefined || result.length + part.length > VALUE_CHARACTERS_MAX) return undefined;
+    if (part === undefined || result.length + part.length > VARIABLE_LENGTH_MAX) return undefined;
     result += text.slice(end, match.index) + part;
     end = match.index + match[0].length;
   }
@@ -198,7 +198,7 @@ const MOUNT_ALIASES: ReadonlyMap<string, string> = new Map([
 export function mountOptions(value: string): Map<string, string> {
   const options = new Map([["type", "bind"]]);
   for (const field of value.split(",")) {
-    const [key, text = "true"] = splitPair(field);
+    const [key, text = "true"] = splitKeyValue(field);
     options.set(MOUNT_ALIASES.get(key.toLowerCase()) ?? key.toLowerCase(), text);
   }
   return options;

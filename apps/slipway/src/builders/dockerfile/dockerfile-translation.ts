@@ -16,10 +16,10 @@ import {
 } from "./buildah-version.ts";
 import {
   parseArgDefaults,
-  declareArgs,
-  fromReferences,
+  applyArgInstruction,
+  referencedStages,
   resolveStages,
-  copySources,
+  copySourcePaths,
   type BuildStage,
   type BuildStages,
 } from "./dockerfile-stages.ts";
@@ -35,7 +35,7 @@ import {
 } from "./dockerfile-syntax.ts";
 import { StageState } from "./stage-state.ts";
 
-export interface TranslationInput {
+export interface DockerfileInput {
   /** The Dockerfile's name, for messages. */
   readonly name: string;
   readonly text: string;
@@ -51,7 +51,7 @@ export interface TranslationInput {
   readonly unknownUsers?: ReadonlySet<string>;
 }
 
-export interface Translation extends Dockerfile {
+export interface BuildahDockerfile extends Dockerfile {
   /** The values that an ARG can take: the plain variables and the platform. */
   readonly given: ReadonlyMap<string, string>;
   /** Values for `--build-arg`. */
@@ -110,12 +110,12 @@ const PLATFORM_ARGS: ReadonlyMap<string, string> = new Map(
 );
 
 /** @throws TerminalError "build_detect_failed", which lists the instructions that cannot be built. */
-export function translateDockerfile(input: TranslationInput): Translation {
+export function translateDockerfile(input: DockerfileInput): BuildahDockerfile {
   return new Translator(input).translate();
 }
 
 class Translator {
-  readonly #input: TranslationInput;
+  readonly #input: DockerfileInput;
   readonly #file: Dockerfile;
   readonly #given: ReadonlyMap<string, string>;
   readonly #stages: BuildStages;
@@ -138,7 +138,7 @@ class Translator {
   #values = new Map<string, string>();
   #hasVolume = false;
 
-  constructor(input: TranslationInput) {
+  constructor(input: DockerfileInput) {
     this.#input = input;
     this.#file = parseDockerfile(input.text);
     const plain = Object.entries(input.variables).filter(([name]) => input.plain.includes(name));
@@ -149,7 +149,7 @@ class Translator {
     this.#stageNames = new Set(this.#stages.all.map(({ name }) => name));
   }
 
-  translate(): Translation {
+  translate(): BuildahDockerfile {
     const { name } = this.#input;
     const { directives } = this.#file;
     const { preamble, all } = this.#stages;
@@ -197,13 +197,13 @@ class Translator {
     if (stage.base === "") this.#reject("FROM does not specify an image. Set its ARG with env set --plain.");
     if (stage.parent === undefined && stage.base !== "scratch") this.#bases.add(stage.base);
     const inherited = stage.parent?.args ?? [];
-    for (const instruction of inherited) declareArgs(instruction, this.#values, this.#given);
+    for (const instruction of inherited) applyArgInstruction(instruction, this.#values, this.#given);
     const state = this.#stageState(stage);
     const triggers =
       stage.parent?.instructions.filter(({ isTrigger }) => isTrigger) ??
       this.#configs.get(stage.base)?.triggers ??
       [];
-    for (const origin of triggers.flatMap(fromReferences)) this.#checkTriggerOrigin(origin, stage);
+    for (const origin of triggers.flatMap(referencedStages)) this.#checkTriggerOrigin(origin, stage);
     const repeated = state.begin(from, triggers);
     const own = stage.instructions.flatMap((each) => state.next(this.#instruction(each)));
     return [from, ...repeated, ...own, ...state.end(this.#line)];
@@ -252,7 +252,7 @@ class Translator {
     const exports: string[] = [];
     const translated = withContextExcludes(instruction).flatMap((flag) => this.#flag(flag, exports));
     const flags = this.#input.version.minor < RELEASES_ALL_LOCKS_SINCE ? withOneLock(translated) : translated;
-    for (const origin of fromReferences({ ...instruction, flags }))
+    for (const origin of referencedStages({ ...instruction, flags }))
       if (!this.#stageNames.has(origin) && !/^\d+$/.test(origin)) this.#images.add(origin);
     return withExports({ ...instruction, flags }, exports.join(""));
   }
@@ -270,7 +270,7 @@ class Translator {
 
   #track(instruction: Instruction): void {
     const { keyword, rest, isTrigger } = instruction;
-    declareArgs(instruction, this.#values, this.#given);
+    applyArgInstruction(instruction, this.#values, this.#given);
     for (const [name] of parseArgDefaults(instruction)) {
       const value = this.#given.get(name);
       if (value !== undefined) this.#args.set(name, value);
@@ -423,7 +423,7 @@ function withContextExcludes(instruction: Instruction): readonly InstructionFlag
   return flags.flatMap((flag) => {
     if (flag.name !== "exclude") return [flag];
     const [, negation = "", pattern = ""] = /^(!?)(.*)/.exec(flag.value ?? "") ?? [];
-    return copySources(instruction)
+    return copySourcePaths(instruction)
       .flatMap((source) => (/[*?[]/.test(source) ? [source, posix.dirname(source)] : [source]))
       .map((base) => ({ name: flag.name, value: negation + posix.join("/", base, pattern).slice(1) }));
   });

@@ -11,9 +11,9 @@ import { TerminalError } from "@holdfast/sdk";
 import { detectionError } from "../../app-files/package-json.ts";
 import { readProcfile } from "../../app-files/procfile.ts";
 import { readText } from "../../app-files/text-files.ts";
+import type { ImageService } from "../../images/image-service.ts";
 import type { ImageWriter } from "../../images/image-store.ts";
 import { inspectImage } from "../../images/inspect-image.ts";
-import type { LocalImages } from "../../images/local-images.ts";
 import { digestHex, parseManifest, type ImageReader, type ImageManifest } from "../../images/manifests.ts";
 import { registryUnavailable } from "../../images/registry-session.ts";
 import { duplicateKeyWarnings, SETTINGS_FILE } from "../../model/app-settings.ts";
@@ -24,18 +24,22 @@ import { childEnvironment } from "../../processes/child-environment.ts";
 import { readChunks } from "../../storage/folder-blobs.ts";
 import { BUILD_DIR_VARIABLE, cacheScope } from "../build-environment.ts";
 import type { BuildLog } from "../build-log.ts";
-import { quotePosix } from "../host-shell.ts";
 import { readImageSettings } from "../image-settings.ts";
 import { type BuildState, runBuildStep } from "../run-step.ts";
+import { quotePosix } from "../shell-quoting.ts";
 import { unsetVariablesWarning } from "../unset-variables.ts";
-import { baseImageLogins } from "./base-logins.ts";
+import { baseImageLogins } from "./base-image-credentials.ts";
 import { BuildahStorages } from "./buildah-storages.ts";
 import { BUILD_CONTEXTS_SINCE, buildahVersion } from "./buildah-version.ts";
 import { DockerIgnore } from "./docker-ignore.ts";
-import { translateDockerfile, type Translation, type TranslationInput } from "./dockerfile-translation.ts";
-import { hasUnkeyedTrigger, printWithCacheKeys } from "./layer-cache-keys.ts";
-import { inspectTriggers } from "./onbuild-triggers.ts";
-import { EMPTY_CONTEXT, findUnknownUser } from "./stage-state.ts";
+import {
+  translateDockerfile,
+  type BuildahDockerfile,
+  type DockerfileInput,
+} from "./dockerfile-translation.ts";
+import { hasUncacheableOnbuild, printWithCacheKeys } from "./layer-cache-keys.ts";
+import { inspectOnbuild } from "./onbuild-triggers.ts";
+import { EMPTY_BUILD_CONTEXT, findUnknownUser } from "./stage-state.ts";
 
 /**
  * The arguments of the build command. They select the Docker image format, because only that format preserves SHELL,
@@ -64,7 +68,7 @@ const TRANSIENT =
   /connection re(fused|set)|timeout|unexpected EOF|toomanyrequests|status[^:]*:? (429|5\d\d)\b/i;
 
 export interface ImageBuilderOptions {
-  readonly images: LocalImages;
+  readonly images: ImageService;
   /** The data directory. */
   readonly owner: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -75,8 +79,8 @@ export interface ImageBuilderOptions {
 interface Prepared {
   /** The Dockerfile's path, relative to the context. */
   readonly path: string;
-  readonly input: TranslationInput;
-  readonly translation: Translation;
+  readonly input: DockerfileInput;
+  readonly translation: BuildahDockerfile;
   /** A private directory outside the context. */
   readonly aside: string;
 }
@@ -98,7 +102,7 @@ interface Pulled {
    * The Dockerfile translated with the base image configurations in `configs`. `Prepared.translation` is computed without
    * them.
    */
-  readonly translation: Translation;
+  readonly translation: BuildahDockerfile;
   readonly configs: ReadonlyMap<string, string | undefined>;
 }
 
@@ -170,7 +174,7 @@ export class ImageBuilder {
     }
   }
 
-  async #readInput({ request, root }: BuildState, name: string): Promise<TranslationInput> {
+  async #readInput({ request, root }: BuildState, name: string): Promise<DockerfileInput> {
     const version = await buildahVersion(this.#environment);
     if (version === undefined)
       throw new TerminalError(
@@ -217,7 +221,7 @@ export class ImageBuilder {
 
   async #withBuildah<Result>(
     { request, root, log, watch, signal }: BuildState,
-    translation: Translation,
+    translation: BuildahDockerfile,
     aside: string,
     work: (buildah: Buildah) => Promise<Result>,
   ): Promise<Result> {
@@ -289,7 +293,7 @@ export class ImageBuilder {
   }
 }
 
-function inputCount({ images, bases, secrets }: Translation): number {
+function inputCount({ images, bases, secrets }: BuildahDockerfile): number {
   return images.size + bases.size + secrets.size;
 }
 
@@ -302,7 +306,7 @@ async function buildImage(
   { path, aside, input, translation: early }: Prepared,
   { buildah, translation, configs }: Pulled,
 ): Promise<readonly string[]> {
-  const triggers = inspectTriggers(configs, translation, request.variables ?? {});
+  const triggers = inspectOnbuild(configs, translation, request.variables ?? {});
   const warnings = [
     ...translation.warnings.filter((each) => !early.warnings.includes(each)),
     ...triggers.warnings,
@@ -316,7 +320,7 @@ async function buildImage(
     file,
     await printWithCacheKeys(translation, { root, source: request.source, args, configs }),
   );
-  const isFresh = request.isFresh === true || hasUnkeyedTrigger(translation) || !triggers.allowsCache;
+  const isFresh = request.isFresh === true || hasUncacheableOnbuild(translation) || !triggers.allowsCache;
   await buildah.run(
     `buildah build --file ${path}`,
     ...BUILD,
@@ -330,7 +334,7 @@ async function buildImage(
     ...(translation.needsAllStages ? ["--skip-unused-stages=false"] : []),
     ...(input.version.minor < BUILD_CONTEXTS_SINCE
       ? []
-      : [`--build-context=${EMPTY_CONTEXT}=${join(aside, "empty")}`]),
+      : [`--build-context=${EMPTY_BUILD_CONTEXT}=${join(aside, "empty")}`]),
     `--iidfile=${id}`,
     `--ignorefile=${ignoreFile}`,
     `--file=${file}`,

@@ -14,7 +14,7 @@ import { createReadStream } from "node:fs";
 import { lstat, readdir, realpath } from "node:fs/promises";
 import { join } from "node:path";
 
-import { parseArgDefaults, contextPaths, fromReferences } from "./dockerfile-stages.ts";
+import { parseArgDefaults, buildContextPaths, referencedStages } from "./dockerfile-stages.ts";
 import {
   parseMounts,
   printInstruction,
@@ -66,7 +66,7 @@ function printKey(key: string): string {
  * Returns whether an ONBUILD trigger reads inputs that buildah's cache key omits. A cache-key ARG cannot be inserted before
  * a trigger, so such a build cannot use the cache.
  */
-export function hasUnkeyedTrigger({ instructions }: Dockerfile): boolean {
+export function hasUncacheableOnbuild({ instructions }: Dockerfile): boolean {
   return instructions.some((instruction) => instruction.isTrigger && needsKey(instruction));
 }
 
@@ -99,9 +99,9 @@ async function cacheKey(
   if (instruction.isTrigger || !needsKey(instruction)) return undefined;
   const hash = createHash("sha256").update(printInstruction(instruction));
   // The contents of another stage or image are unknown before the build.
-  if (fromReferences(instruction).length > 0) return hash.update(randomUUID()).digest("hex");
+  if (referencedStages(instruction).length > 0) return hash.update(randomUUID()).digest("hex");
   const base = await realpath(root);
-  for (const path of contextPaths(instruction)) {
+  for (const path of buildContextPaths(instruction)) {
     const full = join(base, path);
     const isPlain = path !== "" && !/[$*?[]/.test(path) && (await realpath(full).catch(() => "")) === full;
     if (!isPlain || !(await addTree(hash, full))) hash.update(source);

@@ -6,7 +6,7 @@
 import { parseBaseConfig } from "./base-image-config.ts";
 import { parseArgDefaults } from "./dockerfile-stages.ts";
 import { parseMounts } from "./dockerfile-syntax.ts";
-import { mountSecretId, type Translation } from "./dockerfile-translation.ts";
+import { mountSecretId, type BuildahDockerfile } from "./dockerfile-translation.ts";
 
 const WARNINGS_MAX = 20;
 
@@ -25,9 +25,9 @@ export interface OnbuildTriggers {
  * Inspects the triggers of the base images. `configs` holds each image's JSON configuration, if known. `variables` includes
  * the secrets.
  */
-export function inspectTriggers(
+export function inspectOnbuild(
   configs: ReadonlyMap<string, string | undefined>,
-  { given, secrets }: Pick<Translation, "given" | "secrets">,
+  { given, secrets }: Pick<BuildahDockerfile, "given" | "secrets">,
   variables: Readonly<Record<string, string>>,
 ): OnbuildTriggers {
   const args = new Map<string, string>();

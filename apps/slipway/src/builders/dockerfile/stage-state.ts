@@ -12,31 +12,33 @@
 
 import type { BaseImageConfig } from "./base-image-config.ts";
 import { parseArgDefaults } from "./dockerfile-stages.ts";
-import { evaluateWord, splitPair, splitWords, type Instruction } from "./dockerfile-syntax.ts";
+import { evaluateWord, splitKeyValue, splitWords, type Instruction } from "./dockerfile-syntax.ts";
 
 /** The name of a build context that is an empty directory. */
-export const EMPTY_CONTEXT = "slipway-empty-directory";
+export const EMPTY_BUILD_CONTEXT = "slipway-empty-directory";
 /** The default PATH that BuildKit uses if the image does not define one. */
 const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-const UNKNOWN_OWNER = new RegExp(String.raw`--from=${EMPTY_CONTEXT} --chown=(\S+) .*looking up UID/GID`);
+const UNKNOWN_OWNER = new RegExp(
+  String.raw`--from=${EMPTY_BUILD_CONTEXT} --chown=(\S+) .*looking up UID/GID`,
+);
 const ROOT = /^(root|0)?(:(root|0))?$/;
 
 /** A name maps to undefined if the variable is set and only buildah can compute its value. */
 type Values = Map<string, string | undefined>;
 
-export interface BuildValues {
+export interface BuildArgValues {
   /** The build arguments, which override defaults. */
   readonly given: ReadonlyMap<string, string>;
   /** The ARGs before the first FROM. */
   readonly globals: ReadonlyMap<string, string>;
   /** The USER values that buildah cannot resolve, and that therefore cannot own a WORKDIR. */
   readonly unknownUsers: ReadonlySet<string>;
-  /** Whether buildah supports `EMPTY_CONTEXT`. */
+  /** Whether buildah supports `EMPTY_BUILD_CONTEXT`. */
   readonly hasContexts: boolean;
 }
 
 export class StageState {
-  readonly #build: BuildValues;
+  readonly #build: BuildArgValues;
   readonly #warn: (warning: string) => void;
   /** The ENV of the resulting image. */
   readonly #env: Values;
@@ -50,7 +52,7 @@ export class StageState {
 
   constructor(
     base: StageState | BaseImageConfig | undefined,
-    build: BuildValues,
+    build: BuildArgValues,
     warn: (text: string) => void,
   ) {
     [this.#build, this.#warn] = [build, warn];
@@ -124,7 +126,7 @@ export class StageState {
         `if WORKDIR creates the directory, it belongs to root. Create the user ${user} before its first WORKDIR.`,
       );
     const flags = [
-      { name: "from", value: EMPTY_CONTEXT },
+      { name: "from", value: EMPTY_BUILD_CONTEXT },
       { name: "chown", value: user === undefined || isUnknown ? "0:0" : user },
     ];
     return [{ ...generated(line, "COPY", JSON.stringify(["/", `${rest}/`])), flags }];
@@ -165,7 +167,7 @@ export class StageState {
   #evaluateEnv(rest: string): readonly (readonly [string, string | undefined])[] {
     const words = splitWords(rest);
     const [first = ""] = words;
-    const pairs = first.includes("=") ? words.map(splitPair) : [[first, rest.slice(first.length).trim()]];
+    const pairs = first.includes("=") ? words.map(splitKeyValue) : [[first, rest.slice(first.length).trim()]];
     return pairs.map(([name = "", text = ""]) => [
       evaluateWord(name, this.#values) ?? name,
       evaluateWord(text, this.#values),

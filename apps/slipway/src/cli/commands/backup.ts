@@ -14,7 +14,7 @@ import type { BackupInput } from "../../platform/backup/restore.ts";
 import { resolveDataDir, readConfig, UsageError, type SettingFlags } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
 import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { isNotRunning, explicitAddress } from "../connection.ts";
+import { isServerDownError, explicitServerUrl } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import { openBucketBackup, isBucketUrl, listBackups } from "./bucket-backups.ts";
 
@@ -145,7 +145,8 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
         "backup_failed",
         "No backup was created: the connection to Slipway was lost. Retry the command.",
       );
-    if (!isNotRunning(error) || explicitAddress(options, caller.environment) !== undefined) throw error;
+    if (!isServerDownError(error) || explicitServerUrl(options, caller.environment) !== undefined)
+      throw error;
     const { backUpDirectory } = await import("../../platform/backup/offline-backup.ts");
     return backUpDirectory(readConfig(options as SettingFlags, caller.environment, caller.folder));
   }
@@ -183,9 +184,9 @@ export async function isBackupArgument({ caller }: CommandContext, input: string
   }
 }
 
-export async function restoreFile(context: CommandContext, given: string): Promise<void> {
+export async function restoreBackupFile(context: CommandContext, given: string): Promise<void> {
   const { options, caller } = context;
-  if (explicitAddress(options, caller.environment) !== undefined)
+  if (explicitServerUrl(options, caller.environment) !== undefined)
     throw new UsageError(
       "A backup can only be restored to a local directory. Specify the directory with --data.",
     );
@@ -239,7 +240,9 @@ async function withBackupError<Result>(
     const isKnown = [BackupError, DatabaseError, SlipwayError, UsageError].some(
       (kind) => error instanceof kind,
     );
-    throw isKnown || isNotRunning(error) ? error : new BackupError(code, `${outcome}: ${errorReason(error)}`);
+    throw isKnown || isServerDownError(error)
+      ? error
+      : new BackupError(code, `${outcome}: ${errorReason(error)}`);
   }
 }
 

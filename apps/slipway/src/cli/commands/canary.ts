@@ -1,4 +1,4 @@
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import type { WithPlan } from "../../model/environment-plan.ts";
@@ -42,7 +42,7 @@ export function addCanaryCommands(program: Command, run: CommandRunner): void {
 }
 
 function resultText(action: CanaryAction, { outcome, canary, plan }: WithPlan<CanaryResult>): string {
-  const summary = `${outcome === "unchanged" ? "Nothing was changed. " : ""}${formatLine(canary.summary)}`;
+  const summary = `${outcome === "unchanged" ? "Nothing was changed. " : ""}${escapeLine(canary.summary)}`;
   const live = action === "promote" ? [`${canary.deployment} is live.`] : [];
   return [summary, ...live, ...planLines(plan)].join("\n");
 }

@@ -15,7 +15,7 @@ import type { DoctorFinding } from "../../platform/check-connectors.ts";
 import { readConfig, type Config, type SettingFlags } from "../../platform/config.ts";
 import { isProcessAlive, readServerInfo, type ServerInfo } from "../../platform/data-lock.ts";
 import { locateDatabase } from "../../platform/database/database-location.ts";
-import { reportBackups } from "../../text/backup-report.ts";
+import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
 import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { findSlipway, NotRunningError } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -180,7 +180,7 @@ async function findBackups(dataDirectory: string): Promise<readonly DoctorFindin
   const { readBackupStatus } = await import("../../platform/backup/status-file.ts");
   const status = readBackupStatus(dataDirectory);
   if (status === undefined) return [];
-  const { isFine, lines } = reportBackups(status, Date.now());
+  const { isFine, lines } = formatBackupStatus(status, Date.now());
   return [{ subject: "backups", isFine, text: lines.join(" ") }];
 }
 

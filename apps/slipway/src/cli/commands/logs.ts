@@ -1,8 +1,8 @@
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 import { Option, type Command } from "commander";
 
 import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../model/log-sources.ts";
-import { workerLabels, workerLog } from "../../model/workers.ts";
+import { workerLabels, workerLogName } from "../../model/workers.ts";
 import type { LogEntry } from "../../operations/logs.ts";
 import { UsageError } from "../../platform/config.ts";
 import { formatRelative } from "../../text/format-time.ts";
@@ -63,7 +63,7 @@ export function addLogCommands(program: Command, run: CommandRunner): void {
           formatRelative(at, Date.now()),
           actor,
           action,
-          action === "run" ? `${target}: ${formatLine(String(detail["command"]))}` : target,
+          action === "run" ? `${target}: ${escapeLine(String(detail["command"]))}` : target,
         ]);
         context.result(entries, () =>
           formatTable(["TIME", "ACTOR", "ACTION", "TARGET"], rows, context.caller.terminal),
@@ -92,14 +92,14 @@ async function showLog(
   };
   const format = ({ at, source: name, text }: LogEntry): string => {
     const time = at === undefined ? UNKNOWN_TIME : new Date(at).toISOString();
-    return `${timestamps ? `${time} ` : ""}${source === ALL_INSTANCES_LOG ? `[${name}] ` : ""}${formatLine(text)}`;
+    return `${timestamps ? `${time} ` : ""}${source === ALL_INSTANCES_LOG ? `[${name}] ` : ""}${escapeLine(text)}`;
   };
   // Request entries only if they are needed, because older servers reject the parameter.
   const needsEntries = timestamps || source === ALL_INSTANCES_LOG;
   if (options.follow !== true) {
     const log = await (needsEntries ? client.logEntries(id, query) : client.log(id, query));
     context.result(log, () =>
-      ("entries" in log ? log.entries.map(format) : log.lines.map(formatLine)).join("\n"),
+      ("entries" in log ? log.entries.map(format) : log.lines.map(escapeLine)).join("\n"),
     );
     return;
   }
@@ -112,7 +112,7 @@ async function showLog(
     if (needsEntries)
       for await (const { entries } of client.followLogEntries(id, following))
         entries.map(format).forEach(print);
-    else for await (const lines of client.followLog(id, following)) lines.map(formatLine).forEach(print);
+    else for await (const lines of client.followLog(id, following)) lines.map(escapeLine).forEach(print);
   } finally {
     process.off("SIGINT", end);
   }
@@ -132,7 +132,7 @@ async function selectLog(context: CommandContext, id: string, options: LogOption
     context.caller.printError(
       `Other processes have separate logs: ${others.map((each) => `--process ${each}`).join(", ")}`,
     );
-  return label === "web" ? region : workerLog(label.toLowerCase());
+  return label === "web" ? region : workerLogName(label.toLowerCase());
 }
 
 function parseNumber(flag: string, text: string): number {

@@ -1,11 +1,11 @@
 import { Argument, type Command } from "commander";
 
-import { rejectionError } from "../../database/database-error.ts";
+import { databaseRejection } from "../../database/database-error.ts";
 import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { readDatabaseConfig, UsageError, type SettingFlags } from "../../platform/config.ts";
 import { DataLockedError } from "../../platform/data-lock.ts";
 import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { explicitAddress } from "../connection.ts";
+import { explicitServerUrl } from "../connection.ts";
 
 export function addMoveRowsCommand(program: Command, run: CommandRunner): void {
   program
@@ -20,7 +20,7 @@ export function addMoveRowsCommand(program: Command, run: CommandRunner): void {
 
 async function move(context: CommandContext, to: "mysql" | "sqlite"): Promise<void> {
   const { options, caller } = context;
-  if (explicitAddress(options, caller.environment) !== undefined)
+  if (explicitServerUrl(options, caller.environment) !== undefined)
     throw new UsageError(
       "move-rows works only on the local machine. Specify the data directory: --data FOLDER",
     );
@@ -28,7 +28,7 @@ async function move(context: CommandContext, to: "mysql" | "sqlite"): Promise<vo
   const { moveRows } = await import("../../platform/database/move-rows.ts");
   const rows = await moveRows(config, to).catch((error: unknown) => {
     if (!(error instanceof DataLockedError)) throw error;
-    throw rejectionError(
+    throw databaseRejection(
       error.message,
       "Stop Slipway first. If it was started with --keep-apps, traffic is not interrupted.",
     );

@@ -7,7 +7,7 @@ import type { EnvironmentName } from "../../web/api/client.ts";
 import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
 import { confirm } from "../prompts.ts";
-import { isBackupArgument, restoreFile } from "./backup.ts";
+import { isBackupArgument, restoreBackupFile } from "./backup.ts";
 
 interface DeleteOptions {
   readonly env?: string;
@@ -61,7 +61,7 @@ export function addProjectCommands(program: Command, run: CommandRunner): void {
     )
     .action(
       run(async (context, what: string) => {
-        if (await isBackupArgument(context, what)) return restoreFile(context, what);
+        if (await isBackupArgument(context, what)) return restoreBackupFile(context, what);
         await context.client.restoreProject(what);
         context.result({ restored: what }, () => `${what} was restored. Its live deployments are starting.`);
       }),

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 
 import { closestName } from "../../model/closest-name.ts";
 import {
-  commandFlags,
+  dataDirFlags,
   resolveDataDir,
   readConfig,
   UsageError,
@@ -16,7 +16,7 @@ import { DataLockedError, lockData, readServerInfo } from "../../platform/data-l
 import { rejectPartialRestore } from "../../platform/restore-markers.ts";
 import { pathArgument, stopHint } from "../../text/shell-hints.ts";
 import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { explicitAddress } from "../connection.ts";
+import { explicitServerUrl } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import { runningAppsNotice } from "../failure.ts";
 import type { StartCommand } from "../foreground.ts";
@@ -62,7 +62,7 @@ export function addStartCommands(program: Command, run: CommandRunner): void {
 
 async function stopApps(context: CommandContext): Promise<ExitCode> {
   const { options, caller } = context;
-  if (explicitAddress(options, caller.environment) !== undefined)
+  if (explicitServerUrl(options, caller.environment) !== undefined)
     throw new UsageError(
       "end-apps works only on the local machine. Specify the data directory: --data FOLDER",
     );
@@ -127,7 +127,7 @@ async function start(
 
 function lockedText(error: DataLockedError, config: Config, { deploy, program }: StartCommand): string {
   const pid = error.holder?.pid;
-  const flags = commandFlags(config);
+  const flags = dataDirFlags(config);
   const directory = typeof deploy === "object" ? deploy.directory : "path/to/app";
   const rows = [
     ["deploy to it", `${program} deploy ${pathArgument(directory)}${flags}`],

@@ -3,11 +3,11 @@ import { spawn } from "node:child_process";
 import { shellQuote } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
-import { renderLine } from "../../builders/build-log.ts";
+import { renderTerminalLine } from "../../builders/build-log.ts";
 import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
 import { formatInstanceFailure } from "../../model/instance-failure.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
-import { reportBackups } from "../../text/backup-report.ts";
+import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
 import { canaryProgress } from "../../text/canary-report.ts";
 import { certificateProblems } from "../../text/certificate-report.ts";
 import { describeDeployment, formatLiveState } from "../../text/deployment-report.ts";
@@ -104,13 +104,15 @@ async function showAll(context: CommandContext): Promise<void> {
       ? `Nothing has been deployed. To get started: ${context.command("deploy path/to/app")}`
       : formatTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
   );
-  if (backups !== undefined) context.print(`\nBackups\n  ${reportBackups(backups, now).lines.join("\n  ")}`);
+  if (backups !== undefined)
+    context.print(`\nBackups\n  ${formatBackupStatus(backups, now).lines.join("\n  ")}`);
   const domains = status.apps.flatMap((each) => each.domains ?? []);
   const problems = certificateProblems(domains, now);
   if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);
   if (notes.size > 0)
-    context.print(`\nRegions\n${[...notes].map((note) => `  ${renderLine(note)}`).join("\n")}`);
-  if (files.length > 0) context.print(`\nFiles\n${files.map((text) => `  ${renderLine(text)}`).join("\n")}`);
+    context.print(`\nRegions\n${[...notes].map((note) => `  ${renderTerminalLine(note)}`).join("\n")}`);
+  if (files.length > 0)
+    context.print(`\nFiles\n${files.map((text) => `  ${renderTerminalLine(text)}`).join("\n")}`);
   const open = await client.deployments({ status: IN_FLIGHT_STATUSES });
   const canaries = open.flatMap(({ id, canary }) => {
     const progress = canaryProgress(canary);

@@ -1,7 +1,7 @@
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
-import type { Activation } from "../../database/activate.ts";
+import type { ActivationResult } from "../../database/activate.ts";
 import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
 import type { WithPlan } from "../../model/environment-plan.ts";
 import type { RequestView } from "../../operations/request-views.ts";
@@ -11,7 +11,13 @@ import { planLines } from "../../text/plan-report.ts";
 import { requestText } from "../../text/wait-reasons.ts";
 import type { CommandContext, CommandRunner } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
-import { resolveEnvironment, findTarget, printBlocker, withPlan, type CommandTarget } from "../target.ts";
+import {
+  resolveEnvironment,
+  findTarget,
+  printBlocker,
+  runAndReadPlan,
+  type CommandTarget,
+} from "../target.ts";
 import { printStarted, watchDeployment } from "../watch-deployment.ts";
 import { SKIP_CANARY_OPTION } from "./canary.ts";
 
@@ -55,7 +61,7 @@ export function addSwitchCommands(program: Command, run: CommandRunner): void {
     .action(
       run(async (context, word: string | undefined) => {
         const { deployment, request } = await findCancelTarget(context, word);
-        const plan = await withPlan(context, { kind: "deployment", id: deployment }, () =>
+        const plan = await runAndReadPlan(context, { kind: "deployment", id: deployment }, () =>
           context.client.cancel(deployment),
         );
         const text = request === undefined ? deployment : `The ${requestText(request)}`;
@@ -139,7 +145,7 @@ function addStopAndWake(program: Command, run: CommandRunner): void {
       run(async (context, word: string | undefined, { env }: TargetOptions) => {
         const target = await findTarget(context, word, env);
         await printBlocker(context, target);
-        const plan = await withPlan(context, target, () =>
+        const plan = await runAndReadPlan(context, target, () =>
           target.kind === "deployment"
             ? context.client.stopDeployment(target.id)
             : context.client.stop(target.place),
@@ -184,10 +190,10 @@ async function printStart({ client, caller }: CommandContext, deployment: string
   const visit = steps.findLast(({ name }) => name === "visit");
   const previousSwitch = steps.filter(({ name }) => name === "switch").at(-2);
   if (visit?.note === undefined || visit.begunAt <= (previousSwitch?.begunAt ?? 0)) return;
-  for (const line of visit.note.split("\n")) caller.printError(formatLine(line));
+  for (const line of visit.note.split("\n")) caller.printError(escapeLine(line));
 }
 
-async function printSwitch(context: CommandContext, made: WithPlan<Activation>): Promise<ExitCode> {
+async function printSwitch(context: CommandContext, made: WithPlan<ActivationResult>): Promise<ExitCode> {
   const { outcome, from, to, plan } = made;
   // The traffic switch has already succeeded, so ignore errors in this follow-up request and still print the result.
   if (outcome === "switch") await printStart(context, to).catch(() => undefined);

@@ -16,10 +16,10 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { errorReason } from "../../model/error-reason.ts";
-import { rejectionError, type DatabaseError } from "../database-error.ts";
+import { databaseRejection, type DatabaseError } from "../database-error.ts";
 import type { MysqlAddress } from "./address.ts";
-import { OWNER_TABLE, acquireDatabase, type DatabaseOwner, type OwnerRow } from "./ownership.ts";
-import { isAlreadyApplied, toDatabaseError } from "./server-errors.ts";
+import { OWNER_TABLE, acquireDatabase, type DatabaseOwner, type DatabaseOwnerRow } from "./ownership.ts";
+import { isDdlAlreadyApplied, toDatabaseError } from "./server-errors.ts";
 import { MysqlSession, type MysqlResult } from "./session.ts";
 
 const RETRY_MS = 50;
@@ -61,7 +61,7 @@ export class MysqlConnection {
   readonly #run = `slipway-run-${randomUUID()}`;
   #session: MysqlSession | undefined = undefined;
   /** The database's state at the first connection. Undefined until then. */
-  #opened: OwnerRow | undefined = undefined;
+  #opened: DatabaseOwnerRow | undefined = undefined;
   /** The number of transactions known to be committed. */
   #changes = 0;
   /** The most recent committed transactions, oldest first. */
@@ -212,7 +212,7 @@ export class MysqlConnection {
       return session;
     }
     if (ownerRow.changes > this.#changes || !(isOurs || ownerRow.changes <= this.#opened.changes))
-      throw rejectionError("Another Slipway server has modified the database.", "Stop this server.");
+      throw databaseRejection("Another Slipway server has modified the database.", "Stop this server.");
     await this.#catchUp(session, ownerRow.changes);
     if (this.#writes !== undefined && this.#writes.length > 0) await sendAgain(session, this.#writes);
     return session;
@@ -221,7 +221,7 @@ export class MysqlConnection {
   async #catchUp(session: MysqlSession, has: number): Promise<void> {
     const lacks = this.#changes - has;
     if (lacks > this.#kept.length) {
-      throw rejectionError(
+      throw databaseRejection(
         `The database is missing the last ${lacks === 1 ? "transaction" : `${lacks} transactions`}.`,
         "Slipway resumes when it connects to an up-to-date database server.",
       );
@@ -238,7 +238,7 @@ export class MysqlConnection {
       [changes, this.#run, this.#options.owner.place, changes - 1],
     );
     // A proxy may have silently moved the session to another server.
-    if (affected !== 1) throw rejectionError("The database contents differ from what Slipway last wrote.");
+    if (affected !== 1) throw databaseRejection("The database contents differ from what Slipway last wrote.");
     await session.run("commit");
   }
 
@@ -259,7 +259,7 @@ async function send(session: MysqlSession, { text, values, kind }: SqlStatement)
   try {
     return await session.run(text, values, SCHEMA_MS);
   } catch (error) {
-    if (isAlreadyApplied(error)) return { rows: [] };
+    if (isDdlAlreadyApplied(error)) return { rows: [] };
     throw error;
   }
 }
@@ -274,7 +274,7 @@ async function sendAgain(session: MysqlSession, writes: readonly SqlStatement[])
  * of a failure.
  */
 function asDatabaseError(error: unknown): never {
-  throw toDatabaseError(error) ?? rejectionError("The database returned an error.", errorReason(error));
+  throw toDatabaseError(error) ?? databaseRejection("The database returned an error.", errorReason(error));
 }
 
 function countCharacters(writes: readonly SqlStatement[]): number {

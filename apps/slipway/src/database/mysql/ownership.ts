@@ -5,12 +5,12 @@
 
 import { createHash } from "node:crypto";
 
-import { rejectionError } from "../database-error.ts";
-import { SESSION_IDLE_S, type MysqlSession } from "./session.ts";
+import { databaseRejection } from "../database-error.ts";
+import { MYSQL_IDLE_S, type MysqlSession } from "./session.ts";
 
 export const OWNER_TABLE = "slipway_owner";
 /** The owner ID of a database whose rows have been moved elsewhere. Any data directory may claim such a database. */
-export const NO_OWNER = "";
+export const NO_DATABASE_OWNER = "";
 const LOCK_WAIT_S = 2;
 
 /** Identifies the data directory that owns a database. */
@@ -22,7 +22,7 @@ export interface DatabaseOwner {
   readonly mayClaim: boolean;
 }
 
-export interface OwnerRow {
+export interface DatabaseOwnerRow {
   /** The number of committed transactions. Each transaction increments it. */
   readonly changes: number;
   /** The Slipway run that committed the last transaction. */
@@ -37,7 +37,7 @@ export async function acquireDatabase(
   session: MysqlSession,
   owner: DatabaseOwner,
   run: string,
-): Promise<OwnerRow> {
+): Promise<DatabaseOwnerRow> {
   const { name, earlier } = await session.row("select database() as name, is_used_lock(?) as earlier", [run]);
   // The server may not have noticed that the client abandoned the earlier session. Ignore errors, because that session may
   // have just ended.
@@ -51,9 +51,9 @@ export async function acquireDatabase(
   ]);
   const ownerRow = await readOwnerRow(session, owner);
   if (own !== 1 || shared !== 1) {
-    throw rejectionError(
+    throw databaseRejection(
       "Another Slipway server is using the database.",
-      `Stop that server first. If its machine has crashed, the database releases its lock within ${SESSION_IDLE_S} seconds.`,
+      `Stop that server first. If its machine has crashed, the database releases its lock within ${MYSQL_IDLE_S} seconds.`,
     );
   }
   return ownerRow ?? claim(session, owner, run);
@@ -63,31 +63,35 @@ export async function acquireDatabase(
 export async function readOwnerRow(
   session: MysqlSession,
   owner: DatabaseOwner,
-): Promise<OwnerRow | undefined> {
+): Promise<DatabaseOwnerRow | undefined> {
   const tables = (await session.run("show tables")).rows.flatMap((row) => Object.values(row));
   if (tables.length > 0 && !tables.includes(OWNER_TABLE))
-    throw rejectionError(
+    throw databaseRejection(
       "The database contains tables from another program.",
       "Slipway requires an empty, dedicated database.",
     );
   const row = tables.length === 0 ? {} : await session.row(`select * from ${OWNER_TABLE}`);
-  const { id = NO_OWNER, place, changes, writer } = row;
+  const { id = NO_DATABASE_OWNER, place, changes, writer } = row;
   if (id === owner.id) return { changes: Number(changes), writer: String(writer) };
-  if (id !== NO_OWNER) {
-    throw rejectionError(
+  if (id !== NO_DATABASE_OWNER) {
+    throw databaseRejection(
       "The database belongs to another data directory.",
       `That directory was ${String(place)}. The database cannot be used without its engine data and secrets.key.`,
       "Specify that directory with --data, or use a separate database for this one. If that directory is lost, restore a backup.",
     );
   }
   if (owner.mayClaim) return undefined;
-  throw rejectionError(
+  throw databaseRejection(
     "The database does not contain the data for this data directory.",
     "Specify the correct database. If it is lost, restore a backup into a new data directory.",
   );
 }
 
-async function claim(session: MysqlSession, { id, place }: DatabaseOwner, run: string): Promise<OwnerRow> {
+async function claim(
+  session: MysqlSession,
+  { id, place }: DatabaseOwner,
+  run: string,
+): Promise<DatabaseOwnerRow> {
   await session.run(
     `create table if not exists ${OWNER_TABLE} (one integer primary key, id varchar(80) not null, place text not null,
       changes bigint not null, writer varchar(80) not null) engine = InnoDB character set utf8mb4`,

@@ -4,7 +4,7 @@
  */
 
 import { asRecord } from "../../model/as-record.ts";
-import { DatabaseError, rejectionError } from "../database-error.ts";
+import { DatabaseError, databaseRejection } from "../database-error.ts";
 
 export const READ_ONLY_REASON = "it is read-only";
 export const CONNECTION_LOST = "the connection was lost";
@@ -61,26 +61,26 @@ export function toDatabaseError(error: unknown): DatabaseError | undefined {
   const passing = TRANSIENT.find(([, numbers]) => has(numbers));
   if (passing !== undefined) return unavailableError(passing[0]);
   const [, ...rejection] = REJECTIONS.find(([numbers]) => has(numbers)) ?? [];
-  if (rejection.length > 0) return rejectionError(...(rejection as string[]));
+  if (rejection.length > 0) return databaseRejection(...(rejection as string[]));
   if (code === "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED")
-    return rejectionError(
+    return databaseRejection(
       "This user cannot authenticate securely without TLS.",
       "Remove tls=off from the URL.",
     );
   if (code === "AUTH_SWITCH_PLUGIN_ERROR" || code === "MYSQL_CLEAR_PASSWORD_NOT_ENABLED")
-    return rejectionError(
+    return databaseRejection(
       "Slipway does not support this user's authentication method.",
       "Configure password authentication for the user.",
     );
   if (code === "HANDSHAKE_NO_SSL_SUPPORT")
-    return rejectionError(
+    return databaseRejection(
       "The database does not support TLS.",
       "Enable TLS on the database server, or add ?tls=off to the URL.",
     );
   if (code === "HANDSHAKE_SSL_ERROR" && /certificate|cert's/i.test(String(message))) {
     const help =
       "The certificate must match the host name. If a private CA signed it, add ?ca=FILE to the URL.";
-    return rejectionError("The database's certificate is not trusted.", String(message), help);
+    return databaseRejection("The database's certificate is not trusted.", String(message), help);
   }
   if (fatal !== true) return undefined;
   return unavailableError(
@@ -89,7 +89,7 @@ export function toDatabaseError(error: unknown): DatabaseError | undefined {
 }
 
 /** Returns whether the error means that a schema change was already applied. */
-export function isAlreadyApplied(error: unknown): boolean {
+export function isDdlAlreadyApplied(error: unknown): boolean {
   // The table, column, index or constraint already exists, or the object to drop does not exist.
   return [1050, 1060, 1061, 1826, 1051, 1091].includes(Number(asRecord(error)["errno"]));
 }

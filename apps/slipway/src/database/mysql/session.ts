@@ -2,14 +2,14 @@ import { connect, type Socket } from "node:net";
 
 import { createConnection, type Connection, type ResultSetHeader } from "mysql2";
 
-import { rejectionError } from "../database-error.ts";
+import { databaseRejection } from "../database-error.ts";
 import { isLoopback, type MysqlAddress } from "./address.ts";
 import { unavailableError, CONNECTION_LOST, READ_ONLY_REASON } from "./server-errors.ts";
 
 /** A server that does not respond within this time is considered hung. */
 export const MYSQL_TIMEOUT_MS = 10_000;
 /** The idle time after which the server closes a session and releases its locks, in seconds. */
-export const SESSION_IDLE_S = 30;
+export const MYSQL_IDLE_S = 30;
 
 /**
  * Session settings that override the server's defaults. They ensure that values are never truncated and that backslashes are
@@ -18,7 +18,7 @@ export const SESSION_IDLE_S = 30;
  */
 const SETTINGS = `set session sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 1, completion_type = 0,
   foreign_key_checks = 1, sql_safe_updates = 0, sql_select_limit = 18446744073709551615,
-  wait_timeout = ${SESSION_IDLE_S}, innodb_lock_wait_timeout = 5, lock_wait_timeout = 5`;
+  wait_timeout = ${MYSQL_IDLE_S}, innodb_lock_wait_timeout = 5, lock_wait_timeout = 5`;
 
 export type MysqlRow = Readonly<Record<string, unknown>>;
 
@@ -80,7 +80,7 @@ export class MysqlSession {
     this.#version = String(version);
     this.#bytesMax = Number(bytes);
     if (/^(5\.|8\.0\.(\d|1[0-6])\b|10\.[0-5]\.)/.test(this.#version))
-      throw rejectionError(
+      throw databaseRejection(
         `The database server's version, ${this.#version}, is not supported.`,
         "Slipway requires at least MySQL 8.0.17 or MariaDB 10.6.",
       );

@@ -1,6 +1,6 @@
 import type { AppSettings } from "../app-settings.ts";
-import type { ProgramLookup } from "../entrypoint.ts";
-import type { ImageAccount } from "../image-user.ts";
+import type { ImageSearchPath } from "../entrypoint-wrappers.ts";
+import type { ImageUser } from "../image-user.ts";
 import type { TokenScope } from "../token-scope.ts";
 import type { Worker } from "../workers.ts";
 import type { FileTree } from "./tree-store.ts";
@@ -57,14 +57,14 @@ export interface ImageConfig {
   readonly otherPorts?: readonly number[];
   readonly user?: string;
   /** The resolved account, for clusters. Set unless the kubelet can verify and apply `user` itself. */
-  readonly account?: ImageAccount;
+  readonly account?: ImageUser;
   /** The ENTRYPOINT arguments that precede every command. By default, commands replace ENTRYPOINT. */
   readonly wrapper?: readonly string[];
   /**
    * The image's WORKDIR and PATH. Set together with `wrapper`, and used to detect a command that already invokes the
    * wrapper.
    */
-  readonly lookup?: ProgramLookup;
+  readonly lookup?: ImageSearchPath;
   /** A Linux signal number. Default: SIGTERM. */
   readonly stopSignal?: number;
   readonly healthcheck?: ImageHealthcheck;
@@ -87,7 +87,7 @@ export interface ImageHealthcheck {
 export interface BuildResult {
   readonly artifact: FileTree;
   /**
-   * The image name with its digest, in the format of `Images`. If set, the deployment runs in containers and the artifact
+   * The image name with its digest, in the format of `PullResolver`. If set, the deployment runs in containers and the artifact
    * contains nothing runnable.
    */
   readonly image?: string;

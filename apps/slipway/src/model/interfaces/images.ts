@@ -26,7 +26,7 @@ export interface ImagePull {
  * Tells a region how to pull an image. Image names include the digest: "registry.example/team/api@sha256:…". Images in
  * Slipway's own registry have no host ("shop@sha256:…"), because its port may change on restart.
  */
-export interface Images {
+export interface PullResolver {
   /** Call this before each pull, because credentials may change. */
   pullOf(image: string): Promise<ImagePull>;
 }

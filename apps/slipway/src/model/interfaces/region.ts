@@ -19,7 +19,7 @@ export interface InstanceSpec {
   /** Digest of the artifact. */
   readonly artifact: string;
   /**
-   * The image name with its digest, in the format of `Images`. If set, the deployment runs in containers and the artifact
+   * The image name with its digest, in the format of `PullResolver`. If set, the deployment runs in containers and the artifact
    * contains nothing runnable.
    */
   readonly image?: string;
@@ -105,7 +105,7 @@ export interface SetAsideFiles {
 }
 
 /** The programs that a version would run in a region. */
-export interface CheckRequest {
+export interface PreflightRequest {
   readonly web: InstanceSpec;
   readonly workers: readonly InstanceSpec[];
   /** The release command, if it needs to run. */
@@ -117,7 +117,7 @@ export interface CheckRequest {
 }
 
 /** The problems and warnings that a check found. Each entry is a sentence without its final period. */
-export interface CheckResult {
+export interface PreflightResult {
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -265,7 +265,7 @@ export interface Region {
    */
   prepare(version: VersionSpec): Promise<void>;
   /** Checks whether the region would accept a version, without starting anything. Waits while the region is unreachable. */
-  check?(request: CheckRequest, signal: AbortSignal): Promise<CheckResult>;
+  check?(request: PreflightRequest, signal: AbortSignal): Promise<PreflightResult>;
   /**
    * Returns warnings for a prepared deployment. They describe how its image behaves differently here than under Docker, and
    * which stored files it will not see.

@@ -3,8 +3,8 @@
 import type { BuildResult } from "../interfaces/builder.ts";
 import type { PatchedPod } from "../patch/allowed-fields.ts";
 import { APP_CONTAINER, appContainers, selectPatches, type PatchDocument } from "../patch/cluster-patch.ts";
-import type { ParsedDocument } from "../patch/read-patch.ts";
-import { isFullDeployment } from "../patch/translate.ts";
+import { isCompleteManifest } from "../patch/manifest-to-patch.ts";
+import type { ParsedManifest } from "../patch/read-patch.ts";
 
 export interface ResolvedCommands {
   /** Default documents. They are merged first, so the patch can override them. */
@@ -12,7 +12,7 @@ export interface ResolvedCommands {
   readonly warnings: readonly string[];
 }
 
-export function resolveCommands(documents: readonly ParsedDocument[], built: BuildResult): ResolvedCommands {
+export function resolveCommands(documents: readonly ParsedManifest[], built: BuildResult): ResolvedCommands {
   const patch = documents.map(({ document }) => document);
   const defaults: PatchDocument[] = [];
   const warnings: string[] = [];
@@ -21,7 +21,7 @@ export function resolveCommands(documents: readonly ParsedDocument[], built: Bui
       ({ metadata }) => (metadata?.name ?? "web") === name,
     );
     const complete = documents
-      .filter(({ document, source }) => own.includes(document) && isFullDeployment(source))
+      .filter(({ document, source }) => own.includes(document) && isCompleteManifest(source))
       .map(({ document }) => document);
     const hasCommand = sets(own, "command");
     const usesEntrypoint = !hasCommand && sets(complete, "args");

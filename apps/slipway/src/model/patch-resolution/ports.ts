@@ -6,15 +6,15 @@ import {
   APP_PORT_NAME,
   appContainers,
   selectPatches,
-  getObject,
+  objectAt,
   objectItems,
   type JsonObject,
   type PatchDocument,
 } from "../patch/cluster-patch.ts";
-import { AUXILIARY_PORT_NAME, isPort, PortCandidates, TRAFFIC_PORT_NAMES } from "../patch/port-candidates.ts";
-import type { ParsedDocument } from "../patch/read-patch.ts";
-import { isFullDeployment, mapObjects, type PatchFindings } from "../patch/translate.ts";
-import { selectsDocument } from "./processes.ts";
+import { isCompleteManifest, mapObjects, type PatchFindings } from "../patch/manifest-to-patch.ts";
+import { AUXILIARY_PORT_NAME, isPort, PortCandidates, TRAFFIC_PORT_NAMES } from "../patch/port-ranking.ts";
+import type { ParsedManifest } from "../patch/read-patch.ts";
+import { selectsDocument } from "./assign-processes.ts";
 import { protocolMismatch, portProtocol } from "./protocols.ts";
 
 const TO_CHANGE = 'To change that, set "port" in slipway.json.';
@@ -38,7 +38,7 @@ export interface PortChoice {
  * specifies one. This preserves the behavior of earlier Slipway releases, which used the image's port.
  */
 export function choosePort(
-  documents: readonly ParsedDocument[],
+  documents: readonly ParsedManifest[],
   skipped: readonly JsonObject[],
   { setting, exposed }: KnownPorts,
 ): PortChoice {
@@ -148,19 +148,19 @@ function readPortVariable(apps: readonly JsonObject[]): number {
  * Returns the web process's documents and its complete manifest. Also returns the TCP ports of the Services in the patch
  * that select the web process.
  */
-function webDocuments(documents: readonly ParsedDocument[], skipped: readonly JsonObject[]) {
+function webDocuments(documents: readonly ParsedManifest[], skipped: readonly JsonObject[]) {
   const web = selectPatches(
     documents.map(({ document }) => document),
     "Deployment",
     "web",
   );
   const complete = documents.filter(
-    ({ source, document }) => web.includes(document) && isFullDeployment(source),
+    ({ source, document }) => web.includes(document) && isCompleteManifest(source),
   );
   const servicePorts = skipped
-    .map((each) => getObject(each, "spec"))
-    .filter((spec) => Object.keys(getObject(spec, "selector")).length > 0)
-    .filter((spec) => complete.some(({ document }) => selectsDocument(getObject(spec, "selector"), document)))
+    .map((each) => objectAt(each, "spec"))
+    .filter((spec) => Object.keys(objectAt(spec, "selector")).length > 0)
+    .filter((spec) => complete.some(({ document }) => selectsDocument(objectAt(spec, "selector"), document)))
     .flatMap(({ ports }) => objectItems(ports))
     .filter(({ name, protocol = "TCP" }) => protocol === "TCP" && !AUXILIARY_PORT_NAME.test(String(name)));
   return { web, server: complete[0], servicePorts };
@@ -170,8 +170,8 @@ function webDocuments(documents: readonly ParsedDocument[], skipped: readonly Js
  * Checks the protocol of the traffic port. HTTPS is an error only in a complete manifest, because an earlier release
  * accepted it in partial patches.
  */
-export function protocolFindings(
-  documents: readonly ParsedDocument[],
+export function checkPortProtocol(
+  documents: readonly ParsedManifest[],
   skipped: readonly JsonObject[],
   port: number | undefined,
   setting: string,
@@ -199,7 +199,7 @@ function findProxySidecar(web: readonly PatchDocument[], targets: readonly unkno
  * Resolves the port names in probes and hooks. The kubelet cannot run a probe or hook that uses a port name that the
  * container does not declare. In the web container, such a name is replaced with the application's port.
  */
-export function resolvePortNames(read: ParsedDocument, all: readonly ParsedDocument[]): ParsedDocument {
+export function resolvePortNames(read: ParsedManifest, all: readonly ParsedManifest[]): ParsedManifest {
   const { document } = read;
   const pod = document.spec?.template?.spec;
   if (pod?.containers === undefined || document.kind !== "Deployment") return read;

@@ -1,7 +1,7 @@
 /** Compares the protocol that a patch declares for the traffic port with the one that Slipway uses. */
 
 import {
-  getObject,
+  objectAt,
   objectItems,
   PROBE_FIELDS,
   type JsonObject,
@@ -36,7 +36,7 @@ export function portProtocol(
     .map(({ name }) => name);
   const isThisPort = (each: unknown): boolean => each !== undefined && [port, ...names].includes(each);
   const schemes = containers
-    .flatMap((container) => PROBE_FIELDS.map((probe) => getObject(container, probe, "httpGet")))
+    .flatMap((container) => PROBE_FIELDS.map((probe) => objectAt(container, probe, "httpGet")))
     .filter((request) => isThisPort(request["port"]))
     .map(({ scheme }) => scheme);
   // The name of a Service's port does not count, because a load balancer may terminate TLS.

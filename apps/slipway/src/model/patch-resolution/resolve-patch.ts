@@ -6,11 +6,11 @@
 import { toPortGuess, type PortGuess } from "../image-ports.ts";
 import type { BuildResult } from "../interfaces/builder.ts";
 import { selectPatches, invalidPatch, PATCH_FILE, omit, type PatchDocument } from "../patch/cluster-patch.ts";
-import { patchNotes, readDocuments } from "../patch/read-patch.ts";
+import { patchRequirementHints, parsePatchDocuments } from "../patch/read-patch.ts";
+import { assignProcesses, workerImageFindings } from "./assign-processes.ts";
 import { resolveCommands } from "./commands.ts";
-import { choosePort, protocolFindings, resolvePortNames } from "./ports.ts";
-import { assignProcesses, workerImageFindings } from "./processes.ts";
-import { documentWarnings, serviceLinkWarnings, skippedWarnings, workerWarnings } from "./warnings.ts";
+import { choosePort, checkPortProtocol, resolvePortNames } from "./ports.ts";
+import { manifestWarnings, serviceLinkWarnings, skippedObjectWarnings, workerWarnings } from "./warnings.ts";
 
 const WARNINGS_MAX = 50;
 
@@ -27,7 +27,7 @@ export function resolvePatch(built: BuildResult, hasCluster: boolean): ResolvedP
   const exposed = imagePort === undefined ? [] : [imagePort, ...otherPorts];
   const portGuess = settings.port === undefined ? toPortGuess(imagePort, exposed) : undefined;
   if (settings.kubernetes === undefined) return { ...built, portGuess, warnings: [] };
-  const read = readDocuments(settings.kubernetes);
+  const read = parsePatchDocuments(settings.kubernetes);
   const assigned = assignProcesses(
     read,
     workers.map(({ name }) => name),
@@ -46,22 +46,22 @@ export function resolvePatch(built: BuildResult, hasCluster: boolean): ResolvedP
   const ports = choosePort(documents, read.skipped, { setting: settings.port, exposed });
   const port = settings.port ?? ports.port ?? imagePort;
   const findings = [
-    protocolFindings(documents, read.skipped, port, settings.protocol),
+    checkPortProtocol(documents, read.skipped, port, settings.protocol),
     workerImageFindings(documents, built.image),
   ];
   const problems = findings.flatMap((each) => each.problems);
-  if (problems.length > 0) throw invalidPatch(problems, patchNotes(read.documents));
+  if (problems.length > 0) throw invalidPatch(problems, patchRequirementHints(read.documents));
   const warnings = [
     ...findings.flatMap((each) => each.warnings),
     ...ports.warnings,
     ...commands.warnings,
     ...serviceLinkWarnings(patch, built),
     ...documents.flatMap((each) =>
-      [...each.warnings, ...documentWarnings(each, patch, built)].map(
+      [...each.warnings, ...manifestWarnings(each, patch, built)].map(
         (warning) => `${each.label}: ${warning}`,
       ),
     ),
-    ...skippedWarnings(read.skipped),
+    ...skippedObjectWarnings(read.skipped),
   ];
   const countOf = (process: string, configured: number): number => {
     const count = replicaCount(patch, process) ?? configured;

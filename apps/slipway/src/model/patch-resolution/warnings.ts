@@ -3,18 +3,18 @@
 import type { BuildResult } from "../interfaces/builder.ts";
 import {
   APP_CONTAINER,
-  APP_IMAGE,
+  IMAGE_PLACEHOLDER,
   appContainers,
   selectPatches,
-  getObject,
+  objectAt,
   objectItems,
   PROBE_FIELDS,
   WEB_ONLY_FIELDS,
   type JsonObject,
   type PatchDocument,
 } from "../patch/cluster-patch.ts";
-import { objectTitle, type ParsedDocument } from "../patch/read-patch.ts";
-import { imageBaseName, isFullDeployment } from "../patch/translate.ts";
+import { imageBaseName, isCompleteManifest } from "../patch/manifest-to-patch.ts";
+import { formatKindAndName, type ParsedManifest } from "../patch/read-patch.ts";
 import { readinessFields } from "../patch/worker-readiness.ts";
 
 const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
@@ -34,16 +34,16 @@ const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
 ]);
 
 /** Advice for init containers that wait for a migration. The text omits its final period. */
-export const INIT_CONTAINER_ADVICE = `If an init container waits for the migration, it blocks the release command. Move it to a separate "kind: Deployment" document with "metadata: { name: web }" and no selector. There, 'image: "${APP_IMAGE}"' selects the deployed image`;
+export const INIT_CONTAINER_ADVICE = `If an init container waits for the migration, it blocks the release command. Move it to a separate "kind: Deployment" document with "metadata: { name: web }" and no selector. There, 'image: "${IMAGE_PLACEHOLDER}"' selects the deployed image`;
 
-export function skippedWarnings(skipped: readonly JsonObject[]): readonly string[] {
+export function skippedObjectWarnings(skipped: readonly JsonObject[]): readonly string[] {
   const advices = Map.groupBy(
     skipped,
     ({ kind }) => SKIPPED_ADVICE.get(kind) ?? "Use kubectl to apply objects that the application needs.",
   );
   return [...advices].map(([advice, objects]) => {
     const titles = objects.map(({ kind, metadata }) =>
-      objectTitle({ kind, name: getObject(metadata)["name"] }),
+      formatKindAndName({ kind, name: objectAt(metadata)["name"] }),
     );
     return `Slipway does not apply ${titles.join(", ")}. ${advice}`;
   });
@@ -93,7 +93,7 @@ export function serviceLinkWarnings(
  * `enableServiceLinks` explicitly, because the field then behaves as it does under kubectl.
  */
 function missingLinks(documents: readonly PatchDocument[]): readonly string[] {
-  const pods = documents.map((each) => getObject(each, "spec", "template", "spec"));
+  const pods = documents.map((each) => objectAt(each, "spec", "template", "spec"));
   if (pods.some((pod) => "enableServiceLinks" in pod)) return [];
   const containers = pods.flatMap((pod) => [
     ...objectItems(pod["containers"]),
@@ -107,8 +107,8 @@ function missingLinks(documents: readonly PatchDocument[]): readonly string[] {
     .filter((name) => !defined.has(name));
 }
 
-export function documentWarnings(
-  read: ParsedDocument,
+export function manifestWarnings(
+  read: ParsedManifest,
   patch: readonly PatchDocument[],
   built: BuildResult,
 ): string[] {
@@ -127,7 +127,7 @@ function listSidecars({ spec }: PatchDocument): readonly JsonObject[] {
 }
 
 /** Returns warnings for a document that also applies to workers and commands. */
-function sharingWarnings({ document, source }: ParsedDocument, built: BuildResult): string[] {
+function sharingWarnings({ document, source }: ParsedManifest, built: BuildResult): string[] {
   const { metadata, sharedWith, spec } = document;
   const workers = (built.workers ?? []).filter(({ name }) => sharedWith?.includes(name) ?? true);
   if (metadata?.name !== undefined && sharedWith === undefined) return [];
@@ -135,7 +135,7 @@ function sharingWarnings({ document, source }: ParsedDocument, built: BuildResul
     ...(workers.length > 0 ? ["workers"] : []),
     ...(built.release === undefined ? [] : ["the release command"]),
   ].join(" and ");
-  const isComplete = isFullDeployment(source);
+  const isComplete = isCompleteManifest(source);
   const advice = isComplete
     ? ""
     : ' Move settings for the server to a document with "metadata: { name: web }".';
@@ -177,13 +177,13 @@ function jobWarnings(document: PatchDocument): string[] {
   ];
 }
 
-function containerWarnings({ document, source }: ParsedDocument, { image: deployed }: BuildResult): string[] {
+function containerWarnings({ document, source }: ParsedManifest, { image: deployed }: BuildResult): string[] {
   const pod = document.spec?.template?.spec ?? {};
   const hasApp = appContainers([document]).length > 0;
   const warnings = listSidecars(document).flatMap(({ name, image }) => {
     const isSame = imageBaseName(image) === imageBaseName(deployed);
-    if (image === undefined || image === APP_IMAGE || (hasApp && !isSame)) return [];
-    const swap = isFullDeployment(source) ? " and give the other container another name" : "";
+    if (image === undefined || image === IMAGE_PLACEHOLDER || (hasApp && !isSame)) return [];
+    const swap = isCompleteManifest(source) ? " and give the other container another name" : "";
     return [
       `The container ${JSON.stringify(name)} runs as a sidecar next to the application, with the image that the patch names. If this container is the application, rename it to "${APP_CONTAINER}"${swap}.`,
     ];
@@ -195,7 +195,7 @@ function containerWarnings({ document, source }: ParsedDocument, { image: deploy
         warnings.push(
           `"env" sets ${JSON.stringify(name)} more than once. Slipway keeps only the last value, so $(…) cannot refer to an earlier one.`,
         );
-  if ([pod, ...containers].some((each) => getObject(each, "securityContext")["runAsNonRoot"] === false))
+  if ([pod, ...containers].some((each) => objectAt(each, "securityContext")["runAsNonRoot"] === false))
     warnings.push(
       '"runAsNonRoot: false" is ignored, because no container runs as root. To choose a user, set runAsUser.',
     );
@@ -211,7 +211,7 @@ function autoscalerWarnings(
   patch: readonly PatchDocument[],
   built: BuildResult,
 ): string[] {
-  const { metrics = [{ resource: { name: "cpu", target: { type: "Utilization" } } }] } = getObject(
+  const { metrics = [{ resource: { name: "cpu", target: { type: "Utilization" } } }] } = objectAt(
     document,
     "spec",
   );
@@ -223,10 +223,10 @@ function autoscalerWarnings(
   return resources.flatMap(([name, setting, value]) => {
     const isUsed = objectItems(metrics).some(
       ({ resource }) =>
-        getObject(resource)["name"] === name && getObject(resource, "target")["type"] === "Utilization",
+        objectAt(resource)["name"] === name && objectAt(resource, "target")["type"] === "Utilization",
     );
     const isRequested = apps.some((app) =>
-      ["requests", "limits"].some((at) => name in getObject(app, "resources", at)),
+      ["requests", "limits"].some((at) => name in objectAt(app, "resources", at)),
     );
     return isUsed && value === undefined && !isRequested
       ? [

@@ -108,7 +108,7 @@ const head = {
   apiVersion: z.string().optional(),
   metadata: metadata.extend({ name: z.string().optional() }).optional(),
 };
-export const patchDocument = z.discriminatedUnion(
+export const patchDocumentSchema = z.discriminatedUnion(
   "kind",
   [
     z.strictObject({
@@ -155,8 +155,8 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns one message for each field in the document that a patch may not set. The messages never quote values. */
-export function fieldProblems(document: unknown): readonly string[] {
-  return (patchDocument.safeParse(document).error?.issues ?? []).flatMap((issue) => {
+export function forbiddenFieldErrors(document: unknown): readonly string[] {
+  return (patchDocumentSchema.safeParse(document).error?.issues ?? []).flatMap((issue) => {
     if (issue.code !== "unrecognized_keys")
       return [`${z.core.toDotPath(issue.path) || "the document"}: ${issue.message}.`];
     return issue.keys.map((key) => {

@@ -13,9 +13,9 @@ export const PATCH_FILE = "slipway.kubernetes.yaml";
 /** Name of the application's container in each pod. */
 export const APP_CONTAINER = "app";
 /** The annotation that names the container which kubectl uses by default. */
-export const DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container";
+export const CONTAINER_ANNOTATION = "kubectl.kubernetes.io/default-container";
 /** A placeholder for the deployed image in a container other than the application's. It is not a valid image name. */
-export const APP_IMAGE = "<app>";
+export const IMAGE_PLACEHOLDER = "<app>";
 /** Name of the application's port. Probes and hooks can use it even if the patch renames the port. */
 export const APP_PORT_NAME = "web";
 export const PROBE_FIELDS = ["livenessProbe", "readinessProbe", "startupProbe"] as const;
@@ -47,7 +47,7 @@ export interface PatchDocument {
 }
 
 /** Returns the object at `path` in unvalidated input, or an empty object if there is none. */
-export function getObject(value: unknown, ...path: readonly string[]): JsonObject {
+export function objectAt(value: unknown, ...path: readonly string[]): JsonObject {
   const found = path.reduce((each, name) => (isJsonObject(each) ? each[name] : undefined), value);
   return isJsonObject(found) ? found : {};
 }

@@ -2,16 +2,15 @@
 
 import { isJsonObject } from "../as-record.ts";
 import { closestName } from "../closest-name.ts";
-import { fieldProblems, PATCH_KINDS } from "./allowed-fields.ts";
+import { forbiddenFieldErrors, PATCH_KINDS } from "./allowed-fields.ts";
+import { objectAt, invalidPatch, type JsonObject, objectItems, type PatchDocument } from "./cluster-patch.ts";
+import { patchReferences } from "./kubernetes-references.ts";
 import {
-  getObject,
-  invalidPatch,
-  type JsonObject,
-  objectItems,
-  type PatchDocument,
-} from "./cluster-patch.ts";
-import { patchReferences } from "./references.ts";
-import { findAppContainer, isFullDeployment, translateManifest, type PatchFindings } from "./translate.ts";
+  findAppContainer,
+  isCompleteManifest,
+  translateManifest,
+  type PatchFindings,
+} from "./manifest-to-patch.ts";
 
 /** The maximum size of the documents as JSON. */
 const CHARACTERS_MAX = 100_000;
@@ -20,7 +19,7 @@ const DOCUMENTS_MAX = 500;
 const OTHER_WORKLOADS = new Set(["StatefulSet", "DaemonSet", "ReplicaSet", "Rollout", "DeploymentConfig"]);
 
 /** A document that Slipway applies. */
-export interface ParsedDocument {
+export interface ParsedManifest {
   /** Identifies the document in messages. */
   readonly label: string;
   readonly source: JsonObject;
@@ -32,7 +31,7 @@ export interface ParsedDocument {
 }
 
 export interface ParsedPatch {
-  readonly documents: readonly ParsedDocument[];
+  readonly documents: readonly ParsedManifest[];
   /** Objects that Slipway does not apply. */
   readonly skipped: readonly JsonObject[];
 }
@@ -50,7 +49,7 @@ export function readPatch(value: unknown): readonly PatchDocument[] {
 }
 
 /** Validates and translates the documents of a patch. Throws the same errors as `readPatch`. */
-export function readDocuments(value: unknown): ParsedPatch {
+export function parsePatchDocuments(value: unknown): ParsedPatch {
   return readSources(listSources(value));
 }
 
@@ -59,7 +58,7 @@ function listSources(value: unknown): readonly unknown[] {
   if (isDeeperThan(value, PATCH_DEPTH_MAX))
     throw invalidPatch([`the patch is nested more than ${PATCH_DEPTH_MAX} levels deep.`]);
   const all = value.flatMap((each: unknown) => {
-    const { kind, items } = getObject(each);
+    const { kind, items } = objectAt(each);
     return typeof kind === "string" && kind.endsWith("List") && Array.isArray(items)
       ? (items as unknown[])
       : [each];
@@ -82,36 +81,36 @@ function isDeeperThan(value: unknown, levels: number): boolean {
  * misspelled is not skipped, so that it is reported as an error.
  */
 function isSkipped(value: unknown): value is JsonObject {
-  const { apiVersion, kind, metadata } = getObject(value);
+  const { apiVersion, kind, metadata } = objectAt(value);
   if (typeof apiVersion !== "string" || typeof kind !== "string") return false;
-  if (typeof getObject(metadata)["name"] !== "string") return false;
+  if (typeof objectAt(metadata)["name"] !== "string") return false;
   const long = PATCH_KINDS.filter((each) => each !== "Job");
   return kind === "Job" || OTHER_WORKLOADS.has(kind) || closestName(kind.slice(0, 63), long) === undefined;
 }
 
 function toOutline({ apiVersion, kind, metadata, spec }: JsonObject): JsonObject {
-  const { selector = {}, ports = [] } = getObject(spec);
-  const head = { apiVersion, kind, metadata: { name: getObject(metadata)["name"] } };
+  const { selector = {}, ports = [] } = objectAt(spec);
+  const head = { apiVersion, kind, metadata: { name: objectAt(metadata)["name"] } };
   return kind === "Service" ? { ...head, spec: { selector, ports } } : head;
 }
 
 function readSources(sources: readonly unknown[]): ParsedPatch {
   const sidecars = new Set(
     sources
-      .flatMap((each) => objectItems(getObject(each, "spec", "template", "spec")["containers"]))
+      .flatMap((each) => objectItems(objectAt(each, "spec", "template", "spec")["containers"]))
       .filter(({ image }) => image !== undefined)
       .map(({ name }) => name),
   );
-  const hasDeployment = sources.some((each) => getObject(each)["kind"] === "Deployment");
+  const hasDeployment = sources.some((each) => objectAt(each)["kind"] === "Deployment");
   const problems: string[] = [];
-  const documents: ParsedDocument[] = [];
+  const documents: ParsedManifest[] = [];
   for (const [index, source] of sources.entries()) {
     const label = formatLabel(source, index);
     const findings: PatchFindings = { problems: [], warnings: [] };
     if (!isJsonObject(source)) findings.problems.push("the document must be an object with a kind.");
     else if (!isSkipped(source)) {
       const document = translateManifest(source, sidecars, findings) as unknown as PatchDocument;
-      findings.problems.push(...fieldProblems(document));
+      findings.problems.push(...forbiddenFieldErrors(document));
       const appName = findAppContainer(source, sidecars)?.["name"];
       documents.push({ label, source, document, appName, warnings: findings.warnings });
     } else if (!hasDeployment && OTHER_WORKLOADS.has(String(source["kind"])))
@@ -120,30 +119,33 @@ function readSources(sources: readonly unknown[]): ParsedPatch {
       );
     problems.push(...findings.problems.map((problem) => `${label}: ${problem}`));
   }
-  if (problems.length > 0) throw invalidPatch(problems, patchNotes(documents));
+  if (problems.length > 0) throw invalidPatch(problems, patchRequirementHints(documents));
   return { documents, skipped: sources.filter(isSkipped) };
 }
 
 function formatLabel(source: unknown, index: number): string {
-  const { kind, metadata } = getObject(source);
-  const { name } = getObject(metadata);
+  const { kind, metadata } = objectAt(source);
+  const { name } = objectAt(metadata);
   return typeof kind === "string" && typeof name === "string"
-    ? objectTitle({ kind, name })
+    ? formatKindAndName({ kind, name })
     : `document ${index + 1}`;
 }
 
 /** Formats an object's kind and name for messages. Quotes text that is not a plain name. */
-export function objectTitle({ kind, name }: Readonly<Partial<Record<"kind" | "name", unknown>>>): string {
+export function formatKindAndName({
+  kind,
+  name,
+}: Readonly<Partial<Record<"kind" | "name", unknown>>>): string {
   return [kind, name]
     .map((word) => (typeof word === "string" && /^[\w.-]+$/.test(word) ? word : JSON.stringify(word)))
     .join(" ");
 }
 
 /** Returns notes about requirements that only later checks can verify, so that the user can fix everything in one round. */
-export function patchNotes(documents: readonly ParsedDocument[]): readonly string[] {
-  const references = patchReferences(documents.map(({ document }) => document)).map(objectTitle);
+export function patchRequirementHints(documents: readonly ParsedManifest[]): readonly string[] {
+  const references = patchReferences(documents.map(({ document }) => document)).map(formatKindAndName);
   const notes: string[] = [];
-  if (documents.filter(({ source }) => isFullDeployment(source)).length > 1)
+  if (documents.filter(({ source }) => isCompleteManifest(source)).length > 1)
     notes.push(
       'Also check that each Deployment except the server has the name of a worker under "processes" in slipway.json.',
     );

@@ -1,4 +1,4 @@
-import { selectPatches, getObject, objectItems, type PatchDocument } from "./cluster-patch.ts";
+import { selectPatches, objectAt, objectItems, type PatchDocument } from "./cluster-patch.ts";
 
 /** Returns the names of the patch fields that define a worker's readiness. Workers do not inherit the web process's probes. */
 export function readinessFields(
@@ -16,7 +16,7 @@ export function readinessFields(
     containers.some((each) => probe in each),
   );
   const seconds = documents
-    .map((each) => getObject(each, "spec")["minReadySeconds"])
+    .map((each) => objectAt(each, "spec")["minReadySeconds"])
     .findLast((each) => each !== undefined);
   return Number(seconds) > 0 ? [...probes, "minReadySeconds"] : probes;
 }

@@ -5,16 +5,16 @@
 
 import { rollbackChain, type SwitchRecord } from "../activation.ts";
 import { IN_FLIGHT_STATUSES } from "../deployment-status.ts";
-import { competingSource, environmentPlan, type EnvironmentPlan } from "../environment-plan.ts";
+import { competingDeployment, environmentPlan, type EnvironmentPlan } from "../environment-plan.ts";
 import {
   applyEvent,
   reasonToSkipCanary,
-  type EventName,
-  type EventInput,
-  type EventOutcome,
+  type TransitionName,
+  type TransitionInput,
+  type TransitionResult,
 } from "../environment-state-machine.ts";
 import {
-  copyState,
+  cloneEnvState,
   getDeployment,
   hasRolloutFailed,
   getRequest,
@@ -80,7 +80,7 @@ export class EnvironmentSimulation {
 
   copy(): EnvironmentSimulation {
     const copy = new EnvironmentSimulation();
-    copy.state = copyState(this.state);
+    copy.state = cloneEnvState(this.state);
     copy.#now = this.#now;
     copy.#requests = this.#requests;
     copy.#traits = new Set(this.#traits);
@@ -135,7 +135,7 @@ export class EnvironmentSimulation {
       return this.#deploy(["canary", action]);
     if (action !== "redeploy") return undefined;
     const source = getDeployment(this.state, this.state.live)?.source;
-    return competingSource(this.state) === undefined && this.#deploy(["canary"], source);
+    return competingDeployment(this.state) === undefined && this.#deploy(["canary"], source);
   }
 
   #command(action: Action): boolean | undefined {
@@ -275,7 +275,7 @@ export class EnvironmentSimulation {
     this.#send("finish", request);
   }
 
-  #send<Name extends EventName>(event: Name, input: EventInput<Name>): EventOutcome<Name> {
+  #send<Name extends TransitionName>(event: Name, input: TransitionInput<Name>): TransitionResult<Name> {
     const { state, outcome } = applyEvent(this.state, event, input, this.#now);
     this.state = state;
     // Like the database, forget the rollout of a deployment whose request is gone.

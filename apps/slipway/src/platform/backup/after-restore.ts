@@ -9,13 +9,13 @@ import { recordAudit } from "../../database/audit.ts";
 import type { DbTransaction } from "../../database/database.ts";
 import { updateRow } from "../../database/queries.ts";
 import { DELETION_DELAY_MS } from "../../operations/deletions.ts";
-import type { LocalMachine } from "../local-machine.ts";
+import type { PlatformDeps } from "../platform-dependencies.ts";
 import { RESTORED_MARKER } from "../restore-markers.ts";
 
 /** Deletions due within this time after startup are postponed, because users would have no time to undo them. */
 const NOTICE_MS = 3_600_000;
 
-type RestoreDeps = Pick<LocalMachine, "dataDirectory" | "database" | "clock">;
+type RestoreDeps = Pick<PlatformDeps, "dataDirectory" | "database" | "clock">;
 
 export async function finishRestore(parts: RestoreDeps, tell: (message: string) => void): Promise<void> {
   const mark = join(parts.dataDirectory, RESTORED_MARKER);

@@ -1,5 +1,5 @@
 /**
- * Snapshots an environment's files in the layout that is used while no version is running (see `environment-files.ts`).
+ * Snapshots an environment's files in the layout that is used while no version is running (see `persistent-files.ts`).
  * After a restore, the first version to start receives the files. A backup therefore does not need the versions' working
  * directories or their process state.
  */
@@ -10,7 +10,7 @@ import { basename, dirname, join } from "node:path";
 
 import { findOwnedProcesses } from "../../processes/orphans.ts";
 import { listEntries } from "../../runtimes/files/created-files.ts";
-import { createdPaths, EnvironmentFiles, lastModifiedMs } from "../../runtimes/files/environment-files.ts";
+import { createdPaths, PersistentFiles, lastModifiedMs } from "../../runtimes/files/persistent-files.ts";
 import { VersionFolder } from "../../runtimes/files/version-folder.ts";
 import { toByteString, FileSnapshot } from "./snapshot.ts";
 
@@ -45,7 +45,7 @@ export async function snapshotFiles(requested: FileSnapshotRequest): Promise<Fil
     .filter((version) => version.read()?.files === environment);
   const pids = (): readonly number[] => versions.flatMap(({ path }) => findOwnedProcesses(path));
   const snapshot = await FileSnapshot.begin(scratch, { writers: { pids, goOn } });
-  const files = new EnvironmentFiles(join(dataDirectory, "files"), environment);
+  const files = new PersistentFiles(join(dataDirectory, "files"), environment);
   const place = `files/${basename(files.path)}`;
   // Follow symbolic links, because an administrator may have moved these directories to another disk.
   for (const name of ["data", "volumes", "volume-seeds", "aside"])
@@ -84,7 +84,7 @@ export async function snapshotFiles(requested: FileSnapshotRequest): Promise<Fil
   return snapshot;
 }
 
-async function findCreated(files: EnvironmentFiles, versions: readonly VersionFolder[]): Promise<Created[]> {
+async function findCreated(files: PersistentFiles, versions: readonly VersionFolder[]): Promise<Created[]> {
   const waiting = join(files.path, "app");
   const paths = (await listEntries(waiting)).map(({ name }) => name);
   // After a crash during a move, some files are already in the directory of the version that owns them, and the rest are

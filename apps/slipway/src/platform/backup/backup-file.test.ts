@@ -12,8 +12,8 @@ import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 import { encodeTarHeader } from "../../storage/tar-header.ts";
 import { snapshotFiles } from "./application-files.ts";
 import { BACKUP_FORMAT, packBackup, readBackup } from "./backup-file.ts";
-import { createByteReader, readTarHeader } from "./backup-headers.ts";
 import { toByteString, FileSnapshot } from "./snapshot.ts";
+import { createByteReader, readTarHeader } from "./tar-header-reader.ts";
 import { BackupUnpacker } from "./unpacker.ts";
 
 const ABOUT = { format: BACKUP_FORMAT, time: "2026-03-01T00:00:00.000Z", schema: [], dataDirectory: "/old" };

@@ -20,7 +20,7 @@ import {
 } from "../../storage/tar-header.ts";
 import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
 import { BackupError } from "../backup-error.ts";
-import { createByteReader, readTarHeader, type ReadBytes } from "./backup-headers.ts";
+import { createByteReader, readTarHeader, type ReadBytes } from "./tar-header-reader.ts";
 
 export const BACKUP_FORMAT = 1;
 export const MANIFEST_FILE = "slipway-backup.json";

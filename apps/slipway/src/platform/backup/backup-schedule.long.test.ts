@@ -9,7 +9,7 @@ import { collectGarbage, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../../test-servers/s3-server.ts";
 import { BucketHarness } from "../../testing/bucket-harness.ts";
-import { reportBackups } from "../../text/backup-report.ts";
+import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
 import { BackupSchedule } from "./backup-schedule.ts";
 
 const HOUR = 3_600_000;
@@ -36,7 +36,7 @@ describe("the backup schedule", { skip: s3Program() === undefined && S3_MISSING 
       put: (name) => bucket.put(prefix + name, ReadableStream.from([Buffer.from("x")]), 1),
       names: async () => (await bucket.list(prefix)).map((key) => key.slice(prefix.length)),
       hours: async () => (await site.names()).map((name) => Number(/T(\d\d)/.exec(name)[1])),
-      report: () => reportBackups(site.schedule.status, site.now),
+      report: () => formatBackupStatus(site.schedule.status, site.now),
       idle: () => until(() => site.wait !== undefined, "the end of the attempt"),
       async start() {
         await site.schedule?.close();

@@ -9,7 +9,7 @@ import { copyRowsToFile } from "../../database/copy-rows.ts";
 import { errorReason } from "../../model/error-reason.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
 import { locateDatabase, SQLITE_FILE } from "../database/database-location.ts";
-import type { LocalMachine } from "../local-machine.ts";
+import type { PlatformDeps } from "../platform-dependencies.ts";
 import { ENGINE_BACKUP_FILE, makeBackup, liveEnvironments, type Backup } from "./make-backup.ts";
 import { openReadSnapshot } from "./sqlite-copy.ts";
 
@@ -28,12 +28,12 @@ export interface BackupStream {
 
 /** Creates backups of the Slipway in this process, one at a time. */
 export class OnlineBackups {
-  readonly #machine: LocalMachine;
+  readonly #machine: PlatformDeps;
   readonly #engine: Holdfast;
   readonly #onWarning: (message: string) => void;
   #isMaking = false;
 
-  constructor(machine: LocalMachine, engine: Holdfast, onWarning: (message: string) => void) {
+  constructor(machine: PlatformDeps, engine: Holdfast, onWarning: (message: string) => void) {
     this.#machine = machine;
     this.#engine = engine;
     this.#onWarning = onWarning;

@@ -4,7 +4,7 @@ import { toDatabaseError } from "../../database/mysql/server-errors.ts";
 import { MysqlSession } from "../../database/mysql/session.ts";
 import { errorReason } from "../../model/error-reason.ts";
 import type { DatabaseConfig } from "../config.ts";
-import { previewClaim, ownerIdentity, requireInSync } from "./database-location.ts";
+import { previewDbClaim, databaseOwner, requireDbInSync } from "./database-location.ts";
 import { requireDatabaseKind } from "./open-database.ts";
 
 /** Checks whether Slipway would be able to open its MySQL database at startup. Changes nothing and takes no lock. */
@@ -19,9 +19,9 @@ export async function checkDatabase(
     if (address === undefined) return { isFine: true, text: "is a file in the data directory" };
     session = new MysqlSession(address);
     await session.begin();
-    const owner = isNew ? previewClaim(dataDirectory) : ownerIdentity(dataDirectory);
+    const owner = isNew ? previewDbClaim(dataDirectory) : databaseOwner(dataDirectory);
     const ownerRow = await readOwnerRow(session, owner);
-    if (ownerRow !== undefined && !isRunning) requireInSync(dataDirectory, ownerRow.changes);
+    if (ownerRow !== undefined && !isRunning) requireDbInSync(dataDirectory, ownerRow.changes);
     const state = isNew ? "is unused" : "contains Slipway's data";
     return {
       isFine: true,

@@ -12,7 +12,7 @@ import { readFileSync, renameSync, rmSync, statSync, writeFileSync, writeSync } 
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 
-import { rejectionError } from "../../database/database-error.ts";
+import { databaseRejection } from "../../database/database-error.ts";
 import type { DatabaseOwner } from "../../database/mysql/ownership.ts";
 
 export const SQLITE_FILE = "slipway.db";
@@ -46,10 +46,10 @@ export function locateDatabase(directory: string): DatabaseLocation {
 }
 
 /** Returns the directory's identity as the owner of the database that holds its rows. */
-export function ownerIdentity(directory: string): DatabaseOwner {
+export function databaseOwner(directory: string): DatabaseOwner {
   const path = join(directory, ID);
   if (!existsSync(path)) {
-    throw rejectionError(
+    throw databaseRejection(
       `${path} is missing. This file identifies the database that belongs to this data directory.`,
       "If the configured database is correct, write the result of this query to the file: SELECT id FROM slipway_owner",
     );
@@ -57,10 +57,10 @@ export function ownerIdentity(directory: string): DatabaseOwner {
   return { id: readFileSync(path, "utf8").trim(), place: `${hostname()}:${directory}`, mayClaim: false };
 }
 
-/** Like `prepareClaim`, but changes no files. */
-export function previewClaim(directory: string): DatabaseOwner {
+/** Like `prepareDbClaim`, but changes no files. */
+export function previewDbClaim(directory: string): DatabaseOwner {
   const { id, place } = existsSync(join(directory, ID))
-    ? ownerIdentity(directory)
+    ? databaseOwner(directory)
     : { id: randomUUID(), place: "" };
   return { id, place, mayClaim: true };
 }
@@ -69,10 +69,10 @@ export function previewClaim(directory: string): DatabaseOwner {
  * Returns the directory's identity for claiming an empty database. The ID is persisted, so that the claim can resume after a
  * crash.
  */
-export function prepareClaim(directory: string): DatabaseOwner {
+export function prepareDbClaim(directory: string): DatabaseOwner {
   if (!existsSync(join(directory, ID))) writeAtomically(join(directory, ID), `${randomUUID()}\n`);
   rmSync(join(directory, CHANGES), { force: true });
-  return { ...ownerIdentity(directory), mayClaim: true };
+  return { ...databaseOwner(directory), mayClaim: true };
 }
 
 /** Makes the rows in MySQL authoritative. Any SQLite file must have been closed. */
@@ -92,11 +92,11 @@ export function switchToSqlite(directory: string, file: string): void {
  * Throws unless the database and the data directory are from the same point in time. The engine's journals and the files on
  * disk depend on the database's transactions.
  */
-export function requireInSync(directory: string, changes: number): void {
+export function requireDbInSync(directory: string, changes: number): void {
   const path = join(directory, CHANGES);
   const known = existsSync(path) ? Number.parseInt(readFileSync(path, "utf8"), 10) : Number.NaN;
   if (Number.isNaN(known) || changes === known || changes === known + 1) return;
-  throw rejectionError(
+  throw databaseRejection(
     changes < known
       ? `The database is older than the data directory: it has ${changes} of ${known} changes. It may be a restored dump or a lagging replica.`
       : `The data directory is older than the database: it has recorded ${known} of ${changes} changes. It may be a copy.`,

@@ -10,16 +10,16 @@ import { join } from "node:path";
 
 import { sql } from "kysely";
 
-import { copyRows, copyRowsToFile, findDifference } from "../../database/copy-rows.ts";
-import { DatabaseError, rejectionError } from "../../database/database-error.ts";
+import { copyRows, copyRowsToFile, findDifferingTable } from "../../database/copy-rows.ts";
+import { DatabaseError, databaseRejection } from "../../database/database-error.ts";
 import { Database, sqliteDialect } from "../../database/database.ts";
 import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
-import { NO_OWNER, OWNER_TABLE } from "../../database/mysql/ownership.ts";
+import { NO_DATABASE_OWNER, OWNER_TABLE } from "../../database/mysql/ownership.ts";
 import type { DatabaseConfig } from "../config.ts";
 import { lockData } from "../data-lock.ts";
 import { rejectPartialRestore } from "../restore-markers.ts";
 import {
-  prepareClaim,
+  prepareDbClaim,
   locateDatabase,
   switchToMysql,
   switchToSqlite,
@@ -37,14 +37,14 @@ export async function moveRows(config: DatabaseConfig, to: "mysql" | "sqlite"): 
   if (locateDatabase(directory).kind === "nowhere") {
     const help =
       "A new data directory has nothing to move. It uses the database that is configured at its first start.";
-    throw rejectionError(`${directory} has no database.`, help);
+    throw databaseRejection(`${directory} has no database.`, help);
   }
   const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
   try {
     const { kind } = locateDatabase(directory);
     if (to === "sqlite" && kind === "sqlite") return undefined;
     if (address === undefined)
-      throw rejectionError(
+      throw databaseRejection(
         'Specify the database with --database, SLIPWAY_DATABASE, or "database" in config.json.',
       );
     if (to === "sqlite") return await moveToSqlite(config);
@@ -55,14 +55,14 @@ export async function moveRows(config: DatabaseConfig, to: "mysql" | "sqlite"): 
     return count;
   } catch (error) {
     if (error instanceof DatabaseError || !(error instanceof Error && "code" in error)) throw error;
-    throw rejectionError(`The rows were not moved: ${error.message}`);
+    throw databaseRejection(`The rows were not moved: ${error.message}`);
   } finally {
     lock.release();
   }
 }
 
 async function moveToMysql(directory: string, address: MysqlAddress): Promise<number> {
-  await using target = await openMysql({ address, owner: prepareClaim(directory) });
+  await using target = await openMysql({ address, owner: prepareDbClaim(directory) });
   const path = join(directory, SQLITE_FILE);
   await using source = await Database.open(sqliteDialect(path));
   const count = await copyRows(source.read, target.read);
@@ -87,16 +87,16 @@ async function moveToSqlite(config: DatabaseConfig): Promise<number> {
   switchToSqlite(directory, path);
   // Release the MySQL database. Ignore errors, because the rows have already been moved back. After an error, the database
   // must be emptied manually before it can be used again.
-  await sql`update ${sql.table(OWNER_TABLE)} set id = ${NO_OWNER}`
+  await sql`update ${sql.table(OWNER_TABLE)} set id = ${NO_DATABASE_OWNER}`
     .execute(source.read)
     .catch(() => undefined);
   return count;
 }
 
 async function requireEqual(source: Database, target: Database): Promise<void> {
-  const table = await findDifference(source.read, target.read);
+  const table = await findDifferingTable(source.read, target.read);
   if (table !== undefined)
-    throw rejectionError(`The rows were not moved: the copy of table ${table} differs from the original.`);
+    throw databaseRejection(`The rows were not moved: the copy of table ${table} differs from the original.`);
 }
 
 /**

@@ -4,30 +4,30 @@ import { join } from "node:path";
 
 import { DbAvailability } from "../../database/availability.ts";
 import { copyRows } from "../../database/copy-rows.ts";
-import { DatabaseError, rejectionError } from "../../database/database-error.ts";
+import { DatabaseError, databaseRejection } from "../../database/database-error.ts";
 import { Database, sqliteDialect } from "../../database/database.ts";
 import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
 import type { MysqlOptions } from "../../database/mysql/connection.ts";
-import { commandFlags, type DatabaseConfig } from "../config.ts";
+import { dataDirFlags, type DatabaseConfig } from "../config.ts";
 import {
-  prepareClaim,
+  prepareDbClaim,
   locateDatabase,
   saveChangeCount,
   switchToMysql,
-  ownerIdentity,
-  requireInSync,
+  databaseOwner,
+  requireDbInSync,
   SQLITE_FILE,
   type DatabaseLocation,
 } from "./database-location.ts";
 
-export interface OutageOptions {
+export interface DbOutageOptions {
   readonly onWarning: (message: string) => void;
   /** Called with each new reason for a database outage, and with undefined when the database is back. */
   readonly onDatabase?: (reason: string | undefined) => void;
 }
 
 /** Opens the database. With `waiting`, statements wait during an outage. Otherwise they throw `DatabaseError`. */
-export async function openDatabase(config: DatabaseConfig, waiting?: OutageOptions): Promise<Database> {
+export async function openDatabase(config: DatabaseConfig, waiting?: DbOutageOptions): Promise<Database> {
   const { dataDirectory: directory, database: address } = config;
   const found = requireDatabaseKind(config);
   if (address === undefined) return Database.open(sqliteDialect(join(directory, SQLITE_FILE)));
@@ -35,13 +35,13 @@ export async function openDatabase(config: DatabaseConfig, waiting?: OutageOptio
   const onWait = waiting === undefined ? {} : { onWait: outageReporter(address, availability, waiting) };
   if (found.kind !== "mysql") {
     // Clear the database. It may hold stale rows from before an earlier `move-rows`.
-    await using taken = await openMysql({ address, owner: prepareClaim(directory), ...onWait });
+    await using taken = await openMysql({ address, owner: prepareDbClaim(directory), ...onWait });
     await using none = await Database.open(sqliteDialect(":memory:"));
     await copyRows(none.read, taken.read);
   }
   const formatted = formatMysqlAddress(address);
   const onOpen = (changes: number): void => {
-    requireInSync(directory, changes);
+    requireDbInSync(directory, changes);
     if (found.kind !== "mysql" || found.address !== formatted) switchToMysql(directory, formatted);
     saveChangeCount(directory, changes);
   };
@@ -53,23 +53,23 @@ export async function openDatabase(config: DatabaseConfig, waiting?: OutageOptio
       waiting?.onWarning(`Could not record a database change in the data directory: ${String(error)}`);
     }
   };
-  return openMysql({ address, owner: ownerIdentity(directory), onOpen, onCommit, ...onWait }, availability);
+  return openMysql({ address, owner: databaseOwner(directory), onOpen, onCommit, ...onWait }, availability);
 }
 
 /** Throws unless the settings select the kind of database that holds the rows. */
 export function requireDatabaseKind(config: DatabaseConfig): DatabaseLocation {
   const { dataDirectory, database } = config;
   const found = locateDatabase(dataDirectory);
-  const flags = `${commandFlags(config)} --database URL`;
+  const flags = `${dataDirFlags(config)} --database URL`;
   if (found.kind === "mysql" && database === undefined) {
-    throw rejectionError(
+    throw databaseRejection(
       `${dataDirectory} stores its rows in ${found.address}, but no database is configured.`,
       'Specify it with --database, SLIPWAY_DATABASE, or "database" in config.json.',
       `To stop using it, first move the rows back to SQLite: slipway move-rows sqlite${flags}`,
     );
   }
   if (found.kind === "sqlite" && database !== undefined) {
-    throw rejectionError(
+    throw databaseRejection(
       `${dataDirectory} stores its rows in the file ${SQLITE_FILE}, not in ${formatMysqlAddress(database)}.`,
       `Remove the database setting, or move the rows first: slipway move-rows mysql${flags}`,
     );
@@ -91,7 +91,7 @@ export async function openMysql(options: MysqlOptions, availability?: DbAvailabi
 function outageReporter(
   address: MysqlAddress,
   availability: DbAvailability,
-  { onWarning, onDatabase }: OutageOptions,
+  { onWarning, onDatabase }: DbOutageOptions,
 ) {
   const formatted = formatMysqlAddress(address);
   return (problem?: DatabaseError): void => {

@@ -3,7 +3,7 @@
 import { object, shared, type SharedContext } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 
-export interface OldDeployment {
+export interface LegacyDeployment {
   readonly deployment: string;
   readonly app: string;
   readonly host: string;
@@ -19,7 +19,7 @@ export interface OldDeployment {
   readonly reason?: string;
 }
 
-export interface OldSwitch {
+export interface LegacyTrafficSwitch {
   readonly version: number;
   readonly kind: "deploy" | "roll back" | "undo";
   readonly from?: string;
@@ -28,7 +28,7 @@ export interface OldSwitch {
 }
 
 /** The state of a host name. */
-export interface OldDomain {
+export interface LegacyDomain {
   readonly live?: string;
   readonly version: number;
   /** The highest deployment number that was ever live, excluding failed deployments. */
@@ -36,11 +36,11 @@ export interface OldDomain {
   /** The deployments that the host name may route to. `removal` is the call that was scheduled to remove one. */
   readonly candidates: readonly { readonly deployment: string; readonly removal?: string }[];
   /** The latest switches, oldest first. */
-  readonly history: readonly OldSwitch[];
+  readonly history: readonly LegacyTrafficSwitch[];
 }
 
 /** An instance in a region's desired state. */
-export interface OldInstance {
+export interface LegacyInstance {
   readonly deployment: string;
   readonly artifact: string;
   readonly start: string;
@@ -48,16 +48,16 @@ export interface OldInstance {
 
 export interface LegacyState {
   /** The deployments, oldest first. */
-  readonly deployments: readonly OldDeployment[];
+  readonly deployments: readonly LegacyDeployment[];
   /** Number of the latest deployment, by application. */
   readonly counters: Readonly<Record<string, number>>;
-  readonly domains: ReadonlyMap<string, OldDomain>;
-  readonly instances: readonly OldInstance[];
+  readonly domains: ReadonlyMap<string, LegacyDomain>;
+  readonly instances: readonly LegacyInstance[];
 }
 
 const SERVICES: readonly string[] = ["deploy", "domain", "region", "catalogue", "cleanup"];
 const REGIONS = ["fra", "iad"];
-const NOTHING: OldDomain = { version: 0, newest: 0, candidates: [], history: [] };
+const NOTHING: LegacyDomain = { version: 0, newest: 0, candidates: [], history: [] };
 
 const read = <Value>(name: string, otherwise: Value) =>
   shared({}, async (ctx: SharedContext): Promise<Value> => (await ctx.state.get<Value>(name)) ?? otherwise);
@@ -68,7 +68,7 @@ const catalogue = object("catalogue", {
 });
 const domain = object("domain", { read: read("domain", NOTHING) });
 const region = object("region", {
-  desired: read<{ readonly instances: readonly OldInstance[] }>("desired", { instances: [] }),
+  desired: read<{ readonly instances: readonly LegacyInstance[] }>("desired", { instances: [] }),
 });
 
 /**

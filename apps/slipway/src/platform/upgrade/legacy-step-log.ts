@@ -1,7 +1,7 @@
 import { readIfExists } from "../../runtimes/files/version-folder.ts";
 
 /** A line of `ledger.jsonl`, in which Slipway recorded a deployment's steps at commit 8fc2ad8. */
-export interface OldStepLine {
+export interface LegacyStepLine {
   /** Milliseconds since the Unix epoch. */
   readonly at: number;
   readonly step: string;
@@ -13,7 +13,7 @@ export interface OldStepLine {
 }
 
 /** An execution of a step, in the current format. */
-export interface OldStep {
+export interface LegacyStep {
   readonly name: string;
   readonly attempt: number;
   readonly key: string;
@@ -25,8 +25,8 @@ export interface OldStep {
 }
 
 /** Returns the steps in the order in which they started. */
-export function readOldSteps(path: string): readonly OldStep[] {
-  const steps: OldStep[] = [];
+export function readLegacySteps(path: string): readonly LegacyStep[] {
+  const steps: LegacyStep[] = [];
   for (const { at, step: name, key, event, note = null, result } of readLines(path)) {
     if (event === "begin") {
       const attempt = 1 + steps.filter((step) => step.name === name).length;
@@ -41,11 +41,11 @@ export function readOldSteps(path: string): readonly OldStep[] {
   return steps;
 }
 
-function readLines(path: string): readonly OldStepLine[] {
+function readLines(path: string): readonly LegacyStepLine[] {
   return (readIfExists(path) ?? "").split("\n").flatMap((line) => {
     if (!line.startsWith("{")) return [];
     try {
-      return [JSON.parse(line) as OldStepLine];
+      return [JSON.parse(line) as LegacyStepLine];
     } catch {
       return []; // A power failure may have left a partial line.
     }

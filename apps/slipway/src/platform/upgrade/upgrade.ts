@@ -20,8 +20,8 @@ import { hostLabel } from "../../model/host-label.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type { FileTree, TreeStore } from "../../model/interfaces/tree-store.ts";
-import { takeLegacyState, type LegacyState, type OldDeployment } from "./legacy-state.ts";
-import { readOldSteps } from "./legacy-step-log.ts";
+import { takeLegacyState, type LegacyState, type LegacyDeployment } from "./legacy-state.ts";
+import { readLegacySteps } from "./legacy-step-log.ts";
 import { writeUpgradedRows, type RecoveredDeployment } from "./write-rows.ts";
 
 /** The old version truncated longer names. */
@@ -72,10 +72,10 @@ export async function upgradeData(parts: UpgradeDeps): Promise<string | undefine
 function recoverDeployment(
   dataDirectory: string,
   old: LegacyState,
-  deployment: OldDeployment,
+  deployment: LegacyDeployment,
 ): RecoveredDeployment {
   const { deployment: id, directory } = deployment;
-  const steps = readOldSteps(join(dataDirectory, "deployments", id, "ledger.jsonl"));
+  const steps = readLegacySteps(join(dataDirectory, "deployments", id, "ledger.jsonl"));
   const resultOf = (name: string): unknown =>
     steps.findLast((step) => step.name === name && step.status === "done")?.result;
   const tree = resultOf("upload") as FileTree | undefined;
@@ -121,7 +121,7 @@ async function cacheBuild(
 }
 
 /** Recovers an application's untruncated name, so that the next deployment from the same directory finds its project. */
-function recoverName({ app, directory }: OldDeployment, dataDirectory: string): string {
+function recoverName({ app, directory }: LegacyDeployment, dataDirectory: string): string {
   if (app.length < OLD_NAME_CHARACTERS_MAX - 1) return app;
   try {
     const name = hostLabel(findSource(directory, dataDirectory).name);

@@ -9,9 +9,9 @@ import type { FailureCode } from "../../model/failure-codes.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
 import type { FileTree } from "../../model/interfaces/tree-store.ts";
 import { createRunPlan } from "../../model/run-plan.ts";
-import { newId } from "../../operations/destinations.ts";
-import type { LegacyState, OldDeployment, OldDomain, OldSwitch } from "./legacy-state.ts";
-import type { OldStep } from "./legacy-step-log.ts";
+import { newId } from "../../operations/deploy-destinations.ts";
+import type { LegacyState, LegacyDeployment, LegacyDomain, LegacyTrafficSwitch } from "./legacy-state.ts";
+import type { LegacyStep } from "./legacy-step-log.ts";
 
 /** How long the old version kept a replaced or failed deployment. */
 const REMOVAL_DELAY_MS = 3 * 24 * 3_600_000;
@@ -23,8 +23,8 @@ const OVERDUE_DELAY_MS = 3_600_000;
 const ACTOR = "local";
 
 /** An old deployment, with the information found outside the engine. */
-export interface RecoveredDeployment extends OldDeployment {
-  readonly steps: readonly OldStep[];
+export interface RecoveredDeployment extends LegacyDeployment {
+  readonly steps: readonly LegacyStep[];
   /** The result of the build, if it had finished. */
   readonly built?: BuildResult;
   /** The source archive, if it had been created. */
@@ -37,7 +37,7 @@ export interface UpgradeInput {
   readonly old: LegacyState;
   readonly deployments: readonly RecoveredDeployment[];
   /** Returns an application's name under the current naming rules. */
-  readonly nameOf: (deployment: OldDeployment) => string;
+  readonly nameOf: (deployment: LegacyDeployment) => string;
   readonly regions: readonly string[];
   readonly at: number;
 }
@@ -105,14 +105,14 @@ async function writeProject(change: DbTransaction, parts: UpgradeInput, host: st
  * Returns the environment's rollback hold columns. If the environment was rolled back, the hold prevents its existing
  * deployments from going live automatically.
  */
-function holdColumns({ newest, history }: OldDomain, live: RecoveredDeployment | undefined) {
+function holdColumns({ newest, history }: LegacyDomain, live: RecoveredDeployment | undefined) {
   const isHeld = live !== undefined && live.number < newest;
   return isHeld
     ? { heldUpTo: newest, heldBy: ACTOR, heldReason: null, heldAt: history.at(-1)?.at ?? live.createdAt }
     : { heldUpTo: null, heldBy: null, heldReason: null, heldAt: null };
 }
 
-function toStatus(domain: OldDomain, { deployment, status, tree }: RecoveredDeployment): DeploymentStatus {
+function toStatus(domain: LegacyDomain, { deployment, status, tree }: RecoveredDeployment): DeploymentStatus {
   // A deployment that received traffic before its final check counts as live.
   if (domain.live === deployment) return "ready";
   if (status === "open") return tree === undefined ? "awaiting_upload" : "queued";
@@ -122,7 +122,7 @@ function toStatus(domain: OldDomain, { deployment, status, tree }: RecoveredDepl
 function deploymentRow(
   { regions, at }: UpgradeInput,
   environmentId: string,
-  domain: OldDomain,
+  domain: LegacyDomain,
   known: RecoveredDeployment,
 ): Insertable<DeploymentTable> {
   const { deployment: id, number, createdAt, directory, folder, tree, built, reason = null } = known;
@@ -183,7 +183,11 @@ async function writeSteps(
   }
 }
 
-async function writeSwitch(change: DbTransaction, environmentId: string, made: OldSwitch): Promise<void> {
+async function writeSwitch(
+  change: DbTransaction,
+  environmentId: string,
+  made: LegacyTrafficSwitch,
+): Promise<void> {
   const { version: routeVersion, kind, from, to, at } = made;
   if (to === undefined) return; // The only deployment had failed, so the host name had no target.
   const reason = kind === "undo" ? `${from} had failed.` : null;

@@ -15,7 +15,7 @@ import {
   type FoundCertificates,
 } from "./certificate-files.ts";
 import { certificateState, type ServedCertificate } from "./certificate-state.ts";
-import { failedOrder, interruptedOrder, OrderError, type OrderFailure } from "./order-failures.ts";
+import { failedAcmeOrder, interruptedAcmeOrder, OrderError, type AcmeFailure } from "./order-failures.ts";
 
 /** The interval between checks of the directories. */
 const POLL_MS = 10_000;
@@ -53,7 +53,7 @@ export interface RenewerOptions {
 }
 
 /** Order failures keyed by host name. */
-type Failures = Readonly<Record<string, OrderFailure>>;
+type Failures = Readonly<Record<string, AcmeFailure>>;
 
 /**
  * Maintains a certificate for every host name. Certificates come from the user's directory, which is reread when it changes,
@@ -189,7 +189,7 @@ export class CertificateRenewer implements Certificates {
     for (const host of due.slice(0, ORDERS_MAX - this.#ordering.size)) {
       // Record the attempt before placing the order. This prevents repeated orders if Slipway keeps crashing or cannot write
       // to disk.
-      this.#recordFailure(host, interruptedOrder(countOf(host), now));
+      this.#recordFailure(host, interruptedAcmeOrder(countOf(host), now));
       this.#ordering.add(host);
       void this.#order(host, countOf(host), order);
     }
@@ -203,7 +203,12 @@ export class CertificateRenewer implements Certificates {
       this.#store(host, await order(host, signal));
     } catch (error) {
       if (signal.aborted) return;
-      const failure = failedOrder(error, failures, clock.now(), findForHost(this.#served, host)?.validUntil);
+      const failure = failedAcmeOrder(
+        error,
+        failures,
+        clock.now(),
+        findForHost(this.#served, host)?.validUntil,
+      );
       const { reason, hint = "", retryAt } = failure;
       const minutes = Math.ceil((retryAt - clock.now()) / 60_000);
       const wait = minutes < 60 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
@@ -295,7 +300,7 @@ export class CertificateRenewer implements Certificates {
     }
   }
 
-  #recordFailure(host: string, failure: OrderFailure | undefined): void {
+  #recordFailure(host: string, failure: AcmeFailure | undefined): void {
     const noted = failure && { ...failure, account: this.#options.authority?.account };
     writePrivateFile(this.#failureFile, JSON.stringify({ ...this.#failures(), [host]: noted }));
   }

@@ -1,5 +1,5 @@
 import type { CertificateState } from "../../model/interfaces/certificates.ts";
-import type { OrderFailure } from "./order-failures.ts";
+import type { AcmeFailure } from "./order-failures.ts";
 
 const DAY_MS = 86_400_000;
 /** The warning period for expiring user-supplied certificates. Renewal tools normally renew earlier than this. */
@@ -21,7 +21,7 @@ export interface ServedCertificate {
 
 export interface CertificateInfo {
   readonly served: ServedCertificate | undefined;
-  readonly failure: OrderFailure | undefined;
+  readonly failure: AcmeFailure | undefined;
   /** The reason why the user's certificate for the host name is not used. */
   readonly fileProblem: string | undefined;
   /** True if the authority could validate the host name. */

@@ -39,7 +39,7 @@ export class OrderError extends Error {
 }
 
 /** The consecutive failed orders for one host name. */
-export interface OrderFailure {
+export interface AcmeFailure {
   readonly count: number;
   /** The time of the next attempt, in epoch milliseconds. */
   readonly retryAt: number;
@@ -54,7 +54,7 @@ export interface OrderFailure {
  * Returns the failure record that is stored while an order is in flight. It takes effect only if Slipway exits before the
  * order completes. An interrupted first order is retried immediately.
  */
-export function interruptedOrder(failures: number, now: number): OrderFailure {
+export function interruptedAcmeOrder(failures: number, now: number): AcmeFailure {
   return {
     count: failures + 1,
     retryAt: failures === 0 ? now : now + backoffMs("later", failures),
@@ -67,12 +67,12 @@ export function interruptedOrder(failures: number, now: number): OrderFailure {
  * Returns the failure record for a failed order. `failures` is the number of earlier consecutive failures. `validUntil` is
  * the expiry time of the certificate being renewed.
  */
-export function failedOrder(
+export function failedAcmeOrder(
   error: unknown,
   failures: number,
   now: number,
   validUntil = Infinity,
-): OrderFailure {
+): AcmeFailure {
   const problem = error instanceof OrderError ? error.trouble : undefined;
   const usual = backoffMs(problem?.kind ?? "refused", failures + 1);
   // If the current certificate expires soon, shorten the wait so that several attempts fit before it expires. These extra

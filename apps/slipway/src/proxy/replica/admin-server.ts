@@ -9,7 +9,7 @@ import {
   UP_TO_DATE_HEADER,
   ADMIN_TOKEN_HEADER,
   type ReplicaReport,
-  type SyncRequest,
+  type EdgeSyncRequest,
   type SmokeTestRequest,
   type SmokeTestResponse,
 } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
@@ -27,7 +27,7 @@ export interface AdminTarget {
   readonly isCurrent: boolean;
   /** Undefined until the replica has routes. */
   readonly passHash: string | undefined;
-  sync(request: SyncRequest): Promise<ReplicaReport>;
+  sync(request: EdgeSyncRequest): Promise<ReplicaReport>;
   visit(request: SmokeTestRequest, signal: AbortSignal): Promise<EdgeResponse>;
 }
 
@@ -58,7 +58,7 @@ async function handle(
   if (!(Number(request.headers["content-length"]) <= BODY_BYTES_MAX))
     return respond(response, 413, { message: "the request must have a Content-Length of at most 1 MiB" });
   const body = await json(request);
-  if (route === "POST /sync") return respond(response, 200, await target.sync(body as SyncRequest));
+  if (route === "POST /sync") return respond(response, 200, await target.sync(body as EdgeSyncRequest));
   // Send the headers now, because a visit can take longer than Slipway waits for them.
   response.writeHead(200, JSON_TYPE).flushHeaders();
   const closed = new AbortController();

@@ -9,18 +9,18 @@ import type { ClusterSettings } from "../../runtimes/kubernetes/cluster-settings
 import {
   replicasInformer,
   type ReplicaReport,
-  type SyncRequest,
+  type EdgeSyncRequest,
   type SmokeTestRequest,
 } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
 import type { RoutesDocument } from "../../runtimes/kubernetes/edge/routes-document.ts";
 import type { ListenerSettings } from "../edge-listener.ts";
-import { EdgeServer } from "../edge-server.ts";
 import { PublicServer } from "../public-server.ts";
+import { EdgePublisher } from "../route-publisher.ts";
 import { createAdminServer, type AdminTarget } from "./admin-server.ts";
-import { ClusterView } from "./cluster-view.ts";
-import { whenIsolated } from "./isolation.ts";
+import { whenApiServerLost } from "./detect-api-server-loss.ts";
 import { RemoteDrains } from "./remote-drains.ts";
-import { SampleOutbox } from "./sample-outbox.ts";
+import { RoutingWatcher } from "./routing-watcher.ts";
+import { TrafficOutbox } from "./sample-outbox.ts";
 
 const TICK_MS = 250;
 /** How long idle client connections stay open after the replica has stopped listening, in milliseconds. */
@@ -42,7 +42,7 @@ export interface EdgeReplicaOptions extends Pick<
   readonly shutdownDelayMs: number;
   readonly environment: ProxyEnv;
   readonly log: (message: string) => void;
-  /** See `whenIsolated`. */
+  /** See `whenApiServerLost`. */
   readonly isolatedMs?: number;
 }
 
@@ -52,11 +52,11 @@ export class EdgeReplica implements AdminTarget {
   readonly #options: EdgeReplicaOptions;
   readonly #closing = new AbortController();
   readonly #api: ClusterApi;
-  readonly #view: ClusterView;
+  readonly #view: RoutingWatcher;
   readonly #listener: PublicServer;
-  readonly #edge: EdgeServer;
+  readonly #edge: EdgePublisher;
   readonly #drains: RemoteDrains;
-  readonly #outbox: SampleOutbox;
+  readonly #outbox: TrafficOutbox;
   /** The host name of a held request, for each deployment that has no instances. */
   readonly #requested = new Map<string, string>();
   /** Deployments that have been removed from the routes and still have requests in flight. */
@@ -73,17 +73,17 @@ export class EdgeReplica implements AdminTarget {
     this.region = cluster.name;
     this.#options = options;
     this.#api = new ClusterApi(new ClusterAccessSource(cluster, environment, log), this.#closing.signal);
-    this.#view = new ClusterView({
+    this.#view = new RoutingWatcher({
       api: this.#api,
       namespace: cluster.namespace,
       region: cluster.name,
       onRoutes: (routes, previous) => this.#route(routes, previous),
     });
     this.#listener = new PublicServer(log, host);
-    this.#edge = new EdgeServer([this.#view], this.#listener, { host, trustedProxies, trustedHeaders });
+    this.#edge = new EdgePublisher([this.#view], this.#listener, { host, trustedProxies, trustedHeaders });
     this.#edge.onWanted((name, deployment) => this.#requested.set(deployment, name));
     this.#drains = new RemoteDrains(this.#edge);
-    this.#outbox = new SampleOutbox(() => this.#edge.takeSamples());
+    this.#outbox = new TrafficOutbox(() => this.#edge.takeSamples());
   }
 
   get isReady(): boolean {
@@ -114,7 +114,7 @@ export class EdgeReplica implements AdminTarget {
       void Promise.all([this.#view.run(signal), peers.run(signal)]); // Neither promise rejects.
       const isStale = (): boolean => this.#view.routes !== undefined && !this.#view.isCurrent;
       const isolation = { region: this.region, isStale, peers: () => peers.objects.values(), isolatedMs };
-      const isIsolated = await whenIsolated(isolation, stop);
+      const isIsolated = await whenApiServerLost(isolation, stop);
       if (isIsolated) log("This replica has lost the API server, but other replicas have not.");
       await this.#shutDown();
       return isIsolated ? "isolated" : "stopped";
@@ -126,7 +126,7 @@ export class EdgeReplica implements AdminTarget {
     }
   }
 
-  async sync(request: SyncRequest): Promise<ReplicaReport> {
+  async sync(request: EdgeSyncRequest): Promise<ReplicaReport> {
     this.#syncedAt = performance.now();
     this.#drains.follow(request.drains, this.#view.routes?.version ?? 0);
     await nextIteration(); // Lets the drain of an idle deployment complete.

@@ -7,12 +7,12 @@ import { hashAdminToken } from "../../runtimes/kubernetes/edge/routes-document.t
 import { InFlightTracker } from "../in-flight-tracker.ts";
 import { createAdminServer } from "./admin-server.ts";
 import { RemoteDrains } from "./remote-drains.ts";
-import { SampleOutbox } from "./sample-outbox.ts";
+import { TrafficOutbox } from "./sample-outbox.ts";
 
 describe("the sample outbox", () => {
   it("repeats a batch until it is acknowledged", () => {
     const waiting = ["a", "b"];
-    const outbox = new SampleOutbox(() => waiting.splice(0, 1));
+    const outbox = new TrafficOutbox(() => waiting.splice(0, 1));
     const first = outbox.next({ session: "1" });
     assert.equal(outbox.next({ session: "1" }), first);
     const second = outbox.next({ session: "1", received: first.id });
@@ -22,7 +22,7 @@ describe("the sample outbox", () => {
 
   it("never sends a batch to a second Slipway process", () => {
     const waiting = ["a", "b"];
-    const outbox = new SampleOutbox(() => waiting.splice(0, 1));
+    const outbox = new TrafficOutbox(() => waiting.splice(0, 1));
     outbox.next({ session: "1" });
     assert.deepEqual(outbox.next({ session: "2" }).samples, ["b"]);
   });

@@ -8,16 +8,16 @@ import { freePort } from "@holdfast/testkit";
 import type { Instance } from "../../model/interfaces/region.ts";
 import { addCounts, emptyCounts } from "../../model/traffic-counts.ts";
 import type { ListenerSettings } from "../edge-listener.ts";
-import { EdgeServer } from "../edge-server.ts";
 import { PublicServer } from "../public-server.ts";
-import type { RegionView } from "../routing-snapshot.ts";
+import { EdgePublisher } from "../route-publisher.ts";
+import type { UpstreamSource } from "../routing-snapshot.ts";
 
 export const HOST = "shop.localhost";
 /** How long the edge proxy holds a request before it gives up. */
 const HELD_MS = 500;
 
 /** A region whose instances are servers in the test process. */
-export class ServedRegion implements RegionView {
+export class ServedRegion implements UpstreamSource {
   readonly name: string;
   readonly #listeners = new Set<() => void>();
   #instances: readonly Instance[] = [];
@@ -63,13 +63,13 @@ export class ServedRegion implements RegionView {
 export class EdgeHarness implements AsyncDisposable {
   readonly fra = new ServedRegion("fra");
   readonly iad = new ServedRegion("iad");
-  readonly edge: EdgeServer;
+  readonly edge: EdgePublisher;
   port = 0;
   readonly #servers: Server[] = [];
 
   private constructor(settings: Partial<ListenerSettings>) {
     const all = { heldMsMax: HELD_MS, ...settings };
-    this.edge = new EdgeServer([this.fra, this.iad], new PublicServer(), all);
+    this.edge = new EdgePublisher([this.fra, this.iad], new PublicServer(), all);
   }
 
   static async open(settings: Partial<ListenerSettings> = {}): Promise<EdgeHarness> {

@@ -31,7 +31,7 @@ export function isNotFound(error: unknown): boolean {
   return error instanceof EngineRefusal && error.status === STATUS_NOT_FOUND;
 }
 
-export interface EngineRequest {
+export interface DockerApiRequest {
   /** Sent as JSON. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
@@ -52,18 +52,18 @@ export class ContainerEngine {
   }
 
   /** Returns the parsed JSON response, or undefined if the body is empty. @throws EngineGone, EngineRefusal */
-  async call<Answer>(method: string, path: string, options: EngineRequest = {}): Promise<Answer> {
+  async call<Answer>(method: string, path: string, options: DockerApiRequest = {}): Promise<Answer> {
     const response = await this.read(method, path, options);
     return (response === "" ? undefined : JSON.parse(response)) as Answer;
   }
 
   /** Returns the whole response body. @throws EngineGone, EngineRefusal */
-  async read(method: string, path: string, options: EngineRequest = {}): Promise<string> {
+  async read(method: string, path: string, options: DockerApiRequest = {}): Promise<string> {
     return this.#readBody(await this.open(method, path, options));
   }
 
   /** Returns a successful response, whose body the caller must read or destroy. @throws EngineGone, EngineRefusal */
-  open(method: string, path: string, options: EngineRequest = {}): Promise<IncomingMessage> {
+  open(method: string, path: string, options: DockerApiRequest = {}): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       this.#send(method, path, options, reject).once("response", (response) => {
         if ((response.statusCode ?? 0) < STATUS_ERROR) resolve(response);
@@ -103,7 +103,12 @@ export class ContainerEngine {
     await this.read("DELETE", `${path}?force=1&v=1`).catch(ignoreMissing);
   }
 
-  #send(method: string, path: string, options: EngineRequest, fail: (error: Error) => void): ClientRequest {
+  #send(
+    method: string,
+    path: string,
+    options: DockerApiRequest,
+    fail: (error: Error) => void,
+  ): ClientRequest {
     const { body, headers, silenceMs = SILENCE_MS, signal } = options;
     const sent = request({
       socketPath: this.socket,

@@ -10,9 +10,9 @@ import { findOwnedProcesses, killOrphans } from "../../processes/orphans.ts";
 import { toExitStatus, waitAtMost, type ExitStatus } from "../../processes/process-group.ts";
 import { signalProcess } from "../../processes/process-table.ts";
 import { ContainerEngine, EngineGone, EngineRefusal, isNotFound } from "./container-engine.ts";
-import type { ContainerRun } from "./container-run.ts";
+import type { ContainerSpec } from "./container-spec.ts";
 import { stopGracefully } from "./graceful-stop.ts";
-import { LinkRelays } from "./link-relays.ts";
+import { HostPortRelays } from "./host-port-relays.ts";
 import { demuxOutput } from "./output-frames.ts";
 import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
 
@@ -20,7 +20,7 @@ import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
 const PAUSE_MS = 500;
 /** How long to wait for an instance's remaining output after it exits, in milliseconds. */
 const FINAL_OUTPUT_MS = 2_000;
-/** The default of `ContainerRun.engineWaitMs`. */
+/** The default of `ContainerSpec.engineWaitMs`. */
 const ENGINE_WAIT_MS = 60_000;
 /**
  * The interval at which the request that waits for the container's exit is reissued, in milliseconds. Reissuing it detects a
@@ -63,10 +63,10 @@ export class ContainerProgram {
   readonly pid = undefined;
   /** Resolves when the container has exited and all its output has been received. */
   readonly exited: Promise<ExitStatus>;
-  readonly #run: ContainerRun;
+  readonly #run: ContainerSpec;
   readonly #listener: ContainerListener;
   readonly #engine: ContainerEngine;
-  readonly #relays: LinkRelays | undefined;
+  readonly #relays: HostPortRelays | undefined;
   /** Timers that each kill the container when they fire. */
   readonly #overdue: NodeJS.Timeout[] = [];
   /** The most recent termination request. */
@@ -84,11 +84,11 @@ export class ContainerProgram {
   #connection: Duplex | undefined = undefined;
   #reading: Promise<void> = Promise.resolve();
 
-  constructor(run: ContainerRun, listener: ContainerListener) {
+  constructor(run: ContainerSpec, listener: ContainerListener) {
     this.#run = run;
     this.#listener = listener;
     this.#engine = new ContainerEngine(run.socket);
-    this.#relays = run.gateway === undefined ? undefined : new LinkRelays(run.gateway);
+    this.#relays = run.gateway === undefined ? undefined : new HostPortRelays(run.gateway);
     this.exited = this.#runOnce();
   }
 

@@ -10,7 +10,7 @@ import { Socket } from "node:net";
 
 import { onJson } from "../../processes/json-lines.ts";
 import { ContainerProgram } from "../container-engine/container-program.ts";
-import type { ContainerRun } from "../container-engine/container-run.ts";
+import type { ContainerSpec } from "../container-engine/container-spec.ts";
 
 export const COMMAND_HOLDER = import.meta.filename;
 
@@ -20,10 +20,10 @@ const NOT_RUN = 126;
 if (process.argv[1] === COMMAND_HOLDER) {
   const line = new Socket({ fd: 3 }).on("error", () => undefined); // "close" follows.
   for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined); // The reader has gone away.
-  onJson(line, (run) => void hold(run as ContainerRun, line));
+  onJson(line, (run) => void hold(run as ContainerSpec, line));
 }
 
-async function hold(run: ContainerRun, line: Socket): Promise<void> {
+async function hold(run: ContainerSpec, line: Socket): Promise<void> {
   const write = (kind: "stdout" | "stderr", data: Uint8Array | string): Promise<void> =>
     new Promise((resolve) => process[kind].write(data, () => resolve()));
   const program = new ContainerProgram(run, {

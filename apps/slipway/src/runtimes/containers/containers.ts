@@ -6,24 +6,24 @@ import { basename, dirname, join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { tryParseJson } from "../../images/manifests.ts";
-import { splitCommandLine, containerCommand } from "../../model/command-line.ts";
+import { splitCommandLine, containerCommand } from "../../model/container-command.ts";
 import { exposedPorts, portGuessText } from "../../model/image-ports.ts";
-import { missingUserWarning, resolveUser, type ImageAccount } from "../../model/image-user.ts";
-import type { Images } from "../../model/interfaces/images.ts";
+import { missingUserWarning, resolveUser, type ImageUser } from "../../model/image-user.ts";
+import type { PullResolver } from "../../model/interfaces/images.ts";
 import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
 import { OWNER_VARIABLE } from "../../processes/orphans.ts";
 import { ContainerEngine, EngineGone, ignoreMissing } from "../container-engine/container-engine.ts";
-import type { ContainerRun } from "../container-engine/container-run.ts";
+import type { ContainerSpec } from "../container-engine/container-spec.ts";
 import { UNSAVED_LIST_FILE, listUnsavedFiles } from "../container-engine/unsaved-files.ts";
-import { EnvironmentFiles } from "../files/environment-files.ts";
+import { PersistentFiles } from "../files/persistent-files.ts";
 import { readIfExists, VersionFolder } from "../files/version-folder.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { COMMAND_HOLDER } from "./command-holder.ts";
 import { ContainerHealthcheck, healthcheckWarning, HEALTHY_MARKER } from "./container-healthcheck.ts";
 import { ImageContents } from "./image-contents.ts";
 import {
-  COMMAND_LABEL,
+  ONE_OFF_LABEL,
   containerLabels,
   ENGINE_SOCKET_FILE,
   findContainers,
@@ -51,7 +51,7 @@ export interface ContainerSettings {
 }
 
 export interface ContainersOptions extends ContainerSettings {
-  readonly images: Images;
+  readonly images: PullResolver;
   readonly dataDirectory: string;
 }
 
@@ -68,7 +68,7 @@ export interface ContainerRequest {
   readonly variables: Readonly<Record<string, string>>;
   readonly hasInput: boolean;
   readonly needsCode?: boolean;
-  /** See `ContainerRun`. */
+  /** See `ContainerSpec`. */
   readonly engineWaitMs?: number;
   readonly graceMs: number;
   readonly withoutBackup: VolumeRequest["withoutBackup"];
@@ -90,7 +90,7 @@ export class Containers {
   readonly #engine: ContainerEngine;
   readonly #images: PulledImages;
   /** Accounts by image id. */
-  readonly #accounts = new Map<string, ImageAccount>();
+  readonly #accounts = new Map<string, ImageUser>();
   /** The most recent volume operation of each environment. */
   readonly #mounting = new Map<string, Promise<unknown>>();
   #sweepAgain: NodeJS.Timeout | undefined = undefined;
@@ -122,7 +122,7 @@ export class Containers {
     const files =
       version.files === undefined
         ? undefined
-        : new EnvironmentFiles(join(dataDirectory, "files"), version.files);
+        : new PersistentFiles(join(dataDirectory, "files"), version.files);
     const layout = files && new VolumeLayout(files.path, Object.keys(image.Config.Volumes ?? {}));
     const ofVolumes = layout && [
       ...(await layout.warnings()),
@@ -165,7 +165,7 @@ export class Containers {
    * Pulls the image, prepares the volumes and returns the container's definition, along with the port that it must listen
    * on.
    */
-  async define(wish: ContainerRequest): Promise<{ readonly run: ContainerRun; readonly port: number }> {
+  async define(wish: ContainerRequest): Promise<{ readonly run: ContainerSpec; readonly port: number }> {
     const { socket, network, dataDirectory } = this.#options;
     const { spec, commandLine, home, data, hasInput, needsCode = false, engineWaitMs, withoutBackup } = wish;
     await writeFile(join(dataDirectory, ENGINE_SOCKET_FILE), socket);
@@ -198,7 +198,7 @@ export class Containers {
       User: `${account.uid}:${account.gid}`,
       Labels: {
         ...containerLabels(dataDirectory, home),
-        ...((hasInput || needsCode) && { [COMMAND_LABEL]: "1" }),
+        ...((hasInput || needsCode) && { [ONE_OFF_LABEL]: "1" }),
       },
       OpenStdin: hasInput,
       StdinOnce: hasInput,
@@ -273,7 +273,7 @@ export class Containers {
   async #resolveAccount(
     { Id, Config: { User = "" } }: PulledImage,
     contents: ImageContents,
-  ): Promise<ImageAccount> {
+  ): Promise<ImageUser> {
     const account =
       this.#accounts.get(Id) ??
       resolveUser(User, User === "" ? { passwd: "", group: "" } : await contents.accountFiles());
@@ -376,14 +376,14 @@ async function stopVolumeUsers(
   const users = await findContainers(engine, dataDirectory, ({ Mounts }) =>
     (Mounts ?? []).some(({ Source }) => Source === folder),
   );
-  if (users.some(({ Labels, State }) => COMMAND_LABEL in Labels && State === "running"))
+  if (users.some(({ Labels, State }) => ONE_OFF_LABEL in Labels && State === "running"))
     throw new TerminalError(
       "The new image changes a VOLUME path to a subdirectory, but a running command is using that volume. Retry when the command has finished.",
       { code: "volume_in_use", status: 409 },
     );
   await Promise.all(
     users.map(async ({ Id, home, Labels }) => {
-      const program = COMMAND_LABEL in Labels ? undefined : await SupervisedProcess.takeOver(home);
+      const program = ONE_OFF_LABEL in Labels ? undefined : await SupervisedProcess.takeOver(home);
       program?.stop(program.graceMs ?? graceMs);
       await program?.exited;
       // A supervisor that was killed leaves its container behind.

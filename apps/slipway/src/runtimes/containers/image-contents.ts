@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 
-import type { AccountFiles } from "../../model/image-user.ts";
+import type { PasswdFiles } from "../../model/image-user.ts";
 import { readTarContent, tarEntries } from "../../storage/tar-entries.ts";
 import { tarPadding } from "../../storage/tar-header.ts";
 import { type ContainerEngine, ignoreMissing, PODMAN_API } from "../container-engine/container-engine.ts";
@@ -38,7 +38,7 @@ export class ImageContents implements AsyncDisposable {
     return (await this.#archive("HEAD", path))?.resume() !== undefined;
   }
 
-  async accountFiles(): Promise<AccountFiles> {
+  async accountFiles(): Promise<PasswdFiles> {
     return { passwd: await this.#text("/etc/passwd"), group: await this.#text("/etc/group") };
   }
 

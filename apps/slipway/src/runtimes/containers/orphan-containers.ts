@@ -12,7 +12,7 @@ const LIST_MS = 30_000;
 const DATA_LABEL = "slipway.data";
 const HOME_LABEL = "slipway.instance";
 /** Marks the container of a release command or of `slipway run`. */
-export const COMMAND_LABEL = "slipway.command";
+export const ONE_OFF_LABEL = "slipway.command";
 
 export function containerLabels(dataDirectory: string, home: string): Readonly<Record<string, string>> {
   return { [DATA_LABEL]: dataDirectory, [HOME_LABEL]: home };

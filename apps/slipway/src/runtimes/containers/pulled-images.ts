@@ -4,7 +4,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { tryParseJson } from "../../images/manifests.ts";
 import { isLocalRegistry, storedImageName } from "../../model/image-name.ts";
-import type { Images, ImagePull } from "../../model/interfaces/images.ts";
+import type { PullResolver, ImagePull } from "../../model/interfaces/images.ts";
 import {
   type ContainerEngine,
   EngineRefusal,
@@ -78,7 +78,7 @@ export interface PulledImage {
 /** Pulls images into the engine and prunes them. */
 export class PulledImages {
   readonly #engine: ContainerEngine;
-  readonly #images: Images;
+  readonly #images: PullResolver;
   /** In-flight pulls, by image. */
   readonly #pulls = new Map<string, Promise<PulledImage>>();
   readonly #record: PullRecord;
@@ -89,7 +89,7 @@ export class PulledImages {
   #requested = new Set<string>();
   #removal: Promise<unknown> = Promise.resolve();
 
-  constructor(engine: ContainerEngine, images: Images, dataDirectory: string) {
+  constructor(engine: ContainerEngine, images: PullResolver, dataDirectory: string) {
     this.#record = new PullRecord(dataDirectory);
     this.#engine = engine;
     this.#images = images;

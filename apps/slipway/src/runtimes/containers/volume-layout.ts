@@ -41,7 +41,7 @@ export class VolumeLayout {
       if (paths.includes(path) || parent === undefined) continue;
       const folder = this.volumeFolder(path);
       // After a crash, all of the volume's files may still be in `incoming/`.
-      if (!(await hasFile(folder)) && !(await hasFile(volumePaths(folder).incoming))) continue;
+      if (!(await hasFile(folder)) && !(await hasFile(volumeMetadataPaths(folder).incoming))) continue;
       if ((await this.#folderInParent(parent, path)) === undefined) paths.push(path);
     }
     return paths.toSorted(childrenFirst);
@@ -109,7 +109,9 @@ export class VolumeLayout {
 }
 
 /** Returns the auxiliary paths of a volume's directory. See `volume-mounts.ts` for their purpose. */
-export function volumePaths(folder: string): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
+export function volumeMetadataPaths(
+  folder: string,
+): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
   const place = (kind: string): string => join(dirname(dirname(folder)), kind, basename(folder));
   return { incoming: place("incoming"), userFile: place("volume-users"), seedFile: place("volume-seeds") };
 }

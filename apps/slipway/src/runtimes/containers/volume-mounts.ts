@@ -19,12 +19,18 @@ import { chmod, lstat, mkdir, open, readlink, realpath, rename, rm, stat, writeF
 import { basename, dirname, join, posix } from "node:path";
 import { promisify } from "node:util";
 
-import { FALLBACK_USER_ID, type ImageAccount } from "../../model/image-user.ts";
+import { FALLBACK_USER_ID, type ImageUser } from "../../model/image-user.ts";
 import { listEntries } from "../files/created-files.ts";
 import { readIfExists } from "../files/version-folder.ts";
 import { hasFile } from "../files/walk-files.ts";
 import type { ImageContents } from "./image-contents.ts";
-import { CONTAINER_DATA_DIR, isRealFolder, isWithin, volumePaths, VolumeLayout } from "./volume-layout.ts";
+import {
+  CONTAINER_DATA_DIR,
+  isRealFolder,
+  isWithin,
+  volumeMetadataPaths,
+  VolumeLayout,
+} from "./volume-layout.ts";
 import { volumeFiles, writeVolumeSeed } from "./volume-seeds.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
@@ -37,7 +43,7 @@ export interface VolumeRequest {
   /** The deployment's directory. */
   readonly version: string;
   readonly declared: readonly string[];
-  readonly account: Pick<ImageAccount, "uid" | "gid">;
+  readonly account: Pick<ImageUser, "uid" | "gid">;
   readonly contents: Pick<ImageContents, "copy" | "digestsOf">;
   /** Stops the containers that have this directory mounted. */
   readonly vacate: (folder: string) => Promise<void>;
@@ -58,7 +64,7 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
   const isFirstStart = !existsSync(done);
   for (const path of paths) {
     const folder = layout.volumeFolder(path);
-    const { incoming, userFile, seedFile } = volumePaths(folder);
+    const { incoming, userFile, seedFile } = volumeMetadataPaths(folder);
     for (const each of [folder, ...[incoming, userFile, seedFile].map(dirname)]) await mkdir(each, PRIVATE);
     if (!existsSync(incoming) && !(await hasFile(`${folder}/.`))) {
       const inParent = await layout.filesInParent(path);
@@ -89,7 +95,7 @@ async function copyFromImage(
   folder: string,
   mounts: readonly string[],
 ): Promise<void> {
-  const { incoming, userFile, seedFile } = volumePaths(folder);
+  const { incoming, userFile, seedFile } = volumeMetadataPaths(folder);
   const part = `${incoming}.part`;
   await rm(part, DELETE);
   await mkdir(part, PRIVATE);
@@ -114,7 +120,7 @@ async function copyFromImage(
 
 /** Renames through an open directory handle, so that a running container cannot redirect the move with a symlink. */
 async function takeFromParent(source: string, folder: string): Promise<void> {
-  const { incoming, userFile, seedFile } = volumePaths(folder);
+  const { incoming, userFile, seedFile } = volumeMetadataPaths(folder);
   for (const file of [userFile, seedFile]) await rm(file, DELETE);
   if (process.platform !== "linux") return rename(source, incoming);
   await using parent = await open(dirname(source));

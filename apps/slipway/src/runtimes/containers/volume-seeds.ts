@@ -11,7 +11,7 @@ import { errorReason } from "../../model/error-reason.ts";
 import { listPaths } from "../../model/unsaved-files-text.ts";
 import { listEntries } from "../files/created-files.ts";
 import type { ImageContents } from "./image-contents.ts";
-import { isWithin, volumePaths, type VolumeLayout } from "./volume-layout.ts";
+import { isWithin, volumeMetadataPaths, type VolumeLayout } from "./volume-layout.ts";
 
 /** Digests keyed by the file's path in the container. */
 type Digests = ReadonlyMap<string, string>;
@@ -66,7 +66,7 @@ async function readSeed(layout: VolumeLayout, path: string | undefined): Promise
   if (path === undefined) return new Map();
   try {
     return new Map(
-      JSON.parse(await readFile(volumePaths(layout.volumeFolder(path)).seedFile, "utf8")) as [
+      JSON.parse(await readFile(volumeMetadataPaths(layout.volumeFolder(path)).seedFile, "utf8")) as [
         string,
         string,
       ][],

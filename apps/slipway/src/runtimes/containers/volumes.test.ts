@@ -14,7 +14,7 @@ import { describe, it } from "node:test";
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { snapshotFiles } from "../../platform/backup/application-files.ts";
-import { EnvironmentFiles } from "../files/environment-files.ts";
+import { PersistentFiles } from "../files/persistent-files.ts";
 import { VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes } from "./volume-mounts.ts";
 import { hiddenImageFilesWarnings } from "./volume-seeds.ts";
@@ -92,7 +92,7 @@ describe("volumes", { skip: needsPosix("file owners and modes") }, () => {
   it("count as the environment's files while they are still in incoming/", async () => {
     const parent = new TemporaryDirectory().path;
     write(parent, { "shop/incoming/%2Fdb/orders": "7" });
-    assert.equal(await new EnvironmentFiles(parent, "shop").hasAny(), true);
+    assert.equal(await new PersistentFiles(parent, "shop").hasAny(), true);
   });
 
   it("take their files from a parent volume, and keep them for a rollback", async () => {

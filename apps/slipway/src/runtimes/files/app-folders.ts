@@ -8,7 +8,7 @@ import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { findFileConflicts } from "./combine-files.ts";
 import { listEntries, findFileChanges, readFileStamps, movePath } from "./created-files.ts";
-import { versionChanges, createdPaths, EnvironmentFiles } from "./environment-files.ts";
+import { versionFileChanges, createdPaths, PersistentFiles } from "./persistent-files.ts";
 import { VersionFolder } from "./version-folder.ts";
 import { walkFiles, hasFile } from "./walk-files.ts";
 
@@ -38,7 +38,7 @@ export interface AppFolder {
 /**
  * Manages the directories that applications run in, `apps/<deployment>`. All instances of a deployment on this machine share
  * one directory, so they see the same files. Files that persist across deployments are in `files/<environment>` (see
- * `environment-files.ts`).
+ * `persistent-files.ts`).
  */
 export class AppFolders {
   readonly #store: TreeStore;
@@ -99,8 +99,8 @@ export class AppFolders {
     }
   }
 
-  environment(id: string): EnvironmentFiles {
-    return new EnvironmentFiles(this.#files, id);
+  environment(id: string): PersistentFiles {
+    return new PersistentFiles(this.#files, id);
   }
 
   /** Unpacks a deployment's artifact in advance, so that its first instance starts immediately. */
@@ -253,7 +253,7 @@ export class AppFolders {
     const paths = new Set<string>();
     for (const version of await this.#findVersions(files)) {
       if (version.deployment === deployment || !version.mayHoldData) continue;
-      const { created, modified } = await versionChanges(version);
+      const { created, modified } = await versionFileChanges(version);
       for (const path of [...created, ...modified])
         if (await hasFile(join(version.app, path))) paths.add(path);
     }

@@ -112,7 +112,7 @@ export async function findFileChanges(root: string, contents: FileStamps): Promi
  * artifact's contents afterwards. The auxiliary files of a replaced SQLite database must make way too, because SQLite would
  * apply them to the new one.
  */
-export async function planMove(
+export async function planFileMove(
   from: string,
   before: FileStamps,
 ): Promise<{ readonly replaced: readonly string[]; readonly contents: FileStamps }> {

@@ -18,7 +18,7 @@ const DATA_MARK = "may-hold-data";
 const PENDING_MOVE = "pending-move.json";
 
 /** A decision to move files out of a version's directory. */
-export interface PendingMove {
+export interface PendingFileMove {
   readonly paths: readonly string[];
   /** The destination, relative to the environment's directory. */
   readonly to: string;
@@ -84,12 +84,12 @@ export class VersionFolder {
     if (!this.mayHoldData) writeFileSync(join(this.path, DATA_MARK), "", { mode: PRIVATE_MODE });
   }
 
-  get pendingMove(): PendingMove | undefined {
+  get pendingMove(): PendingFileMove | undefined {
     const text = readIfExists(join(this.path, PENDING_MOVE));
-    return text === undefined ? undefined : (JSON.parse(text) as PendingMove);
+    return text === undefined ? undefined : (JSON.parse(text) as PendingFileMove);
   }
 
-  recordMove(move: PendingMove | undefined): Promise<void> {
+  recordMove(move: PendingFileMove | undefined): Promise<void> {
     const path = join(this.path, PENDING_MOVE);
     return move === undefined ? rm(path, { force: true }) : replaceFile(path, JSON.stringify(move));
   }

@@ -1,6 +1,6 @@
 /** Handles anti-affinity rules that are meant for replicas but also match the pods of other versions and of commands. */
 
-import { getObject, objectItems, omit } from "../../model/patch/cluster-patch.ts";
+import { objectAt, objectItems, omit } from "../../model/patch/cluster-patch.ts";
 import { includesAny, matchesSelector } from "./label-selector.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 import {
@@ -63,12 +63,12 @@ export function antiAffinityAdvice(pod: ClusterObject, namespace: NamespaceCache
  * the API server has already merged it into a stored pod's selectors.
  */
 function repels({ spec = {} }: ClusterObject, { metadata: { labels = {} } }: ClusterObject): boolean {
-  const rules = getObject(getObject(spec, "affinity"), "podAntiAffinity");
+  const rules = objectAt(objectAt(spec, "affinity"), "podAntiAffinity");
   return objectItems(rules[REQUIRED]).some((term) => matchesSelector(term["labelSelector"], labels));
 }
 
-export function repelsOtherVersions({ metadata: { labels = {} }, spec = {} }: ClusterObject): boolean {
-  const rules = getObject(getObject(spec, "affinity"), "podAntiAffinity");
+export function hasVersionAntiAffinity({ metadata: { labels = {} }, spec = {} }: ClusterObject): boolean {
+  const rules = objectAt(objectAt(spec, "affinity"), "podAntiAffinity");
   return objectItems(rules[REQUIRED]).some(
     (term) =>
       !includesAny(term["matchLabelKeys"], LABELS.deployment, LABELS.program, "pod-template-hash") &&
@@ -80,9 +80,9 @@ export function repelsOtherVersions({ metadata: { labels = {} }, spec = {} }: Cl
  * Removes the required anti-affinity rules that select the pod's own labels. If every node ran a replica, those rules would
  * leave no node for a one-off command.
  */
-export function withoutSelfRepulsion(pod: JsonObject, labels: JsonObject): JsonObject {
-  const affinity = getObject(pod, "affinity");
-  const rules = getObject(affinity, "podAntiAffinity");
+export function dropSelfAntiAffinity(pod: JsonObject, labels: JsonObject): JsonObject {
+  const affinity = objectAt(pod, "affinity");
+  const rules = objectAt(affinity, "podAntiAffinity");
   if (rules[REQUIRED] === undefined) return pod;
   const others = objectItems(rules[REQUIRED]).filter(
     (term) => !matchesSelector(term["labelSelector"], labels),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { CapacityPlanner, planReservation } from "./capacity.ts";
-import { resizePatch, withSize } from "./scaling.ts";
+import { resizePatch, withReplicas } from "./scaling.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
 
 const terms = (count, min, max) => ({ count, autoscaler: max && { min, max }, minReadyMs: 0 });
@@ -87,8 +87,8 @@ describe("the capacity of a worker with an autoscaler", () => {
 it("an autoscaler gets its own minimum back when a reservation ends, and keeps manual changes", () => {
   const desired = { kind: "HorizontalPodAutoscaler", metadata: {}, spec: { minReplicas: 1, maxReplicas: 9 } };
   const size = { replicas: 4, isReserved: true };
-  const existing = withSize({ ...desired, spec: { minReplicas: 1, maxReplicas: 20 } }, size);
-  assert.equal(resizePatch(withSize(desired, size), existing, size), undefined);
+  const existing = withReplicas({ ...desired, spec: { minReplicas: 1, maxReplicas: 20 } }, size);
+  assert.equal(resizePatch(withReplicas(desired, size), existing, size), undefined);
   const released = resizePatch(desired, existing, { replicas: 1, isReserved: false });
   assert.deepEqual(released.spec, { minReplicas: 1, maxReplicas: 20 });
   assert.equal(resizePatch(desired, { ...released, spec: { minReplicas: 7 } }, size), undefined);

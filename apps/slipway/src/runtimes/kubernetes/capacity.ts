@@ -2,7 +2,7 @@
 
 import type { Workload } from "./desired-objects.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
-import { appStatus, type ClusterObject } from "./resource-kinds.ts";
+import { appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
 import type { RolloutSettings } from "./rollout-settings.ts";
 
 /**
@@ -15,7 +15,7 @@ const RESERVED_AFTER_SWITCH_MS = 60_000;
  * The last observed size of one process of a live version. The size is kept after the process stops, because the process may
  * stop before its successor starts.
  */
-export interface LiveSize {
+export interface LivePodCount {
   readonly environment: string;
   readonly deployment: string;
   /** The configured number of instances. */
@@ -40,7 +40,7 @@ export interface PodReservation {
 
 export interface CapacityState {
   /** Live sizes by environment and process. */
-  readonly sizes: Readonly<Record<string, LiveSize>>;
+  readonly sizes: Readonly<Record<string, LivePodCount>>;
   /** Reservations by program name. */
   readonly reservations: Readonly<Record<string, PodReservation>>;
 }
@@ -66,7 +66,7 @@ export interface CapacityInput {
 export class CapacityPlanner {
   readonly #namespace: NamespaceCache;
   readonly #rolloutSettings: (program: Workload) => RolloutSettings;
-  readonly #sizes: Map<string, LiveSize>;
+  readonly #sizes: Map<string, LivePodCount>;
   #reservations: ReadonlyMap<string, PodReservation>;
   #input: CapacityInput = { programs: [], live: {}, isAwaited: () => false };
 
@@ -150,7 +150,8 @@ export class CapacityPlanner {
     // Count pods that have run, including those in a restart loop. Counting only ready pods would understate the size of an
     // overloaded version.
     const hasRun = (pod: ClusterObject): boolean =>
-      (appStatus(pod)?.state?.running ?? appStatus(pod)?.lastState?.terminated) !== undefined;
+      (appContainerStatus(pod)?.state?.running ?? appContainerStatus(pod)?.lastState?.terminated) !==
+      undefined;
     this.#sizes.set(capacityKey(program), {
       environment: program.spec.files ?? "",
       deployment: program.spec.deployment,
@@ -182,7 +183,7 @@ export class CapacityPlanner {
 
 export function planReservation(
   terms: RolloutSettings,
-  live: LiveSize | undefined,
+  live: LivePodCount | undefined,
 ): PodReservation | undefined {
   const { count, autoscaler } = terms;
   const minimum = minReplicas(terms);
@@ -202,7 +203,7 @@ export function planReservation(
  * - If the new version has an autoscaler, it inherits the count unless the live version is also autoscaled and has not
  *   scaled above its configured count.
  */
-function isInherited({ count, autoscaler }: RolloutSettings, live: LiveSize): boolean {
+function isInherited({ count, autoscaler }: RolloutSettings, live: LivePodCount): boolean {
   if (autoscaler === undefined) return count === live.count && !live.isAutoscaled;
   return !live.isAutoscaled || live.replicas > live.count;
 }

@@ -10,7 +10,7 @@ import { makeCertificate, needsPosix, TemporaryDirectory } from "@holdfast/testk
 
 import { ClusterAccessSource } from "./cluster-access.ts";
 import { ClusterApi } from "./cluster-api.ts";
-import { readClusters } from "./cluster-settings.ts";
+import { parseClusterSettings } from "./cluster-settings.ts";
 
 function sourceOf(user, context = "one") {
   const folder = new TemporaryDirectory().path;
@@ -76,7 +76,7 @@ users:
   });
 
   it("may be given as a path relative to the home directory", () => {
-    const [{ kubeconfig }] = readClusters(
+    const [{ kubeconfig }] = parseClusterSettings(
       { eu: { namespace: "apps", kubeconfig: "~/.kube/config" } },
       "/etc",
     );

@@ -10,7 +10,12 @@ import { parseProxy, selectProxy, type ProxyEnv } from "../../network/proxy-choi
 import { basicAuthorization } from "../../network/tunnel.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { CredentialPlugin, type ExecCredential } from "./credential-plugin.ts";
-import { hasStaticCredentials, ONE_KUBECONFIG_HINT, selectContext, type KubeContext } from "./kubeconfig.ts";
+import {
+  hasStaticCredentials,
+  ONE_KUBECONFIG_HINT,
+  selectKubeContext,
+  type KubeContext,
+} from "./kubeconfig.ts";
 
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
@@ -112,7 +117,7 @@ export class ClusterAccessSource {
       throw path.includes(delimiter) ? new Error(`${error.message}. ${ONE_KUBECONFIG_HINT}`) : error;
     });
     if (this.#parsed?.content !== content) {
-      this.#parsed = { content, context: selectContext(content, path, this.#settings.context) };
+      this.#parsed = { content, context: selectKubeContext(content, path, this.#settings.context) };
       for (const warning of this.#parsed.context.warnings) this.#onWarning?.(warning);
     }
     return this.#parsed.context;

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { WebSocket, type ClientOptions } from "ws";
 
-import { outboundRequest, routedOptions } from "../../network/outbound-request.ts";
+import { outboundRequest, withOutboundAgent } from "../../network/outbound-request.ts";
 import type { ClusterAccessSource } from "./cluster-access.ts";
 import { FIELD_MANAGER, type ClusterObject } from "./resource-kinds.ts";
 
@@ -38,7 +38,7 @@ export class ApiError extends Error {
   }
 }
 
-export function hasStatus(error: unknown, ...statuses: readonly number[]): error is ApiError {
+export function isApiStatus(error: unknown, ...statuses: readonly number[]): error is ApiError {
   return error instanceof ApiError && statuses.includes(error.status);
 }
 
@@ -163,7 +163,7 @@ export class ClusterApi {
             outboundRequest(url, access, options).end(body && Buffer.from(JSON.stringify(body))),
             silenceMs,
           )
-        : openWebSocket(url, protocol, routedOptions(url, access, options) as ClientOptions);
+        : openWebSocket(url, protocol, withOutboundAgent(url, access, options) as ClientOptions);
     const response = await pending.catch((error: NodeJS.ErrnoException) => {
       throw new Error(`the API server at ${server.host} is unreachable (${error.code ?? error.message})`);
     });
@@ -263,7 +263,7 @@ export async function* responseLines(
 }
 
 export function ignoreNotFound(error: unknown): undefined {
-  if (hasStatus(error, 404)) return undefined;
+  if (isApiStatus(error, 404)) return undefined;
   throw error;
 }
 

@@ -40,7 +40,7 @@ const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
  * @throws Error whose message is meant to follow the setting's name. It never quotes a value, which could be a misplaced
  * token.
  */
-export function readClusters(value: unknown, from: string): readonly ClusterSettings[] {
+export function parseClusterSettings(value: unknown, from: string): readonly ClusterSettings[] {
   if (!isJsonObject(value)) throw new Error(`must be an object keyed by region name, such as ${EXAMPLE}`);
   return Object.entries(value).map(([name, input]) => {
     const fault = (reason: string): Error =>
@@ -85,7 +85,7 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
 }
 
 /** Serializes the settings in the format of the flag and the environment variable. */
-export function clustersText(clusters: readonly ClusterSettings[]): string {
+export function serializeClusters(clusters: readonly ClusterSettings[]): string {
   return JSON.stringify(Object.fromEntries(clusters.map(({ name, ...others }) => [name, others])));
 }
 

@@ -3,9 +3,9 @@ import { describe, it } from "node:test";
 
 import { clusterSpec, parsePlan } from "../../model/run-plan.ts";
 import { TestSlipway } from "../../testing/test-slipway.ts";
-import { readClusters } from "./cluster-settings.ts";
+import { parseClusterSettings } from "./cluster-settings.ts";
 import { defaultResources } from "./default-resources.ts";
-import { buildObjects, toWorkload } from "./desired-objects.ts";
+import { buildManifests, toWorkload } from "./desired-objects.ts";
 import { NamespaceCache } from "./namespace-cache.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
@@ -14,7 +14,7 @@ const REQUESTS = { cpu: "10m", memory: "32Mi" };
 function resourcesOf({ patch, defaultRequests = { eu: REQUESTS }, ...settings }) {
   const plan = { image: "shop", patchWarnings: [], defaultRequests, settings: { kubernetes: patch } };
   const spec = { deployment: "shop-1", start: "", ...settings, ...clusterSpec(plan, {}) };
-  const objects = buildObjects(SITE, toWorkload(SITE, spec, "web"), { reference: "shop" });
+  const objects = buildManifests(SITE, toWorkload(SITE, spec, "web"), { reference: "shop" });
   return objects.find(({ kind }) => kind === "Deployment").spec.template.spec.containers[0].resources;
 }
 
@@ -63,7 +63,7 @@ describe("the default resource requests", () => {
   });
 
   it("can be replaced in the region's settings", () => {
-    const read = (requests) => readClusters({ eu: { namespace: "apps", requests } }, "/")[0].requests;
+    const read = (requests) => parseClusterSettings({ eu: { namespace: "apps", requests } }, "/")[0].requests;
     for (const valid of [{}, REQUESTS, { cpu: "0.5" }]) assert.deepEqual(read(valid), valid);
     for (const invalid of ["10m", { memory: "128m" }, { memory: "128MB" }, { cpus: "1" }, { cpu: -1 }])
       assert.throws(() => read(invalid), /"requests" must have the form/);

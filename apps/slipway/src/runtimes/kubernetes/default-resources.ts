@@ -1,7 +1,7 @@
 /** Resource requests for applications that specify none. Without requests, a pod is the first to be evicted or starved. */
 
 import type { InstanceSpec, ResourceRequests } from "../../model/interfaces/region.ts";
-import { getObject, objectItems } from "../../model/patch/cluster-patch.ts";
+import { objectAt, objectItems } from "../../model/patch/cluster-patch.ts";
 import type { ObjectList } from "./cluster-api.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 import type { PodTemplate } from "./pod-patch.ts";
@@ -40,8 +40,8 @@ export function withDefaultRequests(
   if (!Object.hasOwn(defaultRequests, region) || isAutoscaled || "resources" in template.spec)
     return template;
   const containers = objectItems(template.spec["containers"]).map((container) => {
-    const resources = getObject(container, "resources");
-    const [requests, limits] = [getObject(resources, "requests"), getObject(resources, "limits")];
+    const resources = objectAt(container, "resources");
+    const [requests, limits] = [objectAt(resources, "requests"), objectAt(resources, "limits")];
     const added = Object.entries(defaultRequests[region] ?? {}).filter(
       ([name]) => !(name in requests) && !(name in limits),
     );

@@ -8,10 +8,10 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { readImageSettings } from "../../builders/image-settings.ts";
 import { parseSettings } from "../../model/app-settings.ts";
 import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import { patchReferences } from "../../model/patch/kubernetes-references.ts";
 import { readPatch } from "../../model/patch/read-patch.ts";
-import { patchReferences } from "../../model/patch/references.ts";
 import { createRunPlan } from "../../model/run-plan.ts";
-import { buildObjects, toWorkload } from "./desired-objects.ts";
+import { buildManifests, toWorkload } from "./desired-objects.ts";
 import { isGranted } from "./grants.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
@@ -22,7 +22,7 @@ const PAGE = join(import.meta.dirname, "../../../../../docs/slipway/kubernetes-m
 
 const made = (spec, role = "web", pull = PULL) =>
   Object.fromEntries(
-    buildObjects(SITE, toWorkload(SITE, { ...SPEC, ...spec }, role), pull).map((each) => [each.kind, each]),
+    buildManifests(SITE, toWorkload(SITE, { ...SPEC, ...spec }, role), pull).map((each) => [each.kind, each]),
   );
 const ofPods = (spec) => [{ kind: "Deployment", spec: { template: { spec } } }];
 

@@ -2,7 +2,7 @@
 
 import { createHmac } from "node:crypto";
 
-import { containerCommand } from "../../model/command-line.ts";
+import { containerCommand } from "../../model/container-command.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import { storedImageName } from "../../model/image-name.ts";
 import type { ImagePull } from "../../model/interfaces/images.ts";
@@ -11,7 +11,7 @@ import { APP_PORT_NAME, selectPatches, type PatchDocument } from "../../model/pa
 import { pullSecretLogin } from "../../model/registry-credentials.ts";
 import { usesDiscovery, withServiceLinks } from "../../model/service-discovery.ts";
 import { withDefaultRequests } from "./default-resources.ts";
-import { podUserFields, withHookDelay } from "./image-in-pod.ts";
+import { podUserFields, withPreStopDelay } from "./pod-fields-from-image.ts";
 import { selectMerger, patchedTemplate, podPatches } from "./pod-patch.ts";
 import {
   ANNOTATIONS,
@@ -39,7 +39,7 @@ function withStopDelay<Template extends { readonly spec: JsonObject }>(template:
   const containers = (spec["containers"] as readonly JsonObject[]).map((container) => {
     if (container["name"] !== CONTAINER) return container;
     const lifecycle = container["lifecycle"] as JsonObject | undefined;
-    const preStop = withHookDelay(lifecycle?.["preStop"] ?? { sleep: { seconds: DELAY_S } }, DELAY_S);
+    const preStop = withPreStopDelay(lifecycle?.["preStop"] ?? { sleep: { seconds: DELAY_S } }, DELAY_S);
     return { ...container, lifecycle: { ...lifecycle, preStop } };
   });
   const terminationGracePeriodSeconds = Number(spec["terminationGracePeriodSeconds"]) + DELAY_S;
@@ -128,7 +128,7 @@ export function appPort({ port, cluster, deployment }: InstanceSpec): number {
 }
 
 /** Returns a program's objects in the order in which they are applied. */
-export function buildObjects(
+export function buildManifests(
   site: RegionConfig,
   program: Workload,
   pull: ImagePull,

@@ -7,13 +7,13 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { errorReason } from "../../model/error-reason.ts";
-import type { Images } from "../../model/interfaces/images.ts";
-import type { CheckRequest, CheckResult } from "../../model/interfaces/region.ts";
+import type { PullResolver } from "../../model/interfaces/images.ts";
+import type { PreflightRequest, PreflightResult } from "../../model/interfaces/region.ts";
 import { omit } from "../../model/patch/cluster-patch.ts";
-import { ANTI_AFFINITY_WARNING, repelsOtherVersions } from "./anti-affinity.ts";
-import { ApiError, hasStatus } from "./cluster-api.ts";
+import { ANTI_AFFINITY_WARNING, hasVersionAntiAffinity } from "./anti-affinity.ts";
+import { ApiError, isApiStatus } from "./cluster-api.ts";
 import {
-  buildObjects,
+  buildManifests,
   toWorkload,
   type Workload,
   type RegionConfig,
@@ -21,9 +21,9 @@ import {
 } from "./desired-objects.ts";
 import { checkGrants } from "./grants.ts";
 import { matchesSelector } from "./label-selector.ts";
-import { missingPaths } from "./manual-changes.ts";
+import { missingFieldPaths } from "./manual-changes.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
-import { overrideFindings } from "./overrides.ts";
+import { checkOverriddenSettings } from "./overridden-settings.ts";
 import { RESOURCE_KINDS, LABELS, type ClusterObject } from "./resource-kinds.ts";
 
 const RETRY_MS = 2_000;
@@ -40,7 +40,7 @@ const NO_DRY_RUN = /does not support dry run/;
 export interface DryRunOptions {
   readonly namespace: NamespaceCache;
   readonly site: RegionConfig;
-  readonly images: Images;
+  readonly images: PullResolver;
   /** How long a quota may block the pods. */
   readonly rolloutMs: number;
   /** How long a deployment waits for this region if it can proceed without it. */
@@ -70,7 +70,7 @@ interface Findings {
 }
 
 /** See `Region.check`. */
-export async function dryRun(request: CheckRequest, options: DryRunOptions): Promise<CheckResult> {
+export async function dryRun(request: PreflightRequest, options: DryRunOptions): Promise<PreflightResult> {
   const { site, images, signal, onWait } = options;
   const { web, workers, release, isDispensable } = request;
   const programs = [
@@ -79,7 +79,7 @@ export async function dryRun(request: CheckRequest, options: DryRunOptions): Pro
     ...(release === undefined ? [] : [toWorkload(site, { ...web, start: release }, "release", release)]),
   ];
   const pull = await images.pullOf(web.image ?? "");
-  const desired = new Map(programs.map((program) => [program, buildObjects(site, program, pull)]));
+  const desired = new Map(programs.map((program) => [program, buildManifests(site, program, pull)]));
   const started = Date.now();
   for (let delayedMs = 0; ; await sleep(RETRY_MS, undefined, { signal })) {
     const outcome = await attempt(desired, request, options).catch((error: unknown) => errorReason(error));
@@ -108,7 +108,7 @@ export async function dryRun(request: CheckRequest, options: DryRunOptions): Pro
 /** Runs the dry run once. Throws if the cluster neither accepts nor rejects the objects. */
 async function attempt(
   desired: ReadonlyMap<Workload, readonly DesiredObject[]>,
-  { web, replacesLive }: CheckRequest,
+  { web, replacesLive }: PreflightRequest,
   options: DryRunOptions,
 ): Promise<Findings> {
   const findings: Findings = { problems: new Map(), warnings: new Map(), delays: new Map() };
@@ -120,7 +120,7 @@ async function attempt(
       [],
     );
   if (missing.length === 0) {
-    const { problems, warnings } = await overrideFindings(options.namespace, web, options.signal);
+    const { problems, warnings } = await checkOverriddenSettings(options.namespace, web, options.signal);
     for (const problem of problems) findings.problems.set(problem, []);
     for (const warning of warnings) findings.warnings.set(warning, []);
   }
@@ -142,7 +142,7 @@ async function attempt(
       // errors, and the pods of an existing object have already been admitted.
       if (object.spec?.["template"] === undefined || verdict.isSettled) continue;
       const sample = samplePod(object, lacksAccount);
-      if (role === "web" && !replacesLive && repelsOtherVersions(sample))
+      if (role === "web" && !replacesLive && hasVersionAntiAffinity(sample))
         findings.warnings.set(ANTI_AFFINITY_WARNING, ["pods of web"]);
       const pod = await submit(sample, options);
       // Pod Security reports the same violation as a warning for a template, and as an error for a pod.
@@ -251,7 +251,7 @@ async function submit(
     const dropped =
       object.kind === "Pod" || fieldValidation !== "Strict"
         ? []
-        : missingPaths(stored.spec, object.spec, "spec");
+        : missingFieldPaths(stored.spec, object.spec, "spec");
     warnings.push(...dropped.map((path) => `the cluster drops ${path}, so it has no effect`));
     return { errors: [], warnings, isSettled: false };
   } catch (error) {
@@ -260,7 +260,7 @@ async function submit(
     if (error.status === 409) return { errors: [], warnings, isSettled: true };
     if (NO_DRY_RUN.test(details)) return { errors: [], warnings: [...warnings, details], isSettled: false };
     if (REJECTED.test(details)) return { errors: [details], warnings, isSettled: false };
-    if (!hasStatus(error, 400, 413, 422)) throw error;
+    if (!isApiStatus(error, 400, 413, 422)) throw error;
     const [, unknown] = /strict decoding error: (.*)/.exec(details) ?? [];
     if (unknown === undefined || fieldValidation !== "Strict")
       return { errors: [details], warnings, isSettled: true };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { withAbsentRenamed } from "../../model/patch/references.ts";
+import { withPlaceholderRefs } from "../../model/patch/kubernetes-references.ts";
 import { ApiError } from "./cluster-api.ts";
 import { checkGrants } from "./grants.ts";
 
@@ -36,5 +36,5 @@ it("an optional object needs a grant only if it exists, and references to an abs
     missing.map(({ kind, name }) => `${kind} ${name}`),
     ["Secret foreign", "ConfigMap gone"],
   );
-  assert.deepEqual(withAbsentRenamed(patch, absent), patchWith("slipway-absent-optional-object"));
+  assert.deepEqual(withPlaceholderRefs(patch, absent), patchWith("slipway-absent-optional-object"));
 });

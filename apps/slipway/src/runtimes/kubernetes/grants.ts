@@ -7,7 +7,7 @@ import { shellQuote } from "@holdfast/ui/text";
 
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
-import { patchReferences, type ObjectReference } from "../../model/patch/references.ts";
+import { patchReferences, type ObjectReference } from "../../model/patch/kubernetes-references.ts";
 import { ignoreNotFound } from "./cluster-api.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 import { getAnnotation, ANNOTATIONS, type ClusterObject } from "./resource-kinds.ts";
@@ -25,7 +25,7 @@ export interface MissingGrant extends ObjectReference {
 
 export interface GrantCheckResult {
   readonly missing: readonly MissingGrant[];
-  /** Optional objects that do not exist. They need no grant, provided that `withAbsentRenamed` is applied to the pods. */
+  /** Optional objects that do not exist. They need no grant, provided that `withPlaceholderRefs` is applied to the pods. */
   readonly absent: readonly ObjectReference[];
 }
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { errorReason } from "../../model/error-reason.ts";
-import { ApiError, hasStatus, responseLines, type ClusterApi } from "./cluster-api.ts";
+import { ApiError, isApiStatus, responseLines, type ClusterApi } from "./cluster-api.ts";
 import type { ClusterObject } from "./resource-kinds.ts";
 
 /** The API server ends each watch after this time. A watch that lasts much longer has silently lost its connection. */
@@ -54,10 +54,10 @@ export class Informer {
           version = await this.#watch(version, signal);
       } catch (error) {
         // An interrupted or expired watch is not a failure, as long as the next list succeeds.
-        if (!this.isCurrent || hasStatus(error, 403)) this.failure = errorReason(error);
+        if (!this.isCurrent || isApiStatus(error, 403)) this.failure = errorReason(error);
         this.isCurrent = false;
         if (!signal.aborted) onChange();
-        if (hasStatus(error, GONE)) pauseMs = PAUSE_MS;
+        if (isApiStatus(error, GONE)) pauseMs = PAUSE_MS;
       }
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
     }

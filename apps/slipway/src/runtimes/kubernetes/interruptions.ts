@@ -3,7 +3,12 @@
  * SIGTERM.
  */
 
-import { getCondition, appStatus, type ClusterObject, type StatusCondition } from "./resource-kinds.ts";
+import {
+  getCondition,
+  appContainerStatus,
+  type ClusterObject,
+  type StatusCondition,
+} from "./resource-kinds.ts";
 import { trimMessage } from "./start-blockers.ts";
 
 /** Messages keyed by the reason in the `DisruptionTarget` condition or in the pod's status. */
@@ -70,7 +75,7 @@ export function podInterruption(
   // The cluster withdraws `DisruptionTarget` if no deletion follows. Keep the earlier result only if there is still evidence
   // of an interruption or the pod is gone.
   if (earlier !== undefined && (signs.length > 0 || pod === undefined)) signs.push(earlier);
-  if (failed !== undefined && appStatus(pod)?.state?.terminated?.exitCode === 0)
+  if (failed !== undefined && appContainerStatus(pod)?.state?.terminated?.exitCode === 0)
     signs.push({ reason: `its Job failed: ${trimMessage(failed.message)}`, at: failedAt });
   const [first] = signs;
   const times = signs.map(({ at }) => at).filter((at) => !Number.isNaN(at));
@@ -81,8 +86,8 @@ export function podInterruption(
  * Returns whether the command exited before the interruption. Cluster timestamps have one-second resolution, so a command
  * that exits in the same second counts as interrupted.
  */
-export function hasExitedFirst(pod: ClusterObject, { at }: PodInterruption): boolean {
-  return Date.parse(appStatus(pod)?.state?.terminated?.finishedAt ?? "") < at;
+export function exitedBeforeInterrupt(pod: ClusterObject, { at }: PodInterruption): boolean {
+  return Date.parse(appContainerStatus(pod)?.state?.terminated?.finishedAt ?? "") < at;
 }
 
 function describeCause({ reason = "", message }: Pick<StatusCondition, "reason" | "message">): string {

@@ -6,7 +6,7 @@ import { needsPosix } from "@holdfast/testkit";
 
 import { ClusterAccessSource } from "./cluster-access.ts";
 import { ClusterApi } from "./cluster-api.ts";
-import { selectContext } from "./kubeconfig.ts";
+import { selectKubeContext } from "./kubeconfig.ts";
 import { KUBECONFIG_CASES, prepareCase } from "./testing/kubeconfig-cases.ts";
 
 describe("Slipway uses a kubeconfig with", { skip: needsPosix("shell scripts") }, () => {
@@ -38,7 +38,7 @@ it("shows the installation hint of a missing plugin", async (t) => {
 });
 
 it("accepts YAML 1.1, and warns about fields that have no effect", () => {
-  const { cluster, warnings } = selectContext(
+  const { cluster, warnings } = selectKubeContext(
     `contexts: [{ name: one, context: { cluster: c, user: u } }]
 clusters:
 - { name: base, cluster: &base { server: "https://a.test" } }

@@ -73,7 +73,7 @@ export interface KubeContext {
  * Parses a kubeconfig and returns the context named `requested`, or the only context. Ignores the file's `current-context`, so
  * that `kubectl config use-context` cannot move the region to another cluster.
  */
-export function selectContext(content: string, path: string, requested: string | undefined): KubeContext {
+export function selectKubeContext(content: string, path: string, requested: string | undefined): KubeContext {
   const { contexts, clusters, users } = parseFile(content, path);
   const [found, other] = contexts?.filter(({ name }) => requested === undefined || name === requested) ?? [];
   if (found === undefined || other !== undefined) {

@@ -3,11 +3,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Images } from "../../model/interfaces/images.ts";
+import type { PullResolver } from "../../model/interfaces/images.ts";
 import type {
   Address,
-  CheckRequest,
-  CheckResult,
+  PreflightRequest,
+  PreflightResult,
   DesiredInstances,
   Instance,
   InstanceSpec,
@@ -17,9 +17,9 @@ import type {
   VersionSpec,
   WorkerReadiness,
 } from "../../model/interfaces/region.ts";
-import { patchReferences } from "../../model/patch/references.ts";
+import { patchReferences } from "../../model/patch/kubernetes-references.ts";
 import { imageRequiredError } from "../../model/run-plan.ts";
-import { workerLabel, workerLog } from "../../model/workers.ts";
+import { workerLabel, workerLogName } from "../../model/workers.ts";
 import { readLogTail } from "../local/log-tail.ts";
 import { STOP_GRACE_MS } from "../local/open-regions.ts";
 import { CapacityPlanner } from "./capacity.ts";
@@ -32,10 +32,9 @@ import { dryRun } from "./dry-run.ts";
 import { ReplicatedEdge } from "./edge/replicated-edge.ts";
 import { jobFailure } from "./interruptions.ts";
 import { hasPodEnded, NamespaceCache } from "./namespace-cache.ts";
-import { startPodCommand } from "./pod-command.ts";
 import { listPodEvents, probeFailures } from "./pod-events.ts";
 import {
-  hasVersion,
+  podHasVersion,
   instanceStatus,
   podAddress,
   type PodInstance,
@@ -46,8 +45,9 @@ import { PodLogs } from "./pod-logs.ts";
 import { failingProbe } from "./probes.ts";
 import { Reconciler } from "./reconciler.ts";
 import { ReleaseJobs } from "./release-jobs.ts";
-import { getAnnotation, appStatus, getLabel, LABELS, type ClusterObject } from "./resource-kinds.ts";
+import { getAnnotation, appContainerStatus, getLabel, LABELS, type ClusterObject } from "./resource-kinds.ts";
 import { rolloutSettings } from "./rollout-settings.ts";
+import { startPodCommand } from "./run-in-pod.ts";
 import { exitReason, lastAppExit, releaseWaitReason } from "./start-blockers.ts";
 import { RegionStateFile } from "./state-file.ts";
 import { WaitTimer, commandWaitReason, instancesWaitReason, type WaitReason } from "./wait-reasons.ts";
@@ -57,7 +57,7 @@ import { WorkerReadinessTracker } from "./worker-readiness.ts";
 export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
   /** See `Site`. */
   readonly identity: string;
-  readonly images: Images;
+  readonly images: PullResolver;
   /** The file that stores the region's `Memory`. */
   readonly memory: string;
   readonly logPath: (name: string, deployment: string) => string;
@@ -313,7 +313,7 @@ export class KubernetesRegion implements Region {
         this.#logs.isWhole(ended) ||
         this.#namespace.listPods(program.name).length === 0 ||
         Date.now() > latest;
-      if (pod !== undefined && appStatus(pod)?.state?.terminated !== undefined)
+      if (pod !== undefined && appContainerStatus(pod)?.state?.terminated !== undefined)
         await this.#until(() => isLogDone(pod) || undefined, signal);
       const whileOpen = AbortSignal.any([signal, this.#closing.signal]);
       const outcome = await this.#releases.confirm(program.name, reported, whileOpen);
@@ -375,7 +375,7 @@ export class KubernetesRegion implements Region {
     return image === undefined ? Promise.reject(imageRequiredError(this.name)) : Promise.resolve();
   }
 
-  async check(request: CheckRequest, signal: AbortSignal): Promise<CheckResult> {
+  async check(request: PreflightRequest, signal: AbortSignal): Promise<PreflightResult> {
     const { deployment } = request.web;
     const { images, onWarning, rolloutTimeout = ROLLOUT_S } = this.#options;
     try {
@@ -426,7 +426,7 @@ export class KubernetesRegion implements Region {
 
   #currentInstances(program: Workload) {
     const version = specVersion(this.#site, program.spec);
-    return this.#instances.of(program).filter((instance) => hasVersion(instance, version));
+    return this.#instances.of(program).filter((instance) => podHasVersion(instance, version));
   }
 
   #isAwaited(deployment: string): boolean {
@@ -573,7 +573,7 @@ export class KubernetesRegion implements Region {
       for (const { pod, index } of this.#instances.of(program))
         this.#logs.copy(
           pod,
-          logPath(worker === undefined ? this.name : workerLog(workerLabel(worker, index)), deployment),
+          logPath(worker === undefined ? this.name : workerLogName(workerLabel(worker, index)), deployment),
         );
     }
     for (const { role, name, spec } of this.#commands.keys())

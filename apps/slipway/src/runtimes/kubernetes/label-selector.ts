@@ -1,6 +1,6 @@
 /** Evaluates Kubernetes label selectors. */
 
-import { getObject, objectItems } from "../../model/patch/cluster-patch.ts";
+import { objectAt, objectItems } from "../../model/patch/cluster-patch.ts";
 import type { JsonObject } from "./resource-kinds.ts";
 
 /** Returns whether the selector matches the labels. A missing selector matches nothing, and an empty one matches everything. */
@@ -14,7 +14,7 @@ export function matchesSelector(input: unknown, labels: JsonObject): boolean {
     return includesAny(values, value) === (operator === "In");
   };
   return (
-    Object.entries(getObject(selector, "matchLabels")).every(([key, value]) => labels[key] === value) &&
+    Object.entries(objectAt(selector, "matchLabels")).every(([key, value]) => labels[key] === value) &&
     objectItems(selector["matchExpressions"]).every(holds)
   );
 }

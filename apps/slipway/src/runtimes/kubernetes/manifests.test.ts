@@ -8,12 +8,12 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { readImageSettings } from "../../builders/image-settings.ts";
 import { parseSettings } from "../../model/app-settings.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
-import { patchDocument } from "../../model/patch/allowed-fields.ts";
+import { patchDocumentSchema } from "../../model/patch/allowed-fields.ts";
 import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
-import { clusterSpec, createRunPlan, commonSpec } from "../../model/run-plan.ts";
-import { buildObjects, toWorkload } from "./desired-objects.ts";
+import { clusterSpec, createRunPlan, baseInstanceSpec } from "../../model/run-plan.ts";
+import { buildManifests, toWorkload } from "./desired-objects.ts";
 import { checkGrants } from "./grants.ts";
-import { overrideFindings } from "./overrides.ts";
+import { checkOverriddenSettings } from "./overridden-settings.ts";
 import { TEAM_MANIFESTS } from "./testing/team-manifests.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
@@ -41,7 +41,10 @@ function objects(plan, role = "web") {
   const own = { web: { start: plan.start }, worker: { worker: "mail", start: "mail" } }[role] ?? {
     start: "migrate",
   };
-  const terms = { ...commonSpec(plan), ...clusterSpec(plan, { project: "shop", environment: "production" }) };
+  const terms = {
+    ...baseInstanceSpec(plan),
+    ...clusterSpec(plan, { project: "shop", environment: "production" }),
+  };
   const spec = {
     deployment: "shop-1",
     host: "shop",
@@ -51,7 +54,7 @@ function objects(plan, role = "web") {
     ...own,
   };
   return Object.fromEntries(
-    buildObjects(SITE, toWorkload(SITE, spec, role), { reference: IMAGE }).map((each) => [each.kind, each]),
+    buildManifests(SITE, toWorkload(SITE, spec, role), { reference: IMAGE }).map((each) => [each.kind, each]),
   );
 }
 
@@ -256,7 +259,7 @@ describe("the traffic port of a manifest", () => {
     const fields = { envFrom: [{ secretRef: { name: "a" } }], readinessProbe: { httpGet: { port: 4000 } } };
     const namespace = { pathOf: () => "", api: { call: async () => ({ data: { PORT: btoa("4000") } }) } };
     const find = (document, port) =>
-      overrideFindings(namespace, {
+      checkOverriddenSettings(namespace, {
         deployment: "a",
         port,
         cluster: { patch: planWith([document]).settings.kubernetes },
@@ -480,7 +483,7 @@ it("warns about the variables and pull secrets of referenced objects that Slipwa
     ofPods({ serviceAccountName: "shop", imagePullSecrets: [{ name: "a" }] }),
   ];
   assert.match(
-    (await overrideFindings(namespace, { deployment: "a", cluster: { patch } })).warnings.join("\n"),
+    (await checkOverriddenSettings(namespace, { deployment: "a", cluster: { patch } })).warnings.join("\n"),
     /^Slipway overrides REGION from the ConfigMap shop\..*\n.*ServiceAccount shop\. If a container needs b,.*$/,
   );
 });
@@ -522,7 +525,7 @@ describe("the patch file", () => {
 describe("the table of accepted fields", () => {
   const shapeOf = (schema) => schema.shape ?? shapeOf(schema.element ?? schema.unwrap());
   const specs = Object.fromEntries(
-    patchDocument.options.map(({ shape }) => [shape.kind.value, shapeOf(shape.spec)]),
+    patchDocumentSchema.options.map(({ shape }) => [shape.kind.value, shapeOf(shape.spec)]),
   );
   const template = shapeOf(specs.Deployment.template);
   const pod = shapeOf(template.spec);

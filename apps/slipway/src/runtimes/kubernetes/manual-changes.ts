@@ -33,8 +33,8 @@ export function findManualChanges(desired: DesiredObject, existing: ClusterObjec
   );
   if (getAnnotation(desired, "digest") !== getAnnotation(existing, "digest")) return set;
   const removed = [
-    ...missingPaths(existing.spec, desired.spec, "spec"),
-    ...missingPaths(existing.data, desired.data, "data"),
+    ...missingFieldPaths(existing.spec, desired.spec, "spec"),
+    ...missingFieldPaths(existing.data, desired.data, "data"),
   ];
   return [...set, ...say("a manual change removed", removed)];
 }
@@ -43,12 +43,12 @@ export function findManualChanges(desired: DesiredObject, existing: ClusterObjec
  * Returns the paths in `desired` that are missing from `existing`. Values are not compared, because the cluster normalizes many
  * of them. Empty values are skipped, because the cluster omits them.
  */
-export function missingPaths(existing: unknown, desired: unknown, path: string): readonly string[] {
+export function missingFieldPaths(existing: unknown, desired: unknown, path: string): readonly string[] {
   if (isEmpty(desired)) return [];
   if (existing === undefined) return [path];
   if (isJsonObject(desired) && isJsonObject(existing))
     return Object.entries(desired).flatMap(([name, value]) =>
-      missingPaths(existing[name], value, `${path}.${name}`),
+      missingFieldPaths(existing[name], value, `${path}.${name}`),
     );
   if (!Array.isArray(desired) || !Array.isArray(existing)) return [];
   const nameOf = (item: unknown): unknown => (isJsonObject(item) ? item["name"] : undefined);
@@ -56,7 +56,7 @@ export function missingPaths(existing: unknown, desired: unknown, path: string):
   if (names.includes(undefined) || new Set(names).size < names.length)
     return existing.length < desired.length ? [`an item of ${path}`] : [];
   return desired.flatMap((item) =>
-    missingPaths(
+    missingFieldPaths(
       existing.find((each) => nameOf(each) === nameOf(item)),
       item,
       `${path}[${String(nameOf(item))}]`,

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { isJsonObject } from "../../model/as-record.ts";
-import { getObject } from "../../model/patch/cluster-patch.ts";
+import { objectAt } from "../../model/patch/cluster-patch.ts";
 import type { JsonObject } from "./resource-kinds.ts";
 
 export type PatchMerger = (base: unknown, patch: unknown, field?: string) => unknown;
@@ -72,8 +72,8 @@ function mergeLists(base: readonly unknown[], patch: readonly unknown[], field: 
  * an entry must move to the end instead of keeping the position of the entry that it replaces.
  */
 function refersToLater(env: readonly unknown[], entry: unknown): boolean {
-  const { name, value } = getObject(entry);
-  const names = env.map((each) => getObject(each)["name"]);
+  const { name, value } = objectAt(entry);
+  const names = env.map((each) => objectAt(each)["name"]);
   const later = new Set(names.slice(names.indexOf(name) + 1));
   return (
     typeof value === "string" && [...value.matchAll(/\$\(([\w.-]+)\)/g)].some(([, each]) => later.has(each))

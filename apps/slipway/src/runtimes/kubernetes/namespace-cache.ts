@@ -1,10 +1,10 @@
-import { hasStatus, type ClusterApi } from "./cluster-api.ts";
+import { isApiStatus, type ClusterApi } from "./cluster-api.ts";
 import { Informer } from "./informer.ts";
 import {
-  ALL_KINDS,
+  MANAGED_KINDS,
   getLabel,
   resourcePath,
-  type AnyKind,
+  type KubernetesKind,
   type ClusterObject,
   type ResourceKind,
 } from "./resource-kinds.ts";
@@ -30,7 +30,7 @@ export class NamespaceCache {
   readonly doomed = new WeakSet<ClusterObject>();
   readonly #informers: ReadonlyMap<ResourceKind, Informer>;
 
-  constructor({ api, name, selector, kinds = ALL_KINDS, pods, onChange }: NamespaceOptions) {
+  constructor({ api, name, selector, kinds = MANAGED_KINDS, pods, onChange }: NamespaceOptions) {
     this.api = api;
     this.name = name;
     this.selector = selector;
@@ -57,7 +57,7 @@ export class NamespaceCache {
     return [...this.#informers.values()].find(({ failure }) => failure !== undefined)?.failure;
   }
 
-  pathOf(kind: AnyKind, name?: string): string {
+  pathOf(kind: KubernetesKind, name?: string): string {
     return resourcePath(this.name, kind, name);
   }
 
@@ -69,7 +69,7 @@ export class NamespaceCache {
     try {
       return await send();
     } catch (error) {
-      if (!hasStatus(error, 404)) throw error;
+      if (!isApiStatus(error, 404)) throw error;
       const body = { apiVersion: "v1", kind: "Namespace", metadata: { name: this.name } };
       await this.api.call("/api/v1/namespaces", { method: "POST", body }).catch(() => Promise.reject(error));
       onCreated(`the namespace ${this.name} did not exist, so Slipway created it.`);

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { hasStatus } from "./cluster-api.ts";
+import { isApiStatus } from "./cluster-api.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 import { CONTAINER, type TerminatedState } from "./resource-kinds.ts";
 
@@ -42,7 +42,7 @@ export async function listPodEvents(
       );
     } catch (error) {
       signal.throwIfAborted();
-      if (hasStatus(error, 403, 404) || attempt === ATTEMPTS_MAX) return [];
+      if (isApiStatus(error, 403, 404) || attempt === ATTEMPTS_MAX) return [];
       await sleep(attempt * PAUSE_MS, undefined, { signal });
     }
   }

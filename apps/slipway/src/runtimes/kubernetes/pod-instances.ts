@@ -10,7 +10,7 @@ import {
   getAnnotation,
   getCondition,
   CONTAINER,
-  appStatus,
+  appContainerStatus,
   type ClusterObject,
   type TerminatedState,
 } from "./resource-kinds.ts";
@@ -145,7 +145,11 @@ export class PodInstances {
     for (const instance of this.#instances.values()) {
       const { program, pod, checkAt, hasServed } = instance;
       const address = podAddress(instance);
-      if (address === undefined || Date.now() < checkAt || appStatus(pod)?.state?.running === undefined)
+      if (
+        address === undefined ||
+        Date.now() < checkAt ||
+        appContainerStatus(pod)?.state?.running === undefined
+      )
         continue;
       instance.checkAt = Number.POSITIVE_INFINITY;
       const { host, health: path, protocol } = program.spec;
@@ -225,7 +229,7 @@ export class PodInstances {
       instance.reason = findFailure(instance, check, result);
       instance.isListening = result.kind !== "absent" && isReachable;
     } else if (!isDoubtful) {
-      instance.isAnswering = appStatus(instance.pod)?.state?.running !== undefined;
+      instance.isAnswering = appContainerStatus(instance.pod)?.state?.running !== undefined;
       instance.reason = undefined;
       instance.misses = 0;
       instance.answeredAt = now;
@@ -244,12 +248,12 @@ export class PodInstances {
 }
 
 function lastTermination(pod: ClusterObject): TerminatedState | undefined {
-  const { state, lastState } = appStatus(pod) ?? {};
+  const { state, lastState } = appContainerStatus(pod) ?? {};
   return state?.terminated ?? lastState?.terminated;
 }
 
 function update(instance: PodInstance, pod: ClusterObject): void {
-  const [before, now] = [appStatus(instance.pod), appStatus(pod)];
+  const [before, now] = [appContainerStatus(instance.pod), appContainerStatus(pod)];
   if (now?.state?.running === undefined || now.restartCount !== before?.restartCount) {
     instance.isAnswering = false;
     instance.checkAt = Number.isFinite(instance.checkAt) ? 0 : instance.checkAt;
@@ -266,7 +270,7 @@ function findFailure(
   result: Exclude<ProbeResult, { kind: "healthy" }>,
 ): string {
   const found = result.kind === "absent" ? `nothing is listening on its port ${port}` : result.reason;
-  const isReady = !hasServed && appStatus(pod)?.ready === true;
+  const isReady = !hasServed && appContainerStatus(pod)?.ready === true;
   if (result.kind === "silent" && !isReachable && isReady)
     return `its node can reach it, but at ${host}, port ${port}, ${found}. Slipway needs a route to the pod addresses, and network policies must allow its connections`;
   if (result.kind !== "absent") return found;
@@ -324,7 +328,7 @@ export function podHealth({ isAnswering, reason, isListening, silentSince }: Pod
   return isAnswering ? { isAnswering } : { isAnswering, reason, isListening, silentSince };
 }
 
-export function hasVersion({ pod }: PodInstance, version: string): boolean {
+export function podHasVersion({ pod }: PodInstance, version: string): boolean {
   return getAnnotation(pod, "version") === version;
 }
 
@@ -333,7 +337,7 @@ export function hasVersion({ pod }: PodInstance, version: string): boolean {
  * not since run for `FORGIVEN_MS`.
  */
 export function crashLoopBlocker({ pod, program }: PodInstance): StartBlocker | undefined {
-  const { restartCount = 0, state } = appStatus(pod) ?? {};
+  const { restartCount = 0, state } = appContainerStatus(pod) ?? {};
   const ends = restartCount + (state?.running === undefined ? 1 : 0);
   const exit = lastAppExit(pod, program.spec.memoryBytes);
   if (
@@ -348,7 +352,7 @@ export function crashLoopBlocker({ pod, program }: PodInstance): StartBlocker | 
 }
 
 export function instanceStatus({ program, pod, isServing, hasServed }: PodInstance): InstanceStatus {
-  const isRunning = appStatus(pod)?.state?.running !== undefined;
+  const isRunning = appContainerStatus(pod)?.state?.running !== undefined;
   const isWorker = program.role === "worker";
   if (isWorker ? isRunning && areContainersReady(pod) : isServing) return "healthy";
   if (isRunning && (hasServed || isWorker) && !areContainersReady(pod)) return "unready";
@@ -358,7 +362,7 @@ export function instanceStatus({ program, pod, isServing, hasServed }: PodInstan
 export function toInstanceView(instance: PodInstance): Instance {
   const { program, index, pod, hasServed, isUnresponsive, isStalled, examined } = instance;
   const { deployment, worker, memoryBytes } = program.spec;
-  const { restartCount: restarts = 0, state } = appStatus(pod) ?? {};
+  const { restartCount: restarts = 0, state } = appContainerStatus(pod) ?? {};
   const reported = examined?.finishedAt === lastTermination(pod)?.finishedAt ? examined?.cause : undefined;
   const cause = reported ?? suspectProbes(pod, CONTAINER);
   const explained = (text: string): string => (cause === undefined ? text : `${text}. ${cause}`);

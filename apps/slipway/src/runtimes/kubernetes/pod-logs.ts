@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RotatingLog } from "../../processes/rotating-log.ts";
 import { responseLines } from "./cluster-api.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
-import { CONTAINER, appStatus, type ClusterObject } from "./resource-kinds.ts";
+import { CONTAINER, appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
 import { lastAppExit, type PodContainer } from "./start-blockers.ts";
 import type { SavedRegionState } from "./state-file.ts";
 
@@ -73,7 +73,7 @@ export class PodLogs {
   }
 
   isWhole(pod: ClusterObject): boolean {
-    return this.#copies.get(pod.metadata.uid ?? "")?.whole === appStatus(pod)?.restartCount;
+    return this.#copies.get(pod.metadata.uid ?? "")?.whole === appContainerStatus(pod)?.restartCount;
   }
 
   /** Stops copying the logs of all pods that are not in `pods`. */
@@ -97,7 +97,7 @@ export class PodLogs {
     const { signal } = copy.stop;
     for (let pauseMs = PAUSE_MS; !signal.aborted;) {
       const pod = this.#namespace.get("Pod", name);
-      const { state, restartCount = 0 } = appStatus(pod) ?? {};
+      const { state, restartCount = 0 } = appContainerStatus(pod) ?? {};
       const exit = pod && state?.running === undefined ? lastAppExit(pod) : undefined;
       try {
         if (state?.running !== undefined || (exit !== undefined && copy.whole < restartCount))

@@ -3,21 +3,21 @@
 import { FALLBACK_USER_ID } from "../../model/image-user.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import {
-  APP_IMAGE,
+  IMAGE_PLACEHOLDER,
   APP_PORT_NAME,
-  DEFAULT_CONTAINER,
+  CONTAINER_ANNOTATION,
   selectPatches,
-  getObject,
+  objectAt,
   objectItems,
   PROBE_FIELDS,
   WEB_ONLY_FIELDS,
   omit,
   type PatchDocument,
 } from "../../model/patch/cluster-patch.ts";
-import { mapObjects } from "../../model/patch/translate.ts";
-import { withoutSelfRepulsion } from "./anti-affinity.ts";
-import { withStopHook } from "./image-in-pod.ts";
+import { mapObjects } from "../../model/patch/manifest-to-patch.ts";
+import { dropSelfAntiAffinity } from "./anti-affinity.ts";
 import { legacyMerge, mergePatch, type PatchMerger } from "./merge-patch.ts";
+import { withStopHook } from "./pod-fields-from-image.ts";
 import { CONTAINER, type JsonObject } from "./resource-kinds.ts";
 
 /**
@@ -69,7 +69,7 @@ export function patchedTemplate(program: Program, base: PodTemplate, port: numbe
     (all, { kind, spec }) => {
       const next = mergePatch(all, spec?.template) as PodTemplate;
       if (!isCommand || kind === "Job") return next;
-      return { ...next, spec: withoutSelfRepulsion(next.spec, getObject(next.metadata, "labels")) };
+      return { ...next, spec: dropSelfAntiAffinity(next.spec, objectAt(next.metadata, "labels")) };
     },
     documents.some(({ omitsPort }) => omitsPort) ? withoutPortVariable(base) : base,
   );
@@ -77,7 +77,7 @@ export function patchedTemplate(program: Program, base: PodTemplate, port: numbe
   const isComplete = program.spec.cluster?.patch?.some(({ sharedWith }) => sharedWith !== undefined) === true;
   const withUsers = isComplete ? withContainerUsers(merged.spec, base.spec, scoped) : merged.spec;
   const pod = mapContainers(finish(withoutRoot(withUsers, base.spec)), (each) =>
-    each["image"] === APP_IMAGE ? { ...each, image } : each,
+    each["image"] === IMAGE_PLACEHOLDER ? { ...each, image } : each,
   );
   const resolved = program.role === "web" ? mapApp(pod, (app) => withPortResolved(app, port)) : pod;
   return inManifestOrder({ ...merged, spec: isCommand ? forCommand(pod, documents) : resolved }, documents);
@@ -104,7 +104,7 @@ function inManifestOrder(template: PodTemplate, documents: readonly PatchDocumen
   const [app, ...others] = objectItems(template.spec["containers"]);
   const position = others.findLastIndex(({ name }) => earlier.includes(name)) + 1;
   if (app === undefined || position === 0) return template;
-  const annotations = { [DEFAULT_CONTAINER]: CONTAINER, ...getObject(template.metadata, "annotations") };
+  const annotations = { [CONTAINER_ANNOTATION]: CONTAINER, ...objectAt(template.metadata, "annotations") };
   return {
     metadata: { ...template.metadata, annotations },
     spec: { ...template.spec, containers: others.toSpliced(position, 0, app) },
@@ -174,18 +174,18 @@ function withContainerUsers(
   base: JsonObject,
   documents: readonly PatchDocument[],
 ): JsonObject {
-  const { runAsUser, runAsGroup } = getObject(base, "securityContext");
+  const { runAsUser, runAsGroup } = objectAt(base, "securityContext");
   if (runAsUser === undefined) return pod;
   const requested = documents.reduce<JsonObject>(
-    (all, { spec }) => mergePatch(all, getObject(spec, "template", "spec", "securityContext")) as JsonObject,
+    (all, { spec }) => mergePatch(all, objectAt(spec, "template", "spec", "securityContext")) as JsonObject,
     {},
   );
   const securityContext = {
-    ...omit(getObject(pod, "securityContext"), ["runAsUser", "runAsGroup"]),
+    ...omit(objectAt(pod, "securityContext"), ["runAsUser", "runAsGroup"]),
     ...requested,
   };
   return mapContainers({ ...pod, securityContext }, (container) => {
-    const own = getObject(container, "securityContext");
+    const own = objectAt(container, "securityContext");
     const chosen = { ...requested, ...own };
     if (chosen["runAsUser"] !== undefined || (!hasAppImage(container) && chosen["runAsNonRoot"] === true))
       return container;
@@ -197,7 +197,7 @@ function withContainerUsers(
 }
 
 function hasAppImage({ name, image }: JsonObject): boolean {
-  return name === CONTAINER || image === APP_IMAGE;
+  return name === CONTAINER || image === IMAGE_PLACEHOLDER;
 }
 
 /**
@@ -205,10 +205,10 @@ function hasAppImage({ name, image }: JsonObject): boolean {
  * check the image's user. The only exception is a deployed image whose USER is a name, which the kubelet cannot check.
  */
 function withoutRoot(pod: JsonObject, base: JsonObject): JsonObject {
-  const shared = getObject(pod, "securityContext");
-  const isChecked = getObject(base, "securityContext")["runAsNonRoot"] === true;
+  const shared = objectAt(pod, "securityContext");
+  const isChecked = objectAt(base, "securityContext")["runAsNonRoot"] === true;
   return mapContainers(pod, (container) => {
-    const own = getObject(container, "securityContext");
+    const own = objectAt(container, "securityContext");
     const { runAsUser, runAsNonRoot } = { ...shared, ...own };
     if (runAsNonRoot === true) return container;
     if (hasAppImage(container) && runAsUser === undefined)

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { parseSettings } from "../../model/app-settings.ts";
 import { exposedPorts } from "../../model/image-ports.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
-import { clusterSpec, createRunPlan, commonSpec } from "../../model/run-plan.ts";
+import { clusterSpec, createRunPlan, baseInstanceSpec } from "../../model/run-plan.ts";
 import { appPort } from "./desired-objects.ts";
 
 const IMAGE = "registry.example/shop@sha256:" + "0".repeat(64);
@@ -43,7 +43,7 @@ function planFor(exposed, kubernetes, more = {}) {
 /** Returns the selected port, followed by the other candidates if it is a guess. */
 function select(...input) {
   const plan = planFor(...input);
-  const spec = { deployment: "shop-1", ...commonSpec(plan), ...clusterSpec(plan, {}) };
+  const spec = { deployment: "shop-1", ...baseInstanceSpec(plan), ...clusterSpec(plan, {}) };
   if (spec.portGuess) assert.equal(spec.portGuess.port, appPort(spec));
   return [appPort(spec), ...(spec.portGuess?.others ?? [])];
 }

@@ -1,21 +1,21 @@
 import { errorReason } from "../../model/error-reason.ts";
-import type { Images, ImagePull } from "../../model/interfaces/images.ts";
-import { withAbsentRenamed, type ObjectReference } from "../../model/patch/references.ts";
+import type { PullResolver, ImagePull } from "../../model/interfaces/images.ts";
+import { withPlaceholderRefs, type ObjectReference } from "../../model/patch/kubernetes-references.ts";
 import type { WorkloadSize } from "./capacity.ts";
-import { ApiError, hasStatus } from "./cluster-api.ts";
-import { buildObjects, type Workload, type RegionConfig, type DesiredObject } from "./desired-objects.ts";
+import { ApiError, isApiStatus } from "./cluster-api.ts";
+import { buildManifests, type Workload, type RegionConfig, type DesiredObject } from "./desired-objects.ts";
 import { checkGrants } from "./grants.ts";
 import { findManualChanges } from "./manual-changes.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 import {
-  ALL_KINDS,
+  MANAGED_KINDS,
   getAnnotation,
   FIELD_MANAGER,
   getLabel,
   type ClusterObject,
   type ResourceKind,
 } from "./resource-kinds.ts";
-import { resizePatch, withSize } from "./scaling.ts";
+import { resizePatch, withReplicas } from "./scaling.ts";
 import type { StartBlocker } from "./start-blockers.ts";
 import type { SavedRegionState } from "./state-file.ts";
 
@@ -51,7 +51,7 @@ export interface ApplyRejection extends StartBlocker {
 export interface ReconcilerOptions {
   readonly namespace: NamespaceCache;
   readonly site: RegionConfig;
-  readonly images: Images;
+  readonly images: PullResolver;
   readonly placed: readonly string[];
   readonly begun: SavedRegionState["begun"];
   readonly sizeOf: (program: Workload) => WorkloadSize;
@@ -163,7 +163,7 @@ export class Reconciler {
     try {
       const pull = await this.#resolvePull(spec.image ?? "");
       const size = this.#options.sizeOf(program);
-      objects = buildObjects(site, program, pull).map((object) => withSize(object, size));
+      objects = buildManifests(site, program, pull).map((object) => withReplicas(object, size));
       const due = objects.filter((object) => this.#isDue(object));
       const resizes = objects.flatMap((object) => this.#planResize(object, size) ?? []);
       const isDone = due.length + resizes.length === 0;
@@ -175,7 +175,7 @@ export class Reconciler {
       this.placed.add(spec.deployment);
       onPlaced();
       for (const resize of resizes) await resize();
-      for (const object of due) await this.#apply(withAbsentRenamed(object, absent));
+      for (const object of due) await this.#apply(withPlaceholderRefs(object, absent));
       this.refusals.delete(name);
     } catch (error) {
       const rejection =
@@ -203,7 +203,7 @@ export class Reconciler {
     const call = { method: "PATCH", isMerge: true, query: { fieldManager: FIELD_MANAGER }, body } as const;
     return async () => {
       await namespace.api.call(namespace.pathOf(kind, metadata.name), call).catch((error: unknown) => {
-        if (!hasStatus(error, 404, 409)) throw error;
+        if (!isApiStatus(error, 404, 409)) throw error;
       });
       this.#resized.add(existing);
     };
@@ -241,7 +241,7 @@ export class Reconciler {
       .creatingIfMissing(send, (message) => onWarning(`${site.region}: ${message}`))
       .catch((error: unknown) => {
         // Ignore a conflict on an existing object. It indicates a manual change, which `findManualChanges` reports.
-        if (!hasStatus(error, 409) || existing === undefined) throw error;
+        if (!isApiStatus(error, 409) || existing === undefined) throw error;
       });
     if (existing === undefined && this.#applied.get(key)?.wasThere === true)
       onWarning(
@@ -271,7 +271,7 @@ export class Reconciler {
     const existing = new Set<string>();
     const failures: unknown[] = [];
     // Delete pods first and Secrets last.
-    for (const kind of ALL_KINDS.toReversed()) {
+    for (const kind of MANAGED_KINDS.toReversed()) {
       for (const object of namespace.all(kind)) {
         existing.add(getLabel(object, "deployment"));
         if (namespace.isCurrent && !isKept(kind, object))
@@ -285,7 +285,7 @@ export class Reconciler {
     this.failure = failures.length === 0 ? undefined : errorReason(failures[0]);
     if (gone.length === 0) return;
     // List again, because a watch may not yet show recently created objects.
-    for (const kind of ALL_KINDS) {
+    for (const kind of MANAGED_KINDS) {
       const { items } = await namespace.api.list(namespace.pathOf(kind), namespace.selector);
       for (const object of items) existing.add(getLabel(object, "deployment"));
     }
@@ -309,7 +309,7 @@ export class Reconciler {
     await namespace.api
       .call(namespace.pathOf(kind, name), { method: "DELETE", body })
       .catch((error: unknown) => {
-        if (!hasStatus(error, 404, 409)) throw error;
+        if (!isApiStatus(error, 404, 409)) throw error;
       });
     this.#deleted.set(object, Date.now());
   }
@@ -319,7 +319,8 @@ function toRejection(error: unknown): Omit<ApplyRejection, "at"> {
   const reason = errorReason(error);
   if (error instanceof NotGranted) return { code: "cluster_refused", reason, isFinal: true };
   // The API server responds with 500 to a patch that has an unknown field.
-  const isInvalid = hasStatus(error, 400, 413, 422) || (hasStatus(error, 500) && /typed patch/.test(reason));
+  const isInvalid =
+    isApiStatus(error, 400, 413, 422) || (isApiStatus(error, 500) && /typed patch/.test(reason));
   if (!isInvalid && !(error instanceof ApiError && OF_THE_OBJECT.test(reason)))
     return { code: "cluster_refused", reason, isOfCluster: true };
   return {

@@ -3,10 +3,10 @@
  * result.
  */
 
-import { jobFailure, hasExitedFirst, podInterruption, type PodInterruption } from "./interruptions.ts";
+import { jobFailure, exitedBeforeInterrupt, podInterruption, type PodInterruption } from "./interruptions.ts";
 import type { NamespaceCache } from "./namespace-cache.ts";
 import { listPodEvents, findStopReason } from "./pod-events.ts";
-import { getCondition, appStatus, getLabel, type ClusterObject } from "./resource-kinds.ts";
+import { getCondition, appContainerStatus, getLabel, type ClusterObject } from "./resource-kinds.ts";
 import { trimMessage } from "./start-blockers.ts";
 
 /** If a pod is still running this many milliseconds after its grace period, its node is assumed to be unresponsive. */
@@ -63,7 +63,7 @@ export class ReleaseJobs {
     const isOver =
       pod === undefined ||
       pod.status?.phase === "Failed" ||
-      appStatus(pod)?.state?.terminated !== undefined ||
+      appContainerStatus(pod)?.state?.terminated !== undefined ||
       now - Date.parse(pod.metadata.deletionTimestamp ?? "") > OVERDUE_MS;
     if (isJobLost) return interrupted("its Job was deleted, so Slipway cannot tell whether it finished");
     if (interruption !== undefined && isOver) return interrupted(`${interruption.reason}, ${INCOMPLETE}`);
@@ -91,8 +91,8 @@ export class ReleaseJobs {
     const earlier = known?.uid === uid ? known : undefined;
     if (earlier?.exitCode !== undefined) return;
     const interruption = podInterruption(pod, this.#namespace.get("Job", name), earlier?.interruption);
-    const exitCode = appStatus(pod)?.state?.terminated?.exitCode;
-    if (interruption !== undefined && !hasExitedFirst(pod, interruption))
+    const exitCode = appContainerStatus(pod)?.state?.terminated?.exitCode;
+    if (interruption !== undefined && !exitedBeforeInterrupt(pod, interruption))
       this.#records.set(name, { uid, interruption });
     // Record the exit code only when the whole namespace view is current. After a Slipway restart, the pods may be listed
     // before the Jobs.

@@ -14,7 +14,7 @@ export const RESOURCE_KINDS = {
   Pod: ["v1", "pods"],
 } as const;
 export type ResourceKind = keyof typeof RESOURCE_KINDS;
-export const ALL_KINDS = Object.keys(RESOURCE_KINDS) as readonly ResourceKind[];
+export const MANAGED_KINDS = Object.keys(RESOURCE_KINDS) as readonly ResourceKind[];
 
 /** The kinds that a patch may refer to. Slipway only reads these objects, except for the Secrets that it owns. */
 export const GRANTED_KINDS = {
@@ -30,7 +30,7 @@ const RESOURCES = {
   Service: ["v1", "services"],
   LimitRange: ["v1", "limitranges"],
 } as const;
-export type AnyKind = keyof typeof RESOURCES;
+export type KubernetesKind = keyof typeof RESOURCES;
 
 export const FIELD_MANAGER = "slipway";
 
@@ -120,7 +120,7 @@ export interface ClusterObject {
   };
 }
 
-export function resourcePath(namespace: string, kind: AnyKind, name?: string): string {
+export function resourcePath(namespace: string, kind: KubernetesKind, name?: string): string {
   const [version, plural] = RESOURCES[kind];
   const all = `/${version === "v1" ? "api" : "apis"}/${version}/namespaces/${namespace}/${plural}`;
   return name === undefined ? all : `${all}/${encodeURIComponent(name)}`;
@@ -141,6 +141,6 @@ export function getCondition(object: ClusterObject | undefined, type: string): S
   return object?.status?.conditions?.find((each) => each.type === type);
 }
 
-export function appStatus(pod: ClusterObject | undefined): ContainerStatus | undefined {
+export function appContainerStatus(pod: ClusterObject | undefined): ContainerStatus | undefined {
   return pod?.status?.containerStatuses?.find(({ name }) => name === APP_CONTAINER);
 }

@@ -1,4 +1,4 @@
-import { buildObjects, type Workload, type RegionConfig } from "./desired-objects.ts";
+import { buildManifests, type Workload, type RegionConfig } from "./desired-objects.ts";
 
 /** The size and rollout parameters of one process, derived from a version's settings and patch. */
 export interface RolloutSettings {
@@ -17,7 +17,7 @@ export function rolloutSettings(site: RegionConfig, program: Workload): RolloutS
 }
 
 function read(site: RegionConfig, program: Workload): RolloutSettings {
-  const objects = buildObjects(site, program, { reference: program.spec.image ?? "" });
+  const objects = buildManifests(site, program, { reference: program.spec.image ?? "" });
   const deployment = objects.find(({ kind }) => kind === "Deployment")?.spec;
   const autoscaler = objects.find(({ kind }) => kind === "HorizontalPodAutoscaler")?.spec;
   return {

@@ -4,7 +4,7 @@ import { replicaCount, type WorkloadSize } from "./capacity.ts";
 import type { DesiredObject } from "./desired-objects.ts";
 import { getAnnotation, ANNOTATIONS, type ClusterObject } from "./resource-kinds.ts";
 
-export function withSize(object: DesiredObject, { replicas, isReserved }: WorkloadSize): DesiredObject {
+export function withReplicas(object: DesiredObject, { replicas, isReserved }: WorkloadSize): DesiredObject {
   const { kind, metadata, spec } = object;
   if (kind === "Deployment") return { ...object, spec: { ...spec, replicas } };
   if (kind !== "HorizontalPodAutoscaler" || !isReserved) return object;

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { readPatch } from "../../model/patch/read-patch.ts";
 import { toServiceName } from "../../model/service-discovery.ts";
-import { buildObjects, toWorkload } from "./desired-objects.ts";
+import { buildManifests, toWorkload } from "./desired-objects.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const DISCOVERY = { namespaces: { eu: "apps" }, links: { "http://127.0.0.1:20001": "shop-api" } };
@@ -20,7 +20,7 @@ function objects(cluster, worker) {
     { ...spec, cluster: { place: "shop/production", ...cluster } },
     worker ? "worker" : "web",
   );
-  return buildObjects(SITE, program, { reference: "shop:1" });
+  return buildManifests(SITE, program, { reference: "shop:1" });
 }
 const labelsOf = (all) => all.at(-1).spec.template.metadata.labels;
 

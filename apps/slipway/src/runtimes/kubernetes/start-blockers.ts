@@ -6,7 +6,12 @@ import { INIT_CONTAINER_ADVICE } from "../../model/patch-resolution/warnings.ts"
 import { objectItems } from "../../model/patch/cluster-patch.ts";
 import { fileCapabilitiesAdvice } from "../local/file-capabilities.ts";
 import { pendingStartupProbe } from "./probes.ts";
-import { getCondition, appStatus, type ClusterObject, type TerminatedState } from "./resource-kinds.ts";
+import {
+  getCondition,
+  appContainerStatus,
+  type ClusterObject,
+  type TerminatedState,
+} from "./resource-kinds.ts";
 
 const LINES_MAX = 20;
 const KILLED = 137;
@@ -59,7 +64,7 @@ export function podBlocker(pod: ClusterObject): StartBlocker | undefined {
     const { reason = "", message: said = reason } = state?.waiting ?? {};
     if (PULLING.has(reason)) return pullBlocker(`${pod.metadata.uid} ${name}`, reason, said);
     const ended = state?.terminated ?? (state?.waiting && lastState?.terminated);
-    if (name !== appStatus(pod)?.name && ended !== undefined && ended.exitCode !== 0)
+    if (name !== appContainerStatus(pod)?.name && ended !== undefined && ended.exitCode !== 0)
       return {
         code: "region_unhealthy",
         reason: `in its container "${name}", ${exitReason(ended)}`,
@@ -72,7 +77,7 @@ export function podBlocker(pod: ClusterObject): StartBlocker | undefined {
         reason: `its container "${name}" cannot be created: ${trimMessage(said)}`,
       };
   }
-  const own = appStatus(pod);
+  const own = appContainerStatus(pod);
   if ((own?.state?.running ?? own?.state?.terminated ?? own?.lastState?.terminated) !== undefined)
     return undefined;
   if (phase === "Failed")
@@ -148,7 +153,7 @@ export function exitReason({ exitCode, reason, message }: TerminatedState, memor
 
 /** Returns the most recent exit of the application's container. */
 export function lastAppExit(pod: ClusterObject, memoryBytes?: number): InstanceExit | undefined {
-  const { state, lastState } = appStatus(pod) ?? {};
+  const { state, lastState } = appContainerStatus(pod) ?? {};
   const ended = state?.terminated ?? lastState?.terminated;
   if (ended === undefined) return undefined;
   const log = ended.reason === "StartError" ? "" : (ended.message ?? "").trimEnd();

@@ -16,7 +16,7 @@ import {
   suspectProbes,
 } from "./probes.ts";
 import type { ApplyRejection } from "./reconciler.ts";
-import { getCondition, appStatus, type ClusterObject } from "./resource-kinds.ts";
+import { getCondition, appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
 import { lastAppExit, podBlocker, deploymentBlocker, type StartBlocker } from "./start-blockers.ts";
 
 /** The stages of a wait, each mapped to the timeout that applies to it. */
@@ -137,7 +137,7 @@ function instanceWaitReason(namespace: NamespaceCache, instance: PodInstance): W
   const exit = lastAppExit(pod, program.spec.memoryBytes);
   const ends = crashLoopBlocker(instance);
   const startup = pendingStartupProbe(pod);
-  const starts = (appStatus(pod)?.restartCount ?? 0) + 1;
+  const starts = (appContainerStatus(pod)?.restartCount ?? 0) + 1;
   const findings = ends
     ? [`it was started ${starts} times, and ${ends.reason}`, suspectProbes(pod)]
     : exit

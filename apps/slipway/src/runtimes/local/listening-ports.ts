@@ -4,7 +4,7 @@ import { readdirSync, readlinkSync } from "node:fs";
 
 import { findOwnedProcesses } from "../../processes/orphans.ts";
 import { listPids, processGroup, readProcFile } from "../../processes/process-table.ts";
-import { portsWithLsof } from "../../processes/process-tools.ts";
+import { portsWithLsof } from "../../processes/ps-and-lsof.ts";
 
 const LISTENING = "0A";
 const HEX = 16;

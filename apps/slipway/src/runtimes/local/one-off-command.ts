@@ -14,7 +14,12 @@ import { sendJson } from "../../processes/json-lines.ts";
 import { killOrphans } from "../../processes/orphans.ts";
 import { signalGroup } from "../../processes/process-group.ts";
 import { SupervisedProcess, type ProgramExit } from "../supervisor/supervised-process.ts";
-import { enterFolder, requireEngine, type StartOptions, startProgram } from "./start-program.ts";
+import {
+  acquireAppFolder,
+  requireContainerEngine,
+  type StartOptions,
+  startProgram,
+} from "./start-program.ts";
 
 /** Shells report a program that was killed by a signal as this number plus the signal number. */
 const SIGNALLED = 128;
@@ -45,12 +50,12 @@ export async function startCommand(
     );
   const port = await reserveFreePort();
   try {
-    const place = await enterFolder(spec, { name, commandLine, port, hasInput: true }, options);
+    const place = await acquireAppFolder(spec, { name, commandLine, port, hasInput: true }, options);
     const graceMs = spec.graceMs ?? options.graceMs;
     const [program, words] =
       place.container === undefined
         ? ["/bin/sh", ["-c", guard(graceMs) + commandLine, "sh"]]
-        : [process.execPath, [requireEngine(options).commandHolder, String(graceMs)]];
+        : [process.execPath, [requireContainerEngine(options).commandHolder, String(graceMs)]];
     const child = spawn(program, words, {
       cwd: place.directory,
       env: place.environment,
@@ -93,7 +98,7 @@ function mergeOutput(child: ChildProcess): Readable {
   return output.once("close", resume);
 }
 
-export interface RunOnceOptions extends StartOptions {
+export interface OneOffOptions extends StartOptions {
   /** The command's name in the deployment's directory. */
   readonly name: string;
   readonly log: string;
@@ -104,10 +109,10 @@ export interface RunOnceOptions extends StartOptions {
  * after a restart. Before starting, this function waits for any run from an earlier process to exit, so that two migrations
  * never run concurrently.
  */
-export async function runOnce(
+export async function runOneOffCommand(
   spec: InstanceSpec,
   command: string,
-  options: RunOnceOptions,
+  options: OneOffOptions,
   signal: AbortSignal,
 ): Promise<ProgramExit> {
   const { folders, name, log } = options;

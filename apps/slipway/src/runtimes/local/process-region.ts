@@ -16,16 +16,16 @@ import type {
   VersionSpec,
 } from "../../model/interfaces/region.ts";
 import { originalCommand } from "../../model/run-plan.ts";
-import { workerLabel, workerLog } from "../../model/workers.ts";
+import { workerLabel, workerLogName } from "../../model/workers.ts";
 import { isStoreError } from "../../storage/blob-tree-store.ts";
 import { diskFullError, isDiskFull } from "../../storage/free-space.ts";
-import { ENGINE_GONE } from "../container-engine/container-run.ts";
+import { ENGINE_GONE } from "../container-engine/container-spec.ts";
 import { VolumeLayout } from "../containers/volume-layout.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { readLogTail } from "./log-tail.ts";
-import { runOnce, startCommand } from "./one-off-command.ts";
+import { runOneOffCommand, startCommand } from "./one-off-command.ts";
 import { whenAborted } from "./restart-queue.ts";
-import { requireEngine } from "./start-program.ts";
+import { requireContainerEngine } from "./start-program.ts";
 import type { ProgramRef, StoppingPrograms } from "./stopping-programs.ts";
 import { instanceName, SupervisedInstance, type InstanceOptions, specDigest } from "./supervised-instance.ts";
 
@@ -162,7 +162,7 @@ export class ProcessRegion implements Region {
     this.#releasing.add(deployment);
     try {
       await Promise.race([this.#whenStartable(spec, options.name), whenAborted(signal)]);
-      const { code, reason } = await runOnce(spec, command, options, signal);
+      const { code, reason } = await runOneOffCommand(spec, command, options, signal);
       if (code === 0) return;
       throw new TerminalError(
         `The release command "${originalCommand(command)}" of ${deployment} failed: ${reason}.`,
@@ -199,7 +199,7 @@ export class ProcessRegion implements Region {
   }
 
   async prepare(version: VersionSpec): Promise<void> {
-    if (version.image !== undefined) await requireEngine(this.#options).pull(version.image);
+    if (version.image !== undefined) await requireContainerEngine(this.#options).pull(version.image);
     try {
       await this.#options.folders.prepare(version);
     } catch (error) {
@@ -214,7 +214,7 @@ export class ProcessRegion implements Region {
   }
 
   imageWarnings(version: ImageVersion): Promise<readonly string[]> {
-    return requireEngine(this.#options).warningsOf(version);
+    return requireContainerEngine(this.#options).warningsOf(version);
   }
 
   async unsavedFiles(deployment: string): Promise<readonly string[]> {
@@ -289,7 +289,7 @@ export class ProcessRegion implements Region {
     const log =
       worker === undefined
         ? logOfInstance(logPath(this.name, deployment), index)
-        : logPath(workerLog(workerLabel(worker, index)), deployment);
+        : logPath(workerLogName(workerLabel(worker, index)), deployment);
     const options = { ...this.#options, region: this.name, onChange: () => this.#changed() };
     return new SupervisedInstance(
       spec,

@@ -2,7 +2,7 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { isWindowsShell } from "../../builders/host-shell.ts";
+import { isWindowsShell } from "../../builders/shell-quoting.ts";
 import { applyStartFile } from "../../builders/start-environment.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
@@ -31,7 +31,7 @@ export interface StartedProgram {
   /** The instance's name in the deployment's directory. */
   readonly name: string;
   readonly commandLine: string;
-  /** See `ContainerRun`. */
+  /** See `ContainerSpec`. */
   readonly needsCode?: boolean;
   readonly port: number;
   readonly log: string;
@@ -49,7 +49,7 @@ export async function startProgram(
   options: StartOptions,
 ): Promise<SupervisedProcess> {
   const { folders, lingerMs } = options;
-  const { ownPort, ...place } = await enterFolder(
+  const { ownPort, ...place } = await acquireAppFolder(
     spec,
     { name, commandLine, port, needsCode, hasInput: false },
     options,
@@ -68,7 +68,7 @@ export async function startProgram(
 }
 
 /** Returns a program's working directory and environment. Also registers the program as a user of the deployment's directory. */
-export async function enterFolder(
+export async function acquireAppFolder(
   spec: InstanceSpec,
   program: Pick<StartedProgram, "name" | "commandLine" | "port" | "needsCode"> & {
     readonly hasInput: boolean;
@@ -86,7 +86,7 @@ export async function enterFolder(
   if (spec.image !== undefined) {
     const graceMs = spec.graceMs ?? options.graceMs;
     const request = { ...program, spec, home, data, graceMs, variables: { PYTHONUNBUFFERED: "1", ...own } };
-    const { run, port } = await requireEngine(options).define({
+    const { run, port } = await requireContainerEngine(options).define({
       ...request,
       engineWaitMs: options.healthTimeoutMs,
       withoutBackup: (move) => folders.whileInPlace(spec.files ?? deployment, move),
@@ -112,7 +112,7 @@ export async function enterFolder(
 }
 
 /** @throws TerminalError "containers_unavailable" if no container engine is configured. */
-export function requireEngine({ containers }: Pick<StartOptions, "containers">): Containers {
+export function requireContainerEngine({ containers }: Pick<StartOptions, "containers">): Containers {
   if (containers !== undefined) return containers;
   throw new TerminalError(
     "Running an image requires a container engine. Start Slipway with --containers docker or --containers podman.",

@@ -12,7 +12,7 @@ import type {
   InstanceFailure,
 } from "../../model/interfaces/region.ts";
 import { releasePort, reserveFreePort, reservePort } from "../../network/free-port.ts";
-import { ENGINE_GONE } from "../container-engine/container-run.ts";
+import { ENGINE_GONE } from "../container-engine/container-spec.ts";
 import { SupervisedProcess, type ProgramExit, readExit } from "../supervisor/supervised-process.ts";
 import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
 import { watchHealth, type WatchedProgram, type HealthTimings } from "./health-watch.ts";

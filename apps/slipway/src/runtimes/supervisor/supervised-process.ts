@@ -10,7 +10,7 @@ import { RotatingLog } from "../../processes/rotating-log.ts";
 import type {
   SupervisorReport,
   ProgramExit,
-  ProgramRun,
+  ProgramSpec,
   UnattendedRestarts,
   SupervisorCommand,
 } from "./supervisor-messages.ts";
@@ -25,7 +25,7 @@ export const LIFELINE_FILE = "lifeline";
 const leavesOrphans = process.platform === "win32";
 const ORPHAN_ADVICE = "The old process may still be running. If so, end it in Task Manager";
 
-export interface SupervisedProgram extends Omit<ProgramRun, "exitFile"> {
+export interface SupervisedProgram extends Omit<ProgramSpec, "exitFile"> {
   /**
    * How long the program keeps running while no Slipway process is connected, in milliseconds. If the program exits during
    * that time, the supervisor restarts it. A value of 0 disables restarts.

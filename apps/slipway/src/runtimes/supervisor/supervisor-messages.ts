@@ -1,11 +1,11 @@
 /** Messages between Slipway and a supervisor. The supervisor may have been started by an older version of Slipway. */
 
 import type { ExitStatus, ProgramOptions } from "../../processes/process-group.ts";
-import type { ContainerRun } from "../container-engine/container-run.ts";
+import type { ContainerSpec } from "../container-engine/container-spec.ts";
 
-export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {
+export interface ProgramSpec extends Omit<ProgramOptions, "onOutput"> {
   /** A container to run instead of the command line. */
-  readonly container?: ContainerRun;
+  readonly container?: ContainerSpec;
   readonly log: string;
   /** The file in which the program's exit is recorded. */
   readonly exitFile: string;
@@ -34,7 +34,7 @@ export interface UnattendedRestarts {
 }
 
 export type SupervisorCommand =
-  | { readonly kind: "run"; readonly run: ProgramRun }
+  | { readonly kind: "run"; readonly run: ProgramSpec }
   | { readonly kind: "end"; readonly graceMs: number };
 
 export type SupervisorReport =
@@ -43,7 +43,7 @@ export type SupervisorReport =
       readonly kind: "running";
       /** Undefined for a container. */
       readonly pid: number | undefined;
-      /** The `graceMs` of the `ProgramRun`. Supervisors of older Slipway versions omit it. */
+      /** The `graceMs` of the `ProgramSpec`. Supervisors of older Slipway versions omit it. */
       readonly graceMs?: number;
       readonly startedAt: number;
       readonly note: unknown;

@@ -17,7 +17,7 @@ import { RotatingLog } from "../../processes/rotating-log.ts";
 import type {
   SupervisorReport,
   ProgramExit,
-  ProgramRun,
+  ProgramSpec,
   UnattendedRestarts,
   SupervisorCommand,
 } from "./supervisor-messages.ts";
@@ -80,7 +80,7 @@ function end(withinMs: number): void {
   else program?.end(withinMs);
 }
 
-async function supervise(run: ProgramRun): Promise<void> {
+async function supervise(run: ProgramSpec): Promise<void> {
   ({ graceMs } = run);
   let revivals: UnattendedRestarts | undefined;
   for (let count = 1, pauseMs = 0; ; count++) {
@@ -98,7 +98,7 @@ async function supervise(run: ProgramRun): Promise<void> {
   shutDown();
 }
 
-async function runOnce(run: ProgramRun, revivals: UnattendedRestarts | undefined): Promise<ProgramExit> {
+async function runOnce(run: ProgramSpec, revivals: UnattendedRestarts | undefined): Promise<ProgramExit> {
   const { note, exitFile } = run;
   const log = new RotatingLog(run.log);
   if (revivals !== undefined) {

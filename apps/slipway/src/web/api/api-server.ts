@@ -8,13 +8,12 @@ import type { Role } from "../../model/roles.ts";
 import type { TokenScope } from "../../model/token-scope.ts";
 import { listenOnFreePort } from "../../network/listen.ts";
 import { AccessControl, unknownTokenError, type Principal } from "./access.ts";
-import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { toLegacyResponse, LEGACY_ROUTES } from "./legacy-routes.ts";
 import { logRoutes } from "./log-routes.ts";
 import { monitoringRoutes } from "./monitoring-routes.ts";
-import { OpenRequests } from "./open-requests.ts";
+import { commandRoutes } from "./one-off-command-routes.ts";
 import { ApiError, toProblemDetails } from "./problem-details.ts";
 import { previewRoutes, projectRoutes } from "./project-routes.ts";
 import { readInput } from "./read-input.ts";
@@ -22,6 +21,7 @@ import { requireHostAccess, requireRouteScope } from "./route-scope.ts";
 import type { ApiBackend, ApiRoute } from "./route.ts";
 import { openApiRoute, serverRoutes } from "./server-routes.ts";
 import { domainRoutes, variableRoutes } from "./settings-routes.ts";
+import { TokenConnections } from "./token-connections.ts";
 import { tokenRoutes } from "./token-routes.ts";
 import { trafficRoutes } from "./traffic-routes.ts";
 import { uploadRoutes } from "./upload-routes.ts";
@@ -60,7 +60,7 @@ export class ApiServer {
   readonly #server: Server;
   readonly #options: ApiOptions;
   readonly #access: AccessControl;
-  readonly #open = new OpenRequests();
+  readonly #open = new TokenConnections();
   #port = 0;
 
   constructor(options: ApiOptions) {

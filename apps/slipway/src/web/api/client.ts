@@ -1,6 +1,6 @@
 /** A client for Slipway's API, for programs and web pages. It uses only `fetch`. */
 
-import type { Activation } from "../../database/activate.ts";
+import type { ActivationResult } from "../../database/activate.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
 import type { WithPlan } from "../../model/environment-plan.ts";
@@ -11,7 +11,7 @@ import type { AuditEntryView } from "../../operations/audit.ts";
 import type { CanaryResult } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
 import type { PlannedDeletion } from "../../operations/deletions.ts";
-import type { DomainGuard, DomainView } from "../../operations/domains.ts";
+import type { DomainPrecondition, DomainView } from "../../operations/domains.ts";
 import type { RollbackRequest } from "../../operations/environments.ts";
 import type { EventView } from "../../operations/events.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
@@ -20,15 +20,15 @@ import type { RevisionGuard } from "../../operations/revision-guard.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
 import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
 import type { NewUpload } from "../../operations/upload-requests.ts";
-import type { VariableChange, VariableGuard, VariableView } from "../../operations/variables.ts";
+import type { VariableChange, VariablePrecondition, VariableView } from "../../operations/variables.ts";
 import type {
   ActivationView,
   DeploymentDetail,
   DeploymentView,
   ProjectView,
 } from "../../operations/views.ts";
-import type { CommandEvent } from "./command-routes.ts";
 import { followStream, parseEvents, type FollowStreamOptions } from "./follow-stream.ts";
+import type { CommandEvent } from "./one-off-command-routes.ts";
 import type { ProblemDetails } from "./problem-details.ts";
 
 export interface ClientOptions {
@@ -219,7 +219,7 @@ export class SlipwayClient {
     return this.#call("POST", path`/v1/deployments/${deployment}/cancel`, { body });
   }
 
-  promote(deployment: string, body: ActionBody = {}): Promise<WithPlan<Activation>> {
+  promote(deployment: string, body: ActionBody = {}): Promise<WithPlan<ActivationResult>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/promote`, { body });
   }
 
@@ -239,7 +239,7 @@ export class SlipwayClient {
     return this.#call("POST", path`/v1/deployments/${deployment}/stop`, { body });
   }
 
-  wakeDeployment(deployment: string, body?: RevisionGuard): Promise<WithPlan<Activation>> {
+  wakeDeployment(deployment: string, body?: RevisionGuard): Promise<WithPlan<ActivationResult>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/wake`, { body });
   }
 
@@ -250,7 +250,7 @@ export class SlipwayClient {
   rollBack(
     target: EnvironmentName,
     body: Omit<RollbackRequest, "actor"> = {},
-  ): Promise<WithPlan<Activation>> {
+  ): Promise<WithPlan<ActivationResult>> {
     return this.#call("POST", `${envPath(target)}/rollback`, { body });
   }
 
@@ -263,7 +263,7 @@ export class SlipwayClient {
     return this.#call("POST", `${envPath(target)}/stop`, { body });
   }
 
-  wake(target: EnvironmentName, body?: RevisionGuard): Promise<WithPlan<Activation>> {
+  wake(target: EnvironmentName, body?: RevisionGuard): Promise<WithPlan<ActivationResult>> {
     return this.#call("POST", `${envPath(target)}/wake`, { body });
   }
 
@@ -326,7 +326,7 @@ export class SlipwayClient {
     target: EnvironmentName,
     name: string,
     body: { readonly value: string; readonly isSecret?: boolean },
-    guard: VariableGuard = {},
+    guard: VariablePrecondition = {},
   ): Promise<VariableChange> {
     return this.#call("PUT", `${envPath(target)}${path`/variables/${name}`}`, { body, query: { ...guard } });
   }
@@ -335,12 +335,16 @@ export class SlipwayClient {
   importVariables(
     target: EnvironmentName,
     body: { readonly file: string; readonly isSecret?: boolean },
-    guard: VariableGuard = {},
+    guard: VariablePrecondition = {},
   ): Promise<VariableChange> {
     return this.#call("POST", `${envPath(target)}/variables`, { body, query: { ...guard } });
   }
 
-  removeVariable(target: EnvironmentName, name: string, guard: VariableGuard = {}): Promise<VariableChange> {
+  removeVariable(
+    target: EnvironmentName,
+    name: string,
+    guard: VariablePrecondition = {},
+  ): Promise<VariableChange> {
     return this.#call("DELETE", `${envPath(target)}${path`/variables/${name}`}`, { query: { ...guard } });
   }
 
@@ -348,11 +352,11 @@ export class SlipwayClient {
     return this.#list("domains", `${envPath(target)}/domains`);
   }
 
-  addDomain(target: EnvironmentName, host: string, guard: DomainGuard = {}): Promise<DomainView> {
+  addDomain(target: EnvironmentName, host: string, guard: DomainPrecondition = {}): Promise<DomainView> {
     return this.#call("PUT", `${envPath(target)}${path`/domains/${host}`}`, { query: { ...guard } });
   }
 
-  removeDomain(target: EnvironmentName, host: string, guard: DomainGuard = {}): Promise<void> {
+  removeDomain(target: EnvironmentName, host: string, guard: DomainPrecondition = {}): Promise<void> {
     return this.#call("DELETE", `${envPath(target)}${path`/domains/${host}`}`, { query: { ...guard } });
   }
 

@@ -10,7 +10,7 @@ import type { CanaryAction } from "../../operations/canary-view.ts";
 import { unknownDeployment } from "../../operations/dependencies.ts";
 import type { StartedDeployment, NewDeployment } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
-import { countSchema, guardBody, ifRevision, limitSchema, nameSchema, reason } from "./field-schemas.ts";
+import { countSchema, ifRevisionBody, ifRevision, limitSchema, nameSchema, reason } from "./field-schemas.ts";
 import { ApiError } from "./problem-details.ts";
 import { requireHostAccess, requireUnscoped } from "./route-scope.ts";
 import { type ApiBackend, type ApiRequest, type ApiRoute, route } from "./route.ts";
@@ -201,7 +201,7 @@ function actionRoutes({ deployments, environments }: ApiBackend): readonly ApiRo
       summary: "Cancels an in-flight deployment, or the rollback, promotion or restart that is starting it.",
       role: "deploy",
       scope: "deployment",
-      ...guardBody,
+      ...ifRevisionBody,
       handle: ({ params, body, actor }) => deployments.cancel(params.deployment, actor, body),
     }),
     route("POST", "/v1/deployments/{deployment}/promote", {
@@ -218,14 +218,14 @@ function actionRoutes({ deployments, environments }: ApiBackend): readonly ApiRo
       summary: "Stops a deployment. You can start it again later.",
       role: "deploy",
       scope: "deployment",
-      ...guardBody,
+      ...ifRevisionBody,
       handle: ({ params, body, actor }) => environments.stopDeployment(params.deployment, actor, body),
     }),
     route("POST", "/v1/deployments/{deployment}/wake", {
       summary: "Starts a live deployment that is stopped.",
       role: "deploy",
       scope: "deployment",
-      ...guardBody,
+      ...ifRevisionBody,
       handle: ({ params, body, actor }) =>
         environments.withPlanOf(params.deployment, () =>
           environments.wakeDeployment(params.deployment, { ...body, actor }),

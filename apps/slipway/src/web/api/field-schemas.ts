@@ -20,7 +20,7 @@ export const ifRevision = nameSchema
  * The route options of an action whose only field is `ifRevision`. Earlier releases ignored the bodies of these actions, so
  * a client may send anything. A body that names the field must be valid, because ignoring it would drop the condition.
  */
-export const guardBody = { body: z.object({ ifRevision }), bodyField: "ifRevision" };
+export const ifRevisionBody = { body: z.object({ ifRevision }), bodyField: "ifRevision" };
 
 /** A non-negative integer in a query parameter. The value is coerced, because query parameters arrive as strings. */
 export const countSchema = z.coerce.number().int().min(0);

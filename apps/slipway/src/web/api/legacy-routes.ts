@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 
-import type { Activation } from "../../database/activate.ts";
+import type { ActivationResult } from "../../database/activate.ts";
 import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
 import { describeFailure } from "../../model/failure-codes.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
@@ -121,7 +121,7 @@ function statusLabel({ status, liveAt }: DeploymentView, isLive: boolean): strin
   return IN_FLIGHT_STATUSES.includes(status) ? "open" : status;
 }
 
-function toOutcome({ outcome, from, to, routeVersion: version }: Activation): object {
+function toOutcome({ outcome, from, to, routeVersion: version }: ActivationResult): object {
   return outcome === "switch"
     ? { kind: "switched", made: { version, kind: "roll back", from, to } }
     : { kind: "unchanged" };

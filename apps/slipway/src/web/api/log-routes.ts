@@ -1,7 +1,7 @@
 import { z } from "zod";
 
 import { BUILD_LOG } from "../../model/log-sources.ts";
-import { workerLabels, workerLog } from "../../model/workers.ts";
+import { workerLabels, workerLogName } from "../../model/workers.ts";
 import { RefusedError, unknownDeployment } from "../../operations/dependencies.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
@@ -51,7 +51,11 @@ export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
         const { source, search, lines, before } = query;
         const labels = workerLabels(detail.workers);
         const isListed = (): boolean => logs.sources(deployment).some(({ name }) => name === source);
-        if (source.startsWith(workerLog("")) && !labels.map(workerLog).includes(source) && !isListed())
+        if (
+          source.startsWith(workerLogName("")) &&
+          !labels.map(workerLogName).includes(source) &&
+          !isListed()
+        )
           throw new RefusedError(
             "not_found",
             `${deployment} has no such process. Available processes: ${["web", ...labels].join(", ")}.`,

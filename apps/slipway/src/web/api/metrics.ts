@@ -1,11 +1,11 @@
 /** The Prometheus metrics. Labels hold only regions and fixed values, so the number of series does not grow with use. */
 
-import type { Inventory } from "../../operations/inventory.ts";
 import type { MachineView } from "../../operations/machine-view.ts";
+import type { ResourceCounts } from "../../operations/resource-counts.ts";
 import type { TrafficStats } from "../../operations/traffic.ts";
 
 export interface MetricSources {
-  readonly inventory: Inventory;
+  readonly inventory: ResourceCounts;
   readonly machine: MachineView;
   readonly traffic: TrafficStats["totals"];
 }

@@ -1,6 +1,6 @@
 import { z } from "zod";
 
-import { durationSchema, guardBody, ifRevision, nameSchema, reason } from "./field-schemas.ts";
+import { durationSchema, ifRevisionBody, ifRevision, nameSchema, reason } from "./field-schemas.ts";
 import { type ApiBackend, type ApiRoute, ENVIRONMENT_PATH, resolveEnvId, route } from "./route.ts";
 
 const rollBackBody = z.strictObject({
@@ -95,7 +95,7 @@ function environmentRoutes({ views, environments }: ApiBackend): readonly ApiRou
       summary: "Stops the live deployment. Requests receive an offline page.",
       role: "deploy",
       scope: "project",
-      ...guardBody,
+      ...ifRevisionBody,
       handle: async ({ params, body, actor, scope }) =>
         environments.stop(await resolveEnvId(views, params, scope), actor, body),
     }),
@@ -103,7 +103,7 @@ function environmentRoutes({ views, environments }: ApiBackend): readonly ApiRou
       summary: "Starts the live deployment if it is stopped.",
       role: "deploy",
       scope: "project",
-      ...guardBody,
+      ...ifRevisionBody,
       handle: async ({ params, body, actor, scope }) => {
         const environmentId = await resolveEnvId(views, params, scope);
         return environments.withPlan(environmentId, () =>
@@ -116,7 +116,7 @@ function environmentRoutes({ views, environments }: ApiBackend): readonly ApiRou
         "Releases the hold that a rollback sets, so that deployments created before the rollback can go live.",
       role: "deploy",
       scope: "project",
-      ...guardBody,
+      ...ifRevisionBody,
       handle: async ({ params, body, actor, scope }) =>
         environments.unpin(await resolveEnvId(views, params, scope), actor, body),
     }),

@@ -7,14 +7,20 @@ import { outOfScopeMessage, type TokenScope } from "../../model/token-scope.ts";
 import { PackError } from "../../sources/git-repositories.ts";
 import { NoGitError } from "../../sources/run-git.ts";
 import { encodeSideBand, SideBand, FLUSH_PACKET, encodePacket } from "./pkt-line.ts";
-import { readPushRequest, writeRefs, encodeReport, type PushRequest, type GitRef } from "./push-protocol.ts";
+import {
+  readPushRequest,
+  writeRefs,
+  encodePushReport,
+  type PushRequest,
+  type GitRef,
+} from "./push-protocol.ts";
 
 const SERVICE = "git-receive-pack";
 /** The keep-alive interval. Proxies close idle connections. */
 const KEEP_ALIVE_MS = 15_000;
 
 /** Processes pushes. */
-export interface PushTarget {
+export interface GitPushHandler {
   /** Returns the refs to advertise to a client before it pushes. */
   refs(project: string): Promise<readonly GitRef[]>;
   /**
@@ -34,7 +40,7 @@ export interface ReceivedPush extends PushRequest {
 }
 
 export interface GitServerOptions {
-  readonly target: PushTarget;
+  readonly target: GitPushHandler;
   readonly onWarning: (message: string) => void;
 }
 
@@ -119,11 +125,11 @@ export class GitServer {
   async #report(pushed: ReceivedPush): Promise<Buffer> {
     const { project, updates } = pushed;
     const rejectAll = (unpack: string, reason: string): Buffer =>
-      encodeReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
+      encodePushReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
     try {
       // Before a large push, Git sends an empty one to check its authorization.
       const rejections = updates.length === 0 ? new Map() : await this.#options.target.accept(pushed);
-      return encodeReport("ok", updates, rejections);
+      return encodePushReport("ok", updates, rejections);
     } catch (error) {
       if (error instanceof PackError) return rejectAll(error.message, "the pushed objects were rejected");
       this.#options.onWarning(`A push to ${project} failed: ${String(error)}`);

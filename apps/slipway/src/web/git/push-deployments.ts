@@ -11,12 +11,12 @@ import { followDeployment, pause } from "../../operations/follow-deployment.ts";
 import type { Logs } from "../../operations/logs.ts";
 import type { DeploymentDetail, DeploymentView, Views } from "../../operations/views.ts";
 import { NULL_OBJECT_ID, type RefUpdate, type GitRepositories } from "../../sources/git-repositories.ts";
-import { displacementLines } from "../../text/plan-report.ts";
+import { deployImpactLines } from "../../text/plan-report.ts";
 import { printable } from "../../text/printable.ts";
 import { ProgressView } from "../../text/progress-view.ts";
 import { deploymentTitle, outcomeReport } from "../../text/report.ts";
 import { createStyle } from "../../text/style.ts";
-import type { ReceivedPush, PushTarget } from "./git-server.ts";
+import type { ReceivedPush, GitPushHandler } from "./git-server.ts";
 import { HAVE_REF, type GitRef } from "./push-protocol.ts";
 
 /** The width of the progress output. It leaves room for the "remote: " prefix that Git adds to each line. */
@@ -49,7 +49,7 @@ type Begin = () => Promise<() => Promise<Rejection>>;
  * One transaction then records the deployment and moves the branch. A crash before that transaction leaves only unused
  * objects. If the crash happens after the transaction, Slipway resumes the deployment at its next start.
  */
-export class PushDeployments implements PushTarget {
+export class PushDeployments implements GitPushHandler {
   readonly #deps: PushDeps;
   /** The most recently queued operation for each project. */
   readonly #locks = new Map<string, Promise<unknown>>();
@@ -224,7 +224,7 @@ export class PushDeployments implements PushTarget {
     const screen = { isTerminal: false, columns: COLUMNS, write: (text: string) => say(printable(text)) };
     const view = new ProgressView({ screen, style, now: () => Date.now() });
     view.print(deploymentTitle(started, "deploying", style));
-    for (const line of displacementLines(started.plan)) view.print(line);
+    for (const line of deployImpactLines(started.plan)) view.print(line);
     const stopOutput = new AbortController();
     const output = this.#showBuild(started.id, view, stopOutput.signal);
     const read = (): Promise<DeploymentDetail | undefined> => views.deployment(started.id);

@@ -51,7 +51,7 @@ export async function readPushRequest(body: AsyncIterable<Uint8Array>): Promise<
  * Encodes the status report. `unpack` is "ok", or the reason the objects were rejected. `rejections` contains the reason for
  * each rejected ref.
  */
-export function encodeReport(
+export function encodePushReport(
   unpack: string,
   updates: readonly RefUpdate[],
   rejections: ReadonlyMap<string, string>,

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { DatabaseRecorder } from "../../database/step-recorder.ts";
+import { DbStepRecorder } from "../../database/step-recorder.ts";
 import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
 import { sha256Digest } from "../../images/manifests.ts";
 import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
@@ -88,7 +88,7 @@ describe("a push", () => {
       assert.equal(world.machine.regions[1].releases.at(-1), `${id}: /app migrate`);
     };
     const note = async () => (await own.live()).steps.find(({ name }) => name === "image").note;
-    Object.assign(world.machine, { recorder: new DatabaseRecorder(world.machine) });
+    Object.assign(world.machine, { recorder: new DbStepRecorder(world.machine) });
     await deploy({ settings });
     await own.push("latest", two);
     await assertInherited();

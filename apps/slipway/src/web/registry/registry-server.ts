@@ -2,9 +2,9 @@ import { ReadableStream as NodeStream } from "node:stream/web";
 
 import { TerminalError } from "@holdfast/sdk";
 
+import type { ImageService } from "../../images/image-service.ts";
 import { inspectImage } from "../../images/inspect-image.ts";
-import type { LocalImages } from "../../images/local-images.ts";
-import { parseManifest, readDocument, type ImageManifest } from "../../images/manifests.ts";
+import { parseManifest, readOciDocument, type ImageManifest } from "../../images/manifests.ts";
 import { errorReason } from "../../model/error-reason.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import { DIGEST_PATTERN, LATEST_TAG, TAG_PATTERN } from "../../model/image-name.ts";
@@ -23,7 +23,7 @@ import { digestMismatch, RegistryError } from "./registry-error.ts";
 const PATH = /^\/v2\/(.+)\/(manifests|blobs\/uploads|blobs|tags)\/([^/]*)$/;
 
 export interface RegistryOptions {
-  readonly images: LocalImages;
+  readonly images: ImageService;
   readonly deployments: Deployments;
   readonly onWarning: (message: string) => void;
   readonly limits?: Partial<UploadLimits>;
@@ -158,7 +158,7 @@ export class RegistryServer {
   async #putManifest(call: ParsedRequest): Promise<Response> {
     const { request, project, item, scope } = call;
     const { imageStore, access } = this.#options.images;
-    const bytes = await readDocument(request.body ?? []);
+    const bytes = await readOciDocument(request.body ?? []);
     if (bytes === undefined) throw new RegistryError(413, "SIZE_INVALID", "A manifest must not exceed 4 MB.");
     const manifest = parseManifest(bytes);
     if (manifest === undefined)

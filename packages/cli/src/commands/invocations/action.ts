@@ -1,10 +1,10 @@
 /** Builds the command for an invocation action from its row in the protocol's action table. */
 import { ACTION_HELP, actionInfo, type InvocationAction } from "@holdfast/protocol";
 
-import { changeOptions, defineCommand, type Command } from "../../command.ts";
+import { mutationOptions, defineCommand, type Command } from "../../command.ts";
 import { actionArguments, actionOptions, readActionFields } from "../../invocations/action-options.ts";
 import { applyAction, applyActionToOne, selectionOptions } from "../../invocations/apply-action.ts";
-import { ADDRESS_HELP } from "../../invocations/selection.ts";
+import { CALL_ADDRESS_HELP } from "../../invocations/selection.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 
 export function actionCommand(name: InvocationAction): Command {
@@ -19,7 +19,7 @@ export function actionCommand(name: InvocationAction): Command {
     return defineCommand({
       description,
       args: [{ name: "id", help: "invocation ID or ID prefix (inv_1…)" }, ...actionArguments(name)],
-      options: { ...own, ...changeOptions },
+      options: { ...own, ...mutationOptions },
       examples,
       run: async (context) => {
         const { args, options, out, environment } = context;
@@ -34,7 +34,7 @@ export function actionCommand(name: InvocationAction): Command {
   }
   return defineCommand({
     description,
-    args: [{ name: "invocation", help: ADDRESS_HELP, optional: true, many: true }],
+    args: [{ name: "invocation", help: CALL_ADDRESS_HELP, optional: true, many: true }],
     // The action's own options come first in the help and override filters with the same name.
     options: { ...own, ...selectionOptions, ...(own as object) },
     examples,

@@ -1,9 +1,9 @@
 import {
   compareRuns,
-  differenceText,
+  stepDifferenceText,
   formatDuration,
-  formatLine,
-  type ComparedSide,
+  escapeLine,
+  type ComparedStepOutcome,
   type InvocationDetail,
 } from "@holdfast/protocol";
 
@@ -60,7 +60,7 @@ export const compare: Command = defineCommand({
         ["Second", second],
       ] as const)
         out.fields([
-          [title, `${run.id}  ${formatLine(run.target)}`],
+          [title, `${run.id}  ${escapeLine(run.target)}`],
           ["Status", statusCell(run)],
         ]);
       out.print();
@@ -71,14 +71,14 @@ export const compare: Command = defineCommand({
           ["STEP", ({ type, name }) => `${type} ${name}`.trimEnd(), "shrinks"],
           ["FIRST", ({ sides }) => toCell(sides[0]), "shrinks"],
           ["SECOND", ({ sides }) => toCell(sides[1]), "shrinks"],
-          ["DIFFERENCE", differenceText],
+          ["DIFFERENCE", stepDifferenceText],
         ]);
       }
     });
   },
 });
 
-function toCell(side: ComparedSide | undefined): Cell {
+function toCell(side: ComparedStepOutcome | undefined): Cell {
   if (side === undefined) return "–";
   const { isOpen, failure, value = side.entry.value, tookMs } = side;
   if (isOpen) return { text: "no result", style: "yellow" };

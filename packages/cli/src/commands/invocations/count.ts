@@ -8,12 +8,12 @@ import {
 import { usageError } from "../../cli-error.ts";
 import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
-import { ADDRESS_HELP, selectInvocations } from "../../invocations/selection.ts";
+import { CALL_ADDRESS_HELP, selectInvocations } from "../../invocations/selection.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { showOrWatch, watchOption } from "../../shared/watch.ts";
 
 export const count: Command = defineCommand({
-  args: [{ name: "address", help: ADDRESS_HELP, optional: true }],
+  args: [{ name: "address", help: CALL_ADDRESS_HELP, optional: true }],
   options: {
     by: stringOption("GROUP", `${COUNT_GROUP_FIELDS.join(", ")}, or ${TAG_GROUP_PREFIX}NAME; default status`),
     ...filterOptions,
@@ -45,7 +45,7 @@ export const count: Command = defineCommand({
     const selection = await selectInvocations(args, options, { client, now: out.now });
     if (selection.kind === "ids")
       throw usageError("Invocations cannot be counted by ID", {
-        hint: `Specify ${ADDRESS_HELP.slice(ADDRESS_HELP.indexOf("service"))}.`,
+        hint: `Specify ${CALL_ADDRESS_HELP.slice(CALL_ADDRESS_HELP.indexOf("service"))}.`,
       });
     await showOrWatch(options.watch, { client, out }, async () => {
       const counts = await client.admin.invocations.count(by, selection.filter);

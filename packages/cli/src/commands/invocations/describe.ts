@@ -6,10 +6,10 @@ import {
   formatExecutionCount,
   formatDuration,
   formatStepOutcome,
-  formatLine,
+  escapeLine,
   formatTags,
-  TIME_KIND_LABELS,
-  TIMED_ENTRIES_MAX,
+  TIME_SPENT_LABELS,
+  BREAKDOWN_ENTRIES_MAX,
   timeSpent,
   type AuditEntry,
   type FailureInfo,
@@ -24,7 +24,7 @@ import { usageError } from "../../cli-error.ts";
 import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
-import { fullTime, relativeTime, retentionEnd } from "../../output/format-time.ts";
+import { fullTime, relativeTime, formatRetentionEnd } from "../../output/format-time.ts";
 import type { Output } from "../../output/output.ts";
 import { previewText } from "../../output/print-value.ts";
 import type { Cell } from "../../output/table.ts";
@@ -69,7 +69,7 @@ export const describe: Command = defineCommand({
       const isTimed = !out.isJson && started.journalBytes <= TIMED_BYTES_MAX;
       const detail = await invocations.withJournal(
         started,
-        isFull ? Number.POSITIVE_INFINITY : isTimed ? TIMED_ENTRIES_MAX : 0,
+        isFull ? Number.POSITIVE_INFINITY : isTimed ? BREAKDOWN_ENTRIES_MAX : 0,
       );
       const [entries, audit] = out.isJson
         ? [[], []]
@@ -125,30 +125,30 @@ function printPayload(bytes: Uint8Array, out: Output): void {
 function auditText({ action, target, detail, name, from, at, reason }: AuditEntry, now: number): string {
   const what = `${auditActionText(action)} ${target}${detail === undefined ? "" : ` (${detail})`}`;
   const why = reason === undefined ? "" : `: ${reason}`;
-  return formatLine(`${name ?? from ?? "the server"} ${what}, ${relativeTime(at, now)}${why}`);
+  return escapeLine(`${name ?? from ?? "the server"} ${what}, ${relativeTime(at, now)}${why}`);
 }
 
 function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Output): void {
   const { now } = out;
   const { attempt, retryCount } = detail;
   const retries = retryCount > 0 ? `, ${retryCount} failed since the last progress` : "";
-  out.print(`${out.paint("bold", detail.id)}  ${formatLine(detail.target)}`);
+  out.print(`${out.paint("bold", detail.id)}  ${escapeLine(detail.target)}`);
   out.print();
   out.fields([
     ["Status", statusCell(detail)],
-    ["Reason", detail.reason === undefined ? undefined : formatLine(detail.reason.text)],
-    ["Cause", detail.blockedBy === undefined ? undefined : formatLine(detail.blockedBy.text)],
+    ["Reason", detail.reason === undefined ? undefined : escapeLine(detail.reason.text)],
+    ["Cause", detail.blockedBy === undefined ? undefined : escapeLine(detail.blockedBy.text)],
     ["Created", `${fullTime(detail.createdAt, now)} by ${callerText(detail.invokedBy)}`],
     ["Scheduled", fullTime(detail.scheduledAt, now)],
     ["Started", fullTime(detail.startedAt, now)],
     ["Deadline", fullTime(detail.deadline, now)],
     ["Completed", fullTime(detail.completedAt, now)],
     ["Time", timeText(detail, now)],
-    ["Retained until", retentionEnd(detail.retentionUntil, now)],
+    ["Retained until", formatRetentionEnd(detail.retentionUntil, now)],
     ["Attempt", attempt > 0 ? `${attempt}${retries}` : undefined],
     ["Next retry", fullTime(detail.nextRetryAt, now)],
     ["Deployment", detail.deployment],
-    ...formatTags(detail.tags).map((tag) => ["Tag", formatLine(tag)] as const),
+    ...formatTags(detail.tags).map((tag) => ["Tag", escapeLine(tag)] as const),
     ["Scope", detail.scope],
     ["Limit key", detail.limitKey],
     [
@@ -159,7 +159,7 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
           .join(", "),
     ],
     ["Idempotency key", detail.idempotencyKey],
-    ["Streams", detail.streams?.map(({ name }) => formatLine(name)).join(", ")],
+    ["Streams", detail.streams?.map(({ name }) => escapeLine(name)).join(", ")],
     ["Restarted from", detail.restartedFrom],
     ["Restarted as", detail.restartedAs],
     ["Cancellation", detail.cancelRequested === true ? "requested" : undefined],
@@ -168,7 +168,7 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
     ["Waits", detail.waitingForCount === undefined ? undefined : `${detail.waitingForCount} total`],
     ["Failure", failureCell(detail.failure, detail)],
     ["Cancel reason", detail.failure?.cancelReason],
-    ["Abandoned steps", detail.failure?.abandonedSteps?.map((name) => formatLine(name)).join(", ")],
+    ["Abandoned steps", detail.failure?.abandonedSteps?.map((name) => escapeLine(name)).join(", ")],
     ["Failure handler", detail.failureHandler],
     ["Last failure", detail.failure === undefined ? failureCell(detail.lastFailure, detail, now) : undefined],
   ]);
@@ -182,7 +182,7 @@ function timeText(detail: InvocationDetail, now: number): string | undefined {
   if (detail.breaks === undefined || !detail.journalKept) return undefined;
   const { totalMs, parts } = timeSpent(detail, detail.journal, now);
   if (parts.length === 0) return undefined;
-  const named = parts.map(({ kind, ms }) => `${TIME_KIND_LABELS[kind]} ${formatDuration(ms, 2)}`);
+  const named = parts.map(({ kind, ms }) => `${TIME_SPENT_LABELS[kind]} ${formatDuration(ms, 2)}`);
   return `${formatDuration(totalMs, 2)}: ${named.join(", ")}`;
 }
 

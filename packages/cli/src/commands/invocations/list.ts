@@ -11,16 +11,20 @@ import {
 
 import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
-import { ADDRESS_HELP, selectInvocations, type InvocationSelection } from "../../invocations/selection.ts";
-import { showSummaries, type ExtraColumn } from "../../invocations/summary-table.ts";
+import {
+  CALL_ADDRESS_HELP,
+  selectInvocations,
+  type InvocationSelection,
+} from "../../invocations/selection.ts";
+import { printInvocations, type InvocationColumn } from "../../invocations/summary-table.ts";
 import { connectClient } from "../../shared/connect-client.ts";
-import { readChoice, readCount } from "../../shared/read-option.ts";
+import { readChoice, readCount } from "../../shared/option-parsers.ts";
 
 const LIMIT_DEFAULT = 50;
 const PAGE_MAX = 1_000;
 
 export const list: Command = defineCommand({
-  args: [{ name: "address", help: ADDRESS_HELP, optional: true, many: true }],
+  args: [{ name: "address", help: CALL_ADDRESS_HELP, optional: true, many: true }],
   options: {
     ...filterOptions,
     sort: stringOption("COLUMN", `${INVOCATION_SORTS.join(", ")}; default created`),
@@ -76,7 +80,7 @@ export const list: Command = defineCommand({
       out.note(
         `No matching invocations.${await unknownService(client, selection)}${await unknownTag(client, selection)}`,
       );
-    else showSummaries(rows, out, extras);
+    else printInvocations(rows, out, extras);
     if (isCut) out.note("More invocations are available. Use --limit N or --all to show them.");
   },
 });
@@ -87,7 +91,7 @@ type ListView = { readonly sort?: InvocationSort; readonly order?: SortDirection
 function extraColumns(
   selection: InvocationSelection,
   sort: InvocationSort | undefined,
-): readonly ExtraColumn[] {
+): readonly InvocationColumn[] {
   const { longerThan, shorterThan } = selection.kind === "filter" ? selection.filter : {};
   return [
     ...(sort === "duration" || (longerThan ?? shorterThan) !== undefined ? (["duration"] as const) : []),

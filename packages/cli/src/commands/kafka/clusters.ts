@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { describeError, type KafkaClusterInfo } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { changeOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { mutationOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { connectClient } from "../../shared/connect-client.ts";
 import { readProperties } from "./properties.ts";
 
@@ -23,7 +23,7 @@ function saveCommand(verb: "create" | "update", description: string): Command {
     args: [NAME, { name: "properties", help: "client properties as NAME=VALUE", optional: true, many: true }],
     options: {
       file: { type: "string", short: "f", value: "FILE", help: "read properties from a file, one per line" },
-      ...changeOptions,
+      ...mutationOptions,
     },
     examples: [
       {
@@ -81,7 +81,7 @@ const remove: Command = defineCommand({
   args: [NAME],
   options: {
     force: { type: "boolean", help: "delete the cluster even if subscriptions use it" },
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     { line: "holdfast kafka-clusters delete main", help: "delete a cluster that is no longer used" },

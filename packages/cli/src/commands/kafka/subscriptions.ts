@@ -1,7 +1,7 @@
 import type { SubscriptionDetail, SubscriptionInfo } from "@holdfast/protocol";
 
 import {
-  changeOptions,
+  mutationOptions,
   type Command,
   connectionOptions,
   defineCommand,
@@ -34,7 +34,7 @@ export const create: Command = defineCommand({
     { name: "sink", help: "SERVICE/HANDLER" },
     { name: "options", help: "options as NAME=VALUE", optional: true, many: true },
   ],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [
     {
       line: "holdfast subscriptions create main/orders cart/add auto.offset.reset=earliest",
@@ -130,7 +130,7 @@ export const update: Command = defineCommand({
   args: [ID, { name: "options", help: "options to set, as NAME=VALUE", optional: true, many: true }],
   options: {
     sink: stringOption("SERVICE/HANDLER", "send all further records to this handler"),
-    ...changeOptions,
+    ...mutationOptions,
   },
   examples: [
     { line: "holdfast subscriptions update sub_1… --sink basket/add", help: "follow a renamed service" },
@@ -151,7 +151,7 @@ const remove: Command = defineCommand({
   description:
     "Prints the subscription's consumer group. To continue at the same position, pass exactly that group as group.id to the new subscription. Invocations that have started keep running.",
   args: [ID],
-  options: changeOptions,
+  options: mutationOptions,
   examples: [{ line: "holdfast subscriptions delete sub_1…", help: "stop reading the topic" }],
   async run({ args: [id = ""], options, out, environment }) {
     const deleted = await connectClient(options, environment).admin.subscriptions.delete(id);

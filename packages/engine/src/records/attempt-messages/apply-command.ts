@@ -3,7 +3,7 @@ import { isInheritedEffect, MessageType, type Message } from "@holdfast/protocol
 
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { attachInvocation, getInvocationOutput } from "./attach.ts";
-import { callHandler, sendToHandler, takeProposedId } from "./call.ts";
+import { callHandler, sendToHandler, takePreassignedId } from "./call.ts";
 import { type CommandContext, recordCommand } from "./command-context.ts";
 import { emitEventCommand, awaitEvent } from "./event.ts";
 import { appendList, readList } from "./list.ts";
@@ -91,6 +91,6 @@ export function applyCommand(attempt: CommandContext, message: Message): Rejecti
 
 function recordKept(attempt: CommandContext, { type }: Message): undefined {
   // The proposer has provided an entry for every event.
-  if (type === MessageType.EmitEvent) takeProposedId(attempt);
+  if (type === MessageType.EmitEvent) takePreassignedId(attempt);
   recordCommand(attempt);
 }

@@ -14,8 +14,8 @@ import type { Rejection } from "../../rules/core/apply-context.ts";
 import { codedFailure } from "../../rules/core/rejections.ts";
 import { latestWorkflowRun } from "../../rules/journal/durable-promises.ts";
 import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
-import { takeProposedId } from "./call.ts";
-import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
+import { takePreassignedId } from "./call.ts";
+import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
 import { sendRemoteRequest } from "./remote-call.ts";
 import { openOperation, rejectReusedId } from "./steps.ts";
 
@@ -27,7 +27,7 @@ const NOT_FOUND: Failure = codedFailure(404, "invocation-not-found", "not found"
  */
 function resolveTargetId(attempt: CommandContext, target: InvocationTarget): string {
   const { tables } = attempt.context;
-  const proposed = takeProposedId(attempt);
+  const proposed = takePreassignedId(attempt);
   if (target.kind !== "workflow" || !tables.hasBehavior("attachToCurrentRun")) return proposed;
   return latestWorkflowRun(tables, target)?.id ?? proposed;
 }
@@ -69,12 +69,12 @@ export function attachInvocation(
   if (forward(attempt, "attach", command, id)) return undefined;
   const target = context.tables.invocations.get(id);
   if (target === undefined || target.result !== undefined) {
-    completeNow(attempt, command, invocationOutput(target));
+    completeCommandNow(attempt, command, invocationOutput(target));
     return undefined;
   }
   const failure = findDeadlock(context, row, target, { kind: "attach", completionId, isCreated: false });
   if (failure !== undefined) {
-    completeNow(attempt, command, { kind: "failure", failure });
+    completeCommandNow(attempt, command, { kind: "failure", failure });
   } else {
     openOperation(row, completionId, { kind: "attach", detail: id, since: context.at, timer: "" });
     addWaiter(context.tables, id, { id: row.id, completionId, kind: "attach" });
@@ -93,6 +93,6 @@ export function getInvocationOutput(
   recordCommand(attempt);
   if (forward(attempt, "output", command, id)) return undefined;
   const result = invocationOutput(context.tables.invocations.get(id));
-  completeNow(attempt, command, result);
+  completeCommandNow(attempt, command, result);
   return undefined;
 }

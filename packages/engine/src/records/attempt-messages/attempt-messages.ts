@@ -32,17 +32,17 @@ import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts"
 import { rejectStaleAttempt } from "../../rules/core/rejections.ts";
 import { storeHandlerTags } from "../../rules/core/tags.ts";
 import { timeAfter } from "../../rules/core/timers.ts";
-import { needlessSuspensionMessage } from "../../rules/core/versioned-messages.ts";
+import { needlessSuspensionText } from "../../rules/core/versioned-error-texts.ts";
 import { recordBreakerResponse } from "../../rules/deployments/circuit-breaker.ts";
-import { countRecovery, countStall } from "../../rules/deployments/release-outcomes.ts";
+import { uncountReleaseStall, countReleaseStall } from "../../rules/deployments/release-outcomes.ts";
 import {
-  cleanupLimits,
+  cleanupJournalLimits,
   exceedsJournalLimits,
   journalLimits,
   journalTooLong,
   mayJournalBeFull,
-  openSteps,
-  withLimitMargin,
+  pendingStepNames,
+  withJournalMargin,
 } from "../../rules/journal/journal-limits.ts";
 import {
   appendNotification,
@@ -53,7 +53,7 @@ import {
 } from "../../rules/journal/journal.ts";
 import {
   failAttempt,
-  recordProgress,
+  resetFailureCounts,
   resumeLater,
   suspendInvocation,
 } from "../../rules/lifecycle/attempt-end.ts";
@@ -115,7 +115,7 @@ function applyMessages(context: ApplyContext, row: Invocation, record: AttemptMe
     // Stop if the message has ended its own attempt, either directly or through a change that propagated to this invocation.
     if (row.status !== "running" || row.attempt !== record.attempt) return;
   }
-  if (attempt.hasOverfilled && openSteps(row).length === 0)
+  if (attempt.hasOverfilled && pendingStepNames(row).length === 0)
     rejectMessage(context, row, journalTooLong(context.tables.settings, row));
 }
 
@@ -141,7 +141,7 @@ function applyMessage(attempt: RecordContext, sent: SessionMessage): Rejection |
       if (operation === undefined) return undefined;
       if (operation.kind !== "run") return rejectUnknownStep(message.completionId, operation.kind);
       closeStepOutput(context, row, "withdrawn", message.completionId);
-      countStall(context, row);
+      countReleaseStall(context, row);
       row.open.set(message.completionId, {
         ...operation,
         failures: message.failures,
@@ -154,7 +154,7 @@ function applyMessage(attempt: RecordContext, sent: SessionMessage): Rejection |
     case MessageType.Suspension:
       if (
         attempt.hasOverfilled ||
-        (exceedsJournalLimits(context.tables.settings, row) && openSteps(row).length > 0)
+        (exceedsJournalLimits(context.tables.settings, row) && pendingStepNames(row).length > 0)
       )
         return journalTooLong(context.tables.settings, row);
       return suspendOn(context, row, message);
@@ -230,7 +230,7 @@ function suspendOn(
   }
   if (hasAwaitedNotification(row, awaiting) && !hasNewEntries(context.tables, row)) {
     // The next attempt would start with the same journal and suspend in the same way, in an endless busy loop.
-    return { code: "protocol-violation", message: needlessSuspensionMessage(context.tables.settings) };
+    return { code: "protocol-violation", message: needlessSuspensionText(context.tables.settings) };
   }
   suspendInvocation(context, row, awaiting);
   if (
@@ -281,8 +281,8 @@ function proposeRunResult(
   attempt.hasOverfilled ||= exceedsJournalLimits(context.tables.settings, row);
   closeStepOutput(context, row, result.kind === "failure" ? "withdrawn" : "recorded", completionId);
   recordRunResult(context, row, completionId, result, attempt.hasOverfilled);
-  recordProgress(row);
-  countRecovery(context, row);
+  resetFailureCounts(row);
+  uncountReleaseStall(context, row);
   return undefined;
 }
 
@@ -317,9 +317,9 @@ function rejectLongJournal(
   const { settings } = context.tables;
   if (command.type === MessageType.Output || !mayJournalBeFull(settings, row, length)) return undefined;
   const limits = journalLimits(settings, row, command);
-  const hasSteps = openSteps(row).length > 0 || messages.some(({ type }) => type === MessageType.Run);
+  const hasSteps = pendingStepNames(row).length > 0 || messages.some(({ type }) => type === MessageType.Run);
   const { entries, bytes } =
-    hasSteps && hasBehavior(settings, "journalMargin") ? withLimitMargin(limits) : limits;
+    hasSteps && hasBehavior(settings, "journalMargin") ? withJournalMargin(limits) : limits;
   if (row.journalLength < entries && row.journalBytes + length <= bytes) return undefined;
   return journalTooLong(settings, row, length);
 }
@@ -377,7 +377,7 @@ function recordSchemaNote(
   { note, result }: ProposeSchemaNoteMessage,
 ): Rejection | undefined {
   const { settings } = context.tables;
-  const { entries, bytes } = withLimitMargin(cleanupLimits(settings));
+  const { entries, bytes } = withJournalMargin(cleanupJournalLimits(settings));
   if (row.journalLength >= entries || row.journalBytes >= bytes) return journalTooLong(settings, row);
   const signal = { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result } as const;
   recordSignal(row, signal);

@@ -16,15 +16,15 @@ import { colocateId } from "../../partition-placement.ts";
 import type { InvokeMessage } from "../../partition-rows.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
 import { findCallConflict, restartAncestors } from "../../rules/calls/call-conflicts.ts";
-import { getCallMode, setCallMode } from "../../rules/calls/call-ownership.ts";
-import { calleeQueueing, setCallDeadline } from "../../rules/calls/deadlines.ts";
+import { getCallOwnership, setCallOwnership } from "../../rules/calls/call-ownership.ts";
+import { calleeQueueOptions, setCallDeadline } from "../../rules/calls/deadlines.ts";
 import { addWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { cachedDigest, cacheDigest } from "../../rules/core/input-digest.ts";
 import { codedFailure } from "../../rules/core/rejections.ts";
-import { keyTooLongMessage } from "../../rules/core/versioned-messages.ts";
-import { rejectSplitGroup } from "../../rules/dispatch/call-placement.ts";
-import { withCancelKey } from "../../rules/events/cancel-keys.ts";
+import { keyTooLongText } from "../../rules/core/versioned-error-texts.ts";
+import { rejectSplitCallGroup } from "../../rules/dispatch/call-partitioning.ts";
+import { withCancelKey } from "../../rules/events/cancel-on-keys.ts";
 import { precedesCancel } from "../../rules/journal/cancel-signal.ts";
 import { completeCommand } from "../../rules/journal/journal.ts";
 import { cancelCall, cancelCallTree } from "../../rules/lifecycle/cancel-tree.ts";
@@ -41,7 +41,7 @@ import {
 import { rejectFullOutbox } from "../../rules/partitions/partition-outbox.ts";
 import { findInheritedCall } from "../../rules/restarts/restart-identity.ts";
 import { KEY_LENGTH_MAX } from "../../settings.ts";
-import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
+import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
 import { calleeExtras, joinRemoteCallee, sendRemoteRequest } from "./remote-call.ts";
 import { openOperation, rejectReusedId, rejectReusedIds } from "./steps.ts";
 import { rejectDuringCalleeWait } from "./stop-calls.ts";
@@ -88,7 +88,7 @@ function toResult({ value = "", failure }: NonNullable<InheritedCall["result"]>)
 }
 
 /** Takes the next id that the proposer provided. */
-export function takeProposedId(attempt: CommandContext): string {
+export function takePreassignedId(attempt: CommandContext): string {
   const id = must(
     attempt.ids[attempt.nextId],
     `the proposer provided ${attempt.ids.length} ids for ${attempt.row.id}`,
@@ -114,14 +114,14 @@ function submitCallee(
   startAt: number,
 ): CallResult | Rejection {
   const { context, row } = attempt;
-  let id = takeProposedId(attempt);
+  let id = takePreassignedId(attempt);
   const target = resolveTarget(context, callee.service, callee.handler, callee.key, callee);
   if (isRejection(target)) return target;
   if (callee.idempotencyKey === "")
     return { code: "idempotency-key-invalid", message: "The idempotency key is empty" };
   const length = Math.max(callee.key.length, callee.idempotencyKey?.length ?? 0);
   if (length > KEY_LENGTH_MAX && context.tables.hasBehavior("callKeyValidation"))
-    return { code: "limit-exceeded", message: keyTooLongMessage(context.tables.settings, length) };
+    return { code: "limit-exceeded", message: keyTooLongText(context.tables.settings, length) };
   const earlier = findInheritedCall(row, callee);
   const joined = earlier?.callee === undefined ? undefined : context.tables.invocations.get(earlier.callee);
   if (joined !== undefined) {
@@ -135,7 +135,7 @@ function submitCallee(
   const digest = cachedDigest(callee.parameter);
   if (digest !== undefined) cacheDigest(input, digest);
   const isCompared = callee.idempotencyKey !== undefined && context.tables.hasBehavior("jsonInputHash");
-  const queueing = calleeQueueing(callee);
+  const queueing = calleeQueueOptions(callee);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
   const isJoinableSend = isNamedSend || (callee.type === MessageType.OneWayCall && target.kind === "run");
   const extras = withCancelKey(
@@ -160,14 +160,14 @@ function submitCallee(
     extras:
       isJoinableSend && context.tables.hasBehavior("callOwnership") ? { ...extras, isSent: true } : extras,
   };
-  const splitGroup = rejectSplitGroup(context.tables, submission);
+  const splitGroup = rejectSplitCallGroup(context.tables, submission);
   if (splitGroup !== undefined) return splitGroup;
   const to = context.tables.partitions.remoteOwnerOf(id);
   if (callee.type === MessageType.Call)
     context.newCall = {
       caller: row.id,
       callee: id,
-      isCleanup: getCallMode(context.tables, callee) === "cleanup",
+      isCleanup: getCallOwnership(context.tables, callee) === "cleanup",
     };
   const submitted =
     to === undefined
@@ -204,7 +204,7 @@ function consumeInherited(row: Invocation, call: InheritedCall | undefined): voi
 function repeatsKeptCall(attempt: CommandContext, command: CallCommand | OneWayCallCommand): boolean {
   const call = findInheritedCall(attempt.row, command)?.call;
   if (call?.isKept !== true) return false;
-  const unusedId = takeProposedId(attempt);
+  const unusedId = takePreassignedId(attempt);
   consumeInherited(attempt.row, call);
   recordCommand(attempt);
   completeInheritedCall(attempt, command, call.callee ?? unusedId, call.result);
@@ -215,10 +215,10 @@ export function callHandler(attempt: CommandContext, command: CallCommand): Reje
   const { context, row } = attempt;
   const reused = rejectReusedIds(row, command) ?? rejectDuringCalleeWait(row);
   if (reused !== undefined) return reused;
-  const mode = getCallMode(context.tables, command);
+  const mode = getCallOwnership(context.tables, command);
   const isCancelled = mode !== "cleanup" && precedesCancel(row, command);
   if (repeatsKeptCall(attempt, command)) {
-    setCallMode(row, command.completionId, mode);
+    setCallOwnership(row, command.completionId, mode);
     setCallDeadline(context, row, command);
     if (isCancelled) cancelCall(context, row, command.completionId, "caller");
     return undefined;
@@ -236,7 +236,7 @@ export function callHandler(attempt: CommandContext, command: CallCommand): Reje
     const hasRule = mode === undefined ? undefined : (true as const);
     const message = isCancelled ? { ...submitted.message, isCancelled, hasRule } : submitted.message;
     sendRemoteRequest(attempt, submitted.to, { kind: "call", completionId, resultId }, message);
-    setCallMode(row, resultId, isCancelled && hasRule ? "cancelled" : mode);
+    setCallOwnership(row, resultId, isCancelled && hasRule ? "cancelled" : mode);
     setCallDeadline(context, row, command);
     return undefined;
   }
@@ -244,11 +244,11 @@ export function callHandler(attempt: CommandContext, command: CallCommand): Reje
   completeCalleeId(attempt, command, child.id);
   const failure = submitted.kind === "existed" ? rejectExisting(attempt, child, command) : undefined;
   if (failure !== undefined) {
-    completeNow(attempt, command, { kind: "failure", failure });
+    completeCommandNow(attempt, command, { kind: "failure", failure });
     return undefined;
   }
   waitForCallee(attempt, command.completionId, child);
-  setCallMode(row, command.completionId, mode);
+  setCallOwnership(row, command.completionId, mode);
   setCallDeadline(context, row, command);
   if (submitted.kind === "created") breakDeadlock(attempt, submitted.row, command.completionId);
   if (isCancelled && mode !== undefined) cancelCall(context, row, command.completionId, "caller");
@@ -270,7 +270,7 @@ function failCall(attempt: CommandContext, command: CallCommand, { code, message
   const id = must(ids[nextId - 1], "the call has taken an id");
   completeCalleeId(attempt, command, id);
   const failure: Failure = codedFailure(400, code, message);
-  completeNow(attempt, command, { kind: "failure", failure });
+  completeCommandNow(attempt, command, { kind: "failure", failure });
   return undefined;
 }
 

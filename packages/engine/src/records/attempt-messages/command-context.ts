@@ -4,9 +4,9 @@ import { type Command, getCompletionType, type NotificationResult } from "@holdf
 import { must } from "../../assert.ts";
 import type { Invocation, JournalEntry } from "../../rows.ts";
 import type { ApplyContext } from "../../rules/core/apply-context.ts";
-import { countRecovery } from "../../rules/deployments/release-outcomes.ts";
+import { uncountReleaseStall } from "../../rules/deployments/release-outcomes.ts";
 import { appendEntry, completeCommand } from "../../rules/journal/journal.ts";
-import { recordProgress } from "../../rules/lifecycle/attempt-end.ts";
+import { resetFailureCounts } from "../../rules/lifecycle/attempt-end.ts";
 
 export type CommandContext = {
   readonly context: ApplyContext;
@@ -23,15 +23,15 @@ export function recordCommand({ context, row, entry }: CommandContext): void {
   if (entry === undefined) return;
   appendEntry(row, entry);
   row.commandCount += 1;
-  recordProgress(row);
+  resetFailureCounts(row);
   row.failuresSinceCommand = 0;
-  countRecovery(context, row);
+  uncountReleaseStall(context, row);
   // Empty if the handler is no longer served by any deployment.
   if (entry.deployment !== "") row.recordedOn = entry.deployment;
 }
 
 /** Completes a command whose result is already known. */
-export function completeNow(
+export function completeCommandNow(
   { context, row }: CommandContext,
   { type, completionId }: Extract<Command, { completionId: number }>,
   result: NotificationResult,

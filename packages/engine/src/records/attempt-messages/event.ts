@@ -1,6 +1,6 @@
 /** The commands that send events and wait for them. */
 import {
-  eventProblem,
+  eventValidationError,
   flowControlProblem,
   type EmitEventCommand,
   type RequestEventCommand,
@@ -9,19 +9,19 @@ import {
 import type { EventRecipient, TopicName } from "../../event-rows.ts";
 import { COORDINATOR } from "../../partition-placement.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
-import { toPredecessor } from "../../rules/events/cancel-keys.ts";
+import { toSenderCancelInfo } from "../../rules/events/cancel-on-keys.ts";
 import { handlersCancelledBy } from "../../rules/events/event-topics.ts";
 import { requestEvent } from "../../rules/journal/event-waits.ts";
 import { advanceCancelClock } from "../../rules/partitions/cancel-clock.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { acceptEvent, planEvent } from "../emit-event.ts";
-import { takeProposedId } from "./call.ts";
+import { takePreassignedId } from "./call.ts";
 import { type CommandContext, recordCommand } from "./command-context.ts";
 import { rejectReusedId } from "./steps.ts";
 
 /** The proposer provides the recipients as JSON, in the place of an invocation id. */
 export function emitEventCommand(attempt: CommandContext, command: EmitEventCommand): Rejection | undefined {
-  const recipients = JSON.parse(takeProposedId(attempt)) as EventRecipient[];
+  const recipients = JSON.parse(takePreassignedId(attempt)) as EventRecipient[];
   const event = { ...commandTopic(command), id: command.id || undefined, value: command.value };
   const plan = planEvent(attempt.context, event, recipients, attempt.row.id);
   if ("code" in plan) return plan;
@@ -29,7 +29,7 @@ export function emitEventCommand(attempt: CommandContext, command: EmitEventComm
   if (plan.isDuplicate) return undefined;
   const { tables } = attempt.context;
   const { placement, isCoordinator } = tables.partitions;
-  const predecessor = toPredecessor(attempt.row, command);
+  const predecessor = toSenderCancelInfo(attempt.row, command);
   const clock = tables.events.log.cancelClock;
   const starts = plan.starts.map((start) => ({
     ...start,
@@ -57,7 +57,8 @@ export function awaitEvent(attempt: CommandContext, command: RequestEventCommand
   const { context, row } = attempt;
   const topic = commandTopic(command);
   const problem =
-    eventProblem(topic) ?? flowControlProblem(topic.scope === undefined ? {} : { scope: topic.scope });
+    eventValidationError(topic) ??
+    flowControlProblem(topic.scope === undefined ? {} : { scope: topic.scope });
   if (problem !== undefined) return { code: "protocol-violation", message: problem };
   const rejection = rejectReusedId(row, command.completionId);
   if (rejection !== undefined) return rejection;

@@ -12,16 +12,16 @@ import { codedFailure } from "../../rules/core/rejections.ts";
 import { editObject } from "../../rules/dispatch/object-locks.ts";
 import { journalLimits } from "../../rules/journal/journal-limits.ts";
 import { retainList, replayBytes } from "../../rules/streams/state-lists.ts";
-import type { ListRow } from "../../sequence-rows.ts";
 import {
   LIST_ITEM_BYTES_MAX,
   LIST_READ_BYTES_MAX,
   LIST_READ_ITEMS_MAX,
   LISTS_PER_KEY_MAX,
 } from "../../settings.ts";
-import { listKey, pageIndex } from "../../tables/sequence-tables.ts";
+import type { ListRow } from "../../stream-list-rows.ts";
+import { listKey, pageIndex } from "../../tables/stream-list-tables.ts";
 import { toObjectKey } from "../../tables/tables.ts";
-import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
+import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
 import { checkStateRead, checkStateWrite } from "./state.ts";
 import { rejectReusedId } from "./steps.ts";
 
@@ -79,7 +79,7 @@ export function readList(attempt: CommandContext, command: ReadListCommand): Rej
     return { code: "journal-too-long", message };
   }
   recordCommand(attempt);
-  completeNow(attempt, command, readRange(attempt, command));
+  completeCommandNow(attempt, command, readRange(attempt, command));
   return undefined;
 }
 

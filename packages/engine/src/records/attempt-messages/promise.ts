@@ -9,8 +9,8 @@ import {
 
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { codedFailure } from "../../rules/core/rejections.ts";
-import { notWorkflowMessage } from "../../rules/core/versioned-messages.ts";
-import { maySettleLate } from "../../rules/deployments/restate-compatibility.ts";
+import { notWorkflowText } from "../../rules/core/versioned-error-texts.ts";
+import { maySettlePromiseLate } from "../../rules/deployments/restate-compatibility.ts";
 import {
   awaitPromise,
   peekPromise,
@@ -19,8 +19,8 @@ import {
   type SettleResult,
 } from "../../rules/journal/durable-promises.ts";
 import { completeCommand } from "../../rules/journal/journal.ts";
-import { removeReleasedRun } from "../../rules/lifecycle/submit.ts";
-import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
+import { removeReplaceableRun } from "../../rules/lifecycle/submit.ts";
+import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
 import { openOperation, rejectReusedId } from "./steps.ts";
 
 function rejectOutsideWorkflow(attempt: CommandContext): Rejection | undefined {
@@ -31,7 +31,7 @@ function rejectOutsideWorkflow(attempt: CommandContext): Rejection | undefined {
   if (isWorkflow) return undefined;
   return {
     code: "protocol-violation",
-    message: notWorkflowMessage(context.tables.settings, `${service}/${key}`),
+    message: notWorkflowText(context.tables.settings, `${service}/${key}`),
   };
 }
 
@@ -67,7 +67,7 @@ export function peekPromiseCommand(
   if (rejection !== undefined) return rejection;
   recordCommand(attempt);
   const present = peekPromise(attempt.context.tables, toPromiseName(attempt, command.key));
-  completeNow(attempt, command, present ?? { kind: "void" });
+  completeCommandNow(attempt, command, present ?? { kind: "void" });
   return undefined;
 }
 
@@ -79,14 +79,14 @@ export function completePromise(
   const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
   if (rejection !== undefined) return rejection;
   recordCommand(attempt);
-  removeReleasedRun(context, row.target);
+  removeReplaceableRun(context, row.target);
   const settled = settlePromise(
     context,
     toPromiseName(attempt, command.key),
     command.result,
-    maySettleLate(context, row),
+    maySettlePromiseLate(context, row),
   );
-  completeNow(attempt, command, settlementResult(settled, command.key));
+  completeCommandNow(attempt, command, settlementResult(settled, command.key));
   return undefined;
 }
 

@@ -6,7 +6,12 @@
 import { type CompletionType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
-import type { InvokeMessage, LookupMessage, ReplyMessage, RemoteRequester } from "../../partition-rows.ts";
+import type {
+  InvokeMessage,
+  RemoteLookupMessage,
+  ReplyMessage,
+  RemoteRequester,
+} from "../../partition-rows.ts";
 import type { Invocation, InvocationExtras } from "../../rows.ts";
 import { removeOperation } from "../../rules/calls/deadlines.ts";
 import type { ApplyContext } from "../../rules/core/apply-context.ts";
@@ -26,7 +31,7 @@ const RESULT_TYPES: Readonly<Record<Exclude<RemoteRequester["kind"], "send">, Co
   reschedule: MessageType.RescheduleCompletion,
 };
 
-export type RemoteRequest = Omit<InvokeMessage, "requester"> | Omit<LookupMessage, "requester">;
+export type RemoteRequest = Omit<InvokeMessage, "requester"> | Omit<RemoteLookupMessage, "requester">;
 
 export function sendRemoteRequest(
   { context, row }: Pick<CommandContext, "context" | "row">,
@@ -60,7 +65,10 @@ export function joinRemoteCallee(
   return true;
 }
 
-export function applyReply(context: ApplyContext, { requester, id, alias, result }: ReplyMessage): void {
+export function applyRemoteReply(
+  context: ApplyContext,
+  { requester, id, alias, result }: ReplyMessage,
+): void {
   // A pending stop names the alias, so a removal of the waiter that names the ID would not know that it must wait.
   if (alias !== undefined) forwardRemoteStops(context, alias);
   const { kind, completionId, resultId = completionId } = requester;

@@ -4,7 +4,7 @@ import type { RescheduleCommand, Result } from "@holdfast/protocol";
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
 import { codedFailure } from "../../rules/core/rejections.ts";
 import { rescheduleInvocation } from "../reschedule.ts";
-import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
+import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
 import { sendRemoteRequest } from "./remote-call.ts";
 import { rejectReusedId } from "./steps.ts";
 
@@ -15,7 +15,7 @@ export function applyReschedule(attempt: CommandContext, command: RescheduleComm
   recordCommand(attempt);
   const { target: id, completionId, invokeAt: startAt } = command;
   const to = context.tables.partitions.remoteOwnerOf(id);
-  if (to === undefined) completeNow(attempt, command, rescheduleResult(context, id, startAt));
+  if (to === undefined) completeCommandNow(attempt, command, rescheduleResult(context, id, startAt));
   else sendRemoteRequest(attempt, to, { kind: "reschedule", completionId }, { kind: "lookup", id, startAt });
   return undefined;
 }

@@ -13,7 +13,7 @@ import { dropInheritedValue, visibleState } from "../../rules/restarts/inherited
 import { clearLists } from "../../rules/streams/state-lists.ts";
 import { compareCodeUnits } from "../../tables/key-order.ts";
 import { toObjectKey } from "../../tables/tables.ts";
-import { type CommandContext, completeNow, recordCommand } from "./command-context.ts";
+import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
 import { rejectReusedId } from "./steps.ts";
 
 export function checkStateRead(row: Invocation): Rejection | undefined {
@@ -100,7 +100,7 @@ export function getLazyState(attempt: CommandContext, command: GetLazyStateComma
   if (rejection !== undefined) return rejection;
   recordCommand(attempt);
   const value = readState(attempt)?.get(command.key);
-  completeNow(attempt, command, value === undefined ? { kind: "void" } : { kind: "value", value });
+  completeCommandNow(attempt, command, value === undefined ? { kind: "void" } : { kind: "value", value });
   return undefined;
 }
 
@@ -112,7 +112,7 @@ export function getLazyStateKeys(
   if (rejection !== undefined) return rejection;
   recordCommand(attempt);
   const keys = [...(readState(attempt)?.keys() ?? [])].sort(compareCodeUnits);
-  completeNow(attempt, command, { kind: "state-keys", keys });
+  completeCommandNow(attempt, command, { kind: "state-keys", keys });
   return undefined;
 }
 

@@ -1,18 +1,22 @@
 /** Decides which callees end with their caller. See docs/reference/stopping.md. */
 import type { CallCommand } from "@holdfast/protocol";
 
-import type { CallMode, Invocation, Waiter } from "../../rows.ts";
+import type { Task } from "../../deferred-task-rows.ts";
+import type { CallOwnership, Invocation, Waiter } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import type { Task } from "../../task-rows.ts";
-import { isDeliveryTask, pendingDeliveries } from "../core/deferred-tasks.ts";
+import { isDeliveryTask, undeliveredResults } from "../core/deferred-tasks.ts";
 
-export function getCallMode(tables: Tables, command: CallCommand): CallMode | undefined {
+export function getCallOwnership(tables: Tables, command: CallCommand): CallOwnership | undefined {
   if (command.cancellation === undefined || !tables.hasBehavior("callOwnership")) return undefined;
   return command.isCleanup === true ? "cleanup" : "owned";
 }
 
 /** Does nothing if the call has already completed. */
-export function setCallMode(row: Invocation, completionId: number, mode: CallMode | undefined): void {
+export function setCallOwnership(
+  row: Invocation,
+  completionId: number,
+  mode: CallOwnership | undefined,
+): void {
   const operation = row.open.get(completionId);
   if (mode !== undefined && operation !== undefined) row.open.set(completionId, { ...operation, mode });
 }
@@ -50,7 +54,7 @@ export function isOpenWaiter(row: Readonly<Invocation>, waiter: Waiter, target: 
 }
 
 /** Marks an open call as cancelled, and returns the task that cancels its callee. */
-export function markCancelled(row: Invocation, number: number): Task | undefined {
+export function markCallCancelled(row: Invocation, number: number): Task | undefined {
   const operation = row.open.get(number);
   if (operation?.kind !== "call") return undefined;
   row.open.set(number, { ...operation, mode: "cancelled" });
@@ -59,7 +63,7 @@ export function markCancelled(row: Invocation, number: number): Task | undefined
 
 /** Returns the completion ids of the calls whose callee has not completed. */
 export function pendingCalls({ tasks }: Tables, row: Readonly<Invocation>): number[] {
-  const settled = pendingDeliveries(tasks, row.id);
+  const settled = undeliveredResults(tasks, row.id);
   const ids: number[] = [];
   for (const [id, { kind }] of row.open) if (kind === "call" && !settled.has(id)) ids.push(id);
   return ids;
@@ -78,6 +82,6 @@ export function propagateCancel(tables: Tables, row: Invocation): Task[] {
   return pendingCalls(tables, row).flatMap((number): Task | [] => {
     const { mode, detail = "" } = row.open.get(number) ?? {};
     if (mode === undefined) return { kind: "cancel", subject: detail, source: row.id, number: 0 };
-    return mode === "cleanup" ? [] : (markCancelled(row, number) ?? []);
+    return mode === "cleanup" ? [] : (markCallCancelled(row, number) ?? []);
   });
 }

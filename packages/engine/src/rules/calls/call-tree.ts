@@ -2,9 +2,10 @@
  * Traverses the tree of invocations that an invocation has called. A tree that fits in the record's budget is traversed in
  * that record. A larger tree is traversed in the same order by tasks (see `deferred-tasks.ts`).
  */
+
+import type { Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import type { Task } from "../../task-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { awaitedInvocations } from "./waiters.ts";
 

@@ -12,7 +12,7 @@ export function isWaitingForCallees({ extras }: Readonly<Invocation>): boolean {
   return (extras?.ending?.calls ?? 0) > 0;
 }
 
-export function suspendFailed(context: ApplyContext, row: Invocation): void {
+export function suspendForCallees(context: ApplyContext, row: Invocation): void {
   row.awaiting = { completions: [], signals: [], namedSignals: [] };
   if (row.status !== "suspended") enterStatus(context, row, "suspended");
 }
@@ -37,7 +37,7 @@ export function closeCalleeWait(context: ApplyContext, row: Invocation): number 
 }
 
 /** With one partition, no search is needed, because the command that closes a cycle finds it. */
-export function scheduleWaitProbe(context: ApplyContext, row: Invocation): void {
+export function scheduleDeadlockProbe(context: ApplyContext, row: Invocation): void {
   if (context.tables.partitions.placement === undefined) return;
   const halfMs = Math.floor((context.at - getCalleeWait(row).since) / 2);
   updateCalleeWait(row, {

@@ -55,7 +55,10 @@ export function removeOperation(context: ApplyContext, row: Invocation, completi
 }
 
 /** Returns the options that the callee stores. */
-export function calleeQueueing({ type, queueing }: CallCommand | OneWayCallCommand): Queueing | undefined {
+export function calleeQueueOptions({
+  type,
+  queueing,
+}: CallCommand | OneWayCallCommand): Queueing | undefined {
   if (queueing?.timeoutMs === undefined || type !== MessageType.Call) return queueing;
   const { timeoutMs: _timeoutMs, ...others } = queueing;
   return Object.keys(others).length === 0 ? undefined : others;

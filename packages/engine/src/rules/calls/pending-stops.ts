@@ -3,17 +3,18 @@
  * not start an attempt, and it cannot protect its callees by completing first. Its new callees do not start either, so a
  * runaway recursion cannot outpace the traversal.
  */
+
+import type { Task } from "../../deferred-task-rows.ts";
 import type { Invocation, Waiter } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import type { Task } from "../../task-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { deferTasks } from "../core/deferred-tasks.ts";
 import { backOffUntil, timeAfter } from "../core/timers.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
-import { awaitsCancelSweep } from "../events/cancel-keys.ts";
+import { awaitsCancelSweep } from "../events/cancel-on-keys.ts";
 import { survivesCancel, propagateCancel } from "./call-ownership.ts";
 import { listCallees, toKillTasks } from "./call-tree.ts";
-import { killCreatedTasks, isCreatedBy, journalTaskSubject } from "./restate-kill.ts";
+import { calleeKillTasks, isCreatedBy, journalTaskSubject } from "./restate-kill.ts";
 import { currentWaiters } from "./waiters.ts";
 
 /** The maximum number of ancestors that `pendingStop` reads. */
@@ -118,12 +119,12 @@ export function forwardPendingStop(context: ApplyContext, row: Invocation): void
   const { tables } = context;
   if (row.open.size === 0 && !usesRestateSdk(row)) return;
   const stop = pendingStop(tables, row);
-  if (stop === "kill") deferTasks(context, killTasks(tables, row), { stopped: row.id });
+  if (stop === "kill") deferTasks(context, killPropagationTasks(tables, row), { stopped: row.id });
   else if (stop === "cancel" && forwardsCancel(row))
     deferTasks(context, propagateCancel(tables, row), { stopped: row.id });
 }
 
 /** Returns the tasks that propagate the kill of an invocation. */
-export function killTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
-  return toKillTasks("kill", row.id, listCallees(tables, row)).concat(killCreatedTasks(tables, row));
+export function killPropagationTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
+  return toKillTasks("kill", row.id, listCallees(tables, row)).concat(calleeKillTasks(tables, row));
 }

@@ -5,9 +5,9 @@
 import { decodeMessage, MessageType } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
+import type { Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import type { Task } from "../../task-rows.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks } from "../core/deferred-tasks.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
@@ -27,7 +27,7 @@ export function isCreatedBy(row: Readonly<Invocation> | undefined, creator: stri
   return row?.source.kind === "invocation" && row.source.id === creator;
 }
 
-export function needsJournalTasks(row: Readonly<Invocation>): boolean {
+export function needsKillJournalScan(row: Readonly<Invocation>): boolean {
   return usesRestateSdk(row) && row.journalLength > READ_ENTRIES;
 }
 
@@ -59,9 +59,9 @@ export function journaledCallees(
 }
 
 /** Returns the tasks that kill the invocations that `row` created. */
-export function killCreatedTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
+export function calleeKillTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
   const tasks = toKillTasks("kill-created", row.id, unconfirmedCallees(tables, row));
-  if (!needsJournalTasks(row))
+  if (!needsKillJournalScan(row))
     return toKillTasks("kill-created", row.id, journaledCallees(tables, row)).concat(tasks);
   for (let number = 0; number < row.journalLength; number += READ_ENTRIES)
     tasks.push({ kind: "read-journal", subject: journalTaskSubject(row.id), source: row.id, number });

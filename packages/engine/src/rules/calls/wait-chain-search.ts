@@ -4,10 +4,10 @@
  * the holder.
  */
 import { must } from "../../assert.ts";
+import type { WaitSearchNode, WaitSearch } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import { DEADLOCK_SEARCH_MAX } from "../../settings.ts";
 import { inboxKey, toObjectKey, type Tables } from "../../tables/tables.ts";
-import type { WaitSearchNode, WaitSearch } from "../../task-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
 import { isOpenWaiter } from "./call-ownership.ts";
@@ -36,13 +36,13 @@ type ChainQuery = {
  */
 export function findWaitChain(context: ApplyContext, query: ChainQuery): WaitSearchResult {
   const { tables } = context;
-  if (context.budget === Number.POSITIVE_INFINITY) return searchForward(tables, query, context);
-  const near = searchForward(tables, query, { budget: FREE_UNITS });
+  if (context.budget === Number.POSITIVE_INFINITY) return searchWaitsForward(tables, query, context);
+  const near = searchWaitsForward(tables, query, { budget: FREE_UNITS });
   if (near !== "unfinished") return near;
   // Do not pass locks yet. Only the forward search sees waits for delayed calls that began before the seventh edition.
   if (searchBackward(tables, query, { budget: FREE_UNITS }, false) === "none") return "none";
   const units = FREE_UNITS + Math.max(0, context.budget);
-  for (const search of [searchForward, searchBackward]) {
+  for (const search of [searchWaitsForward, searchBackward]) {
     const allowance: Allowance = { budget: units };
     const result = search(tables, query, allowance);
     context.budget -= Math.max(0, units - allowance.budget - FREE_UNITS);
@@ -51,7 +51,7 @@ export function findWaitChain(context: ApplyContext, query: ChainQuery): WaitSea
   return "unfinished";
 }
 
-export function searchForward(
+export function searchWaitsForward(
   tables: Tables,
   { from, to, mustPassOurs }: ChainQuery,
   allowance: Allowance,

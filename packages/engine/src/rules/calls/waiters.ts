@@ -3,11 +3,12 @@
  * slices, a waiter can outlive its operation until a `leave` task has run, and an operation can outlive its waiter until the
  * result has been delivered. `currentWaiters` and `awaitedInvocations` exclude both, because their ids may have been reused.
  */
+
+import type { DeadlockCandidate, Task } from "../../deferred-task-rows.ts";
 import type { Invocation, Waiter } from "../../rows.ts";
 import { toObjectKey, type Tables } from "../../tables/tables.ts";
-import type { NewWait, Task } from "../../task-rows.ts";
 import { setExtras } from "../core/apply-context.ts";
-import { pendingDeliveries } from "../core/deferred-tasks.ts";
+import { undeliveredResults } from "../core/deferred-tasks.ts";
 
 type AnyWaiter = Pick<Waiter, "id" | "completionId">;
 /** The first `length` entries of a list, by invocation id. */
@@ -67,7 +68,7 @@ export function takeWaiters<Entry extends AnyWaiter>(waiters: Entry[]): Entry[] 
 }
 
 /** Runs a `leave` task. */
-export function runLeaveTask(tables: Tables, { subject, source, number }: Task): void {
+export function runWaiterRemoval(tables: Tables, { subject, source, number }: Task): void {
   if (tables.inFlight(subject) === undefined) return;
   removeWaiter(tables.invocations.edit(subject).waiters, source, number);
 }
@@ -92,7 +93,7 @@ export function currentWaiters({ tasks }: Tables, { id, waiters }: Readonly<Invo
 /** Returns true if the target of a wait belongs to this partition, and has yet to send its result to the caller. */
 export function hasWaiter(
   tables: Tables,
-  wait: Pick<NewWait, "caller" | "completionId" | "target">,
+  wait: Pick<DeadlockCandidate, "caller" | "completionId" | "target">,
 ): boolean {
   const target = tables.invocations.get(wait.target);
   const waiters = target === undefined ? [] : currentWaiters(tables, target);
@@ -106,7 +107,7 @@ export function awaitedInvocations(
   withAttached: boolean,
   limit: number = Number.POSITIVE_INFINITY,
 ): string[] {
-  const settled = pendingDeliveries(tasks, row.id);
+  const settled = undeliveredResults(tasks, row.id);
   const ids: string[] = [];
   for (const [completionId, { kind, detail }] of row.open) {
     if (ids.length >= limit) break;

@@ -4,7 +4,7 @@
  * Invariant: a task never affects a later invocation that reuses its subject's id. The tasks of an id are withdrawn when the
  * invocation completes, and again when an invocation with that id is created.
  */
-import { TASKS_PER_PAGE_MAX, type Task, type TaskContext } from "../../task-rows.ts";
+import { TASKS_PER_PAGE_MAX, type Task, type TaskContext } from "../../deferred-task-rows.ts";
 import type { ApplyContext } from "./apply-context.ts";
 import { scheduleSlice } from "./work-budget.ts";
 
@@ -50,7 +50,7 @@ export function isStopTask({ kind }: Task): boolean {
 }
 
 /** Returns the completion IDs of the operations whose results a later slice will deliver. */
-export function pendingDeliveries(tasks: ApplyContext["tables"]["tasks"], id: string): Set<number> {
+export function undeliveredResults(tasks: ApplyContext["tables"]["tasks"], id: string): Set<number> {
   const ids = new Set<number>();
   for (const { task } of tasks.of(id)) if (isDeliveryTask(task)) ids.add(task.number);
   return ids;

@@ -9,7 +9,10 @@ import { hashBytes } from "../../hash.ts";
 import { hashJson } from "../../json-hash.ts";
 import { extractJsonValue } from "./json-path.ts";
 
-export type DigestRequest = { readonly hasIdempotencyKey: boolean; readonly tagPaths: readonly JsonPath[] };
+export type InputDigestOptions = {
+  readonly hasIdempotencyKey: boolean;
+  readonly tagPaths: readonly JsonPath[];
+};
 
 export type InputDigest = {
   readonly bytesHash: number;
@@ -23,7 +26,10 @@ export type InputDigest = {
 
 const digests = new WeakMap<Uint8Array, InputDigest>();
 
-export function digestInput(value: Uint8Array, { hasIdempotencyKey, tagPaths }: DigestRequest): InputDigest {
+export function digestInput(
+  value: Uint8Array,
+  { hasIdempotencyKey, tagPaths }: InputDigestOptions,
+): InputDigest {
   const bytesHash = hashBytes(value);
   const picked = new Map(tagPaths.map((path) => [JSON.stringify(path), extractJsonValue(value, path)]));
   if (!hasIdempotencyKey) return { bytesHash, picked };
@@ -46,7 +52,7 @@ export function cachedDigest(owner: Uint8Array): InputDigest | undefined {
 }
 
 /** Like `extractJsonValue`. The digest lacks the path if the handler's tags have changed since the digest was computed. */
-export function extractWithDigest(
+export function extractCachedJsonValue(
   value: Uint8Array,
   path: JsonPath,
   digest: InputDigest | undefined,

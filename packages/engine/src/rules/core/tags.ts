@@ -18,7 +18,7 @@ import {
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras } from "./apply-context.ts";
-import { cachedDigest, extractWithDigest } from "./input-digest.ts";
+import { cachedDigest, extractCachedJsonValue } from "./input-digest.ts";
 
 type Tag = readonly [name: string, value: string];
 
@@ -31,7 +31,7 @@ export function extractTags(tables: Tables, row: Invocation, input: Uint8Array, 
   if (sources === undefined && kept === undefined) return;
   const value = inputValue(input);
   const picked = [...(sources?.paths ?? [])].flatMap(([name, path]): Tag[] => {
-    const found = extractWithDigest(value, path, cachedDigest(input));
+    const found = extractCachedJsonValue(value, path, cachedDigest(input));
     return found === undefined ? [] : [[name, found]];
   });
   setTags(row, [...Object.entries(kept ?? {}), ...picked]);

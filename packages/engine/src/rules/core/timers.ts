@@ -53,7 +53,7 @@ export function backOffUntil(context: ApplyContext, row: Invocation, due: number
 }
 
 /** Removes the timer that would expire an invocation that has not started. */
-export function clearExpiry(context: ApplyContext, row: Invocation): void {
+export function clearStartDeadline(context: ApplyContext, row: Invocation): void {
   if (row.extras?.expiry === undefined) return;
   clearTimer(context, row.extras.expiry);
   setExtras(row, { expiry: undefined });

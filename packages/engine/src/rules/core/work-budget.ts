@@ -7,14 +7,14 @@
  * durable, so other records are applied between any two slices.
  */
 
-import { SLICE_KINDS, type SliceKind, type TimerRow } from "../../rows.ts";
+import { SLICE_TIMER_KINDS, type SliceTimerKind, type TimerRow } from "../../rows.ts";
 import type { ApplySettings } from "../../settings.ts";
 import { hasBehavior } from "../../versions.ts";
 import type { ApplyContext } from "./apply-context.ts";
 import { setTimer } from "./timers.ts";
 
 /** Returns the budget of one record. Earlier editions finish every operation in the record that starts it. */
-export function recordBudget(settings: ApplySettings): number {
+export function budgetPerRecord(settings: ApplySettings): number {
   return hasBehavior(settings, "slicedOperations")
     ? Math.max(1, settings.sliceSize)
     : Number.POSITIVE_INFINITY;
@@ -36,10 +36,10 @@ export function spendCopyBudget(context: ApplyContext, value: Uint8Array): void 
 }
 
 /** Schedules the next slice of an operation, and returns the key of its timer. The slice gets at least one unit. */
-export function scheduleSlice(context: ApplyContext, kind: SliceKind, id: string): string {
+export function scheduleSlice(context: ApplyContext, kind: SliceTimerKind, id: string): string {
   return setTimer(context, context.at, kind, id);
 }
 
-export function isSliceTimer(kind: TimerRow["kind"]): kind is SliceKind {
-  return SLICE_KINDS.some((each) => each === kind);
+export function isSliceTimer(kind: TimerRow["kind"]): kind is SliceTimerKind {
+  return SLICE_TIMER_KINDS.some((each) => each === kind);
 }

@@ -7,7 +7,7 @@
  * An attempt counts as accepted unless it is rejected, because a handler can run for hours without sending a message. Every
  * interval has credit for at least one attempt, so recovery does not depend on the fate of any single probe.
  */
-import type { CircuitBreaker, Throttle } from "../../backlog-rows.ts";
+import type { CircuitBreaker, DeploymentThrottle } from "../../dispatch-backlog-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
@@ -32,7 +32,10 @@ function findBreaker(tables: Tables, deployment: string): CircuitBreaker | undef
   return undefined;
 }
 
-export function deploymentThrottle(tables: Tables, deployment: string): Readonly<Throttle> | undefined {
+export function deploymentThrottle(
+  tables: Tables,
+  deployment: string,
+): Readonly<DeploymentThrottle> | undefined {
   return findBreaker(tables, deployment)?.throttle;
 }
 
@@ -42,7 +45,7 @@ function editBreaker(tables: Tables, deployment: string): CircuitBreaker | undef
   return breaker;
 }
 
-export function recordBreakerStart(tables: Tables, deployment: string): void {
+export function countBreakerAttempt(tables: Tables, deployment: string): void {
   const throttle = editBreaker(tables, deployment)?.throttle;
   if (throttle === undefined) return;
   throttle.credit -= 1;
@@ -97,7 +100,7 @@ export function recordBreakerResponse(context: ApplyContext, deployment: string,
 }
 
 /** Allows one attempt immediately, at an operator's request. */
-export function allowAttempt(tables: Tables, deployment: string): void {
+export function bypassBreakerOnce(tables: Tables, deployment: string): void {
   const throttle = editBreaker(tables, deployment)?.throttle;
   if (throttle !== undefined) throttle.credit = Math.max(1, throttle.credit);
 }
@@ -126,7 +129,7 @@ function startInterval(
   context: ApplyContext,
   id: string,
   intervalMs: number,
-): Pick<Throttle, "timer" | "intervalMs"> {
+): Pick<DeploymentThrottle, "timer" | "intervalMs"> {
   const timer = setTimer(context, timeAfter(context, intervalMs), "probe", id);
   return { timer, intervalMs };
 }

@@ -3,7 +3,7 @@
  * a crash or failover, and they outlive the invocations' retention. The server derives a release's health from them.
  */
 
-import type { HandlerOutcomes } from "../../release-rows.ts";
+import type { HandlerOutcomeCounts } from "../../release-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import { RELEASE_SAMPLE_SUCCESSES, RELEASE_HANDLERS_MAX } from "../../settings.ts";
 import { releaseHistoryKey } from "../../tables/tables.ts";
@@ -15,7 +15,7 @@ import { deployedRelease } from "./releases.ts";
  * Counts the invocation as stalled. Call this when the handler or one of its steps has had a retryable error. An invocation
  * counts once per release until it recovers.
  */
-export function countStall(context: ApplyContext, row: Invocation): void {
+export function countReleaseStall(context: ApplyContext, row: Invocation): void {
   const found = editOutcomes(context, row);
   if (found === undefined || row.extras?.stalledOn === found.release || row.cancelledInAttempt > 0) return;
   setExtras(row, { stalledOn: found.release });
@@ -27,7 +27,7 @@ export function countStall(context: ApplyContext, row: Invocation): void {
  * Removes the invocation from the stalled count. Call this when it has made progress. Progress on another release, or after
  * a cancellation, does not lower the count.
  */
-export function countRecovery(context: ApplyContext, row: Invocation): void {
+export function uncountReleaseStall(context: ApplyContext, row: Invocation): void {
   const stalledOn = row.extras?.stalledOn;
   if (stalledOn === undefined) return;
   setExtras(row, { stalledOn: undefined });
@@ -36,17 +36,17 @@ export function countRecovery(context: ApplyContext, row: Invocation): void {
 }
 
 /** Counts the invocation's first suspension. Call this before it enters the status "suspended". */
-export function countSuspension(context: ApplyContext, row: Invocation): void {
+export function countReleaseSuspension(context: ApplyContext, row: Invocation): void {
   if (row.breaks.some(({ why }) => why === "suspended")) return;
   const found = editOutcomes(context, row);
   if (found !== undefined) found.outcomes.suspended += 1;
 }
 
 /** Counts the invocation's outcome. Call this once its result is set. */
-export function countCompletion(context: ApplyContext, row: Invocation): void {
+export function countReleaseOutcome(context: ApplyContext, row: Invocation): void {
   if (row.extras?.isOutdated === true) return;
   const isFailure = row.result?.kind === "failure";
-  if (!isFailure) countRecovery(context, row);
+  if (!isFailure) uncountReleaseStall(context, row);
   if (row.extras?.stalledOn !== undefined) {
     // The invocation was killed or ran out of attempts, so it stays counted as stalled.
     setExtras(row, { stalledOn: undefined });
@@ -65,7 +65,7 @@ export function countCompletion(context: ApplyContext, row: Invocation): void {
   if (succeeded <= RELEASE_SAMPLE_SUCCESSES) outcomes.opening = { succeeded, failed, stalled };
 }
 
-function extendStreak({ at }: ApplyContext, outcomes: HandlerOutcomes): void {
+function extendStreak({ at }: ApplyContext, outcomes: HandlerOutcomeCounts): void {
   if (outcomes.streak === 0) outcomes.streakSince = at;
   outcomes.streak += 1;
   outcomes.lastFailureAt = at;
@@ -78,7 +78,7 @@ function extendStreak({ at }: ApplyContext, outcomes: HandlerOutcomes): void {
 function editOutcomes(
   { tables }: ApplyContext,
   { deployment, target: { service, handler } }: Readonly<Invocation>,
-): { readonly release: number; readonly outcomes: HandlerOutcomes } | undefined {
+): { readonly release: number; readonly outcomes: HandlerOutcomeCounts } | undefined {
   const key = releaseHistoryKey(service);
   if (!tables.hasBehavior("releaseHistory") || tables.releases.get(key) === undefined) return undefined;
   const release = deployedRelease(tables.releases.edit(key), deployment);

@@ -61,7 +61,7 @@ export function checkRestateVersion(
  * Returns the reason why an invocation with this version cannot be restarted after a prefix of its journal, or `undefined`
  * if it can.
  */
-export function rejectUnseeded(id: string, restateVersion: number): ApplyOutcome | undefined {
+export function rejectUnseededRestart(id: string, restateVersion: number): ApplyOutcome | undefined {
   if (restateVersion === 0 || restateVersion >= RESTATE_VERSION_SEEDED) return undefined;
   return rejectRecord(
     "restart-unsupported",
@@ -82,7 +82,7 @@ export function hasStrictIdempotency({ tables }: ApplyContext, { service }: Hand
  * Returns true if the handler may settle a promise after its workflow has completed. Restate allows this, so Restate
  * handlers do not expect it to fail.
  */
-export function maySettleLate({ tables }: ApplyContext, row: Readonly<Invocation>): boolean {
+export function maySettlePromiseLate({ tables }: ApplyContext, row: Readonly<Invocation>): boolean {
   return usesRestateSdk(row) && tables.hasBehavior("restateLatePromises");
 }
 

@@ -33,7 +33,7 @@ export function addSchemaInfo(tables: Tables, start: StartMessage, { cause: stam
 }
 
 /** Returns the fields that `addSchemaInfo` adds when the code was replaced. */
-export function schemasForOtherCode(tables: Tables, stamp: string): Partial<StartMessage> {
+export function replacedCodeSchemaInfo(tables: Tables, stamp: string): Partial<StartMessage> {
   if (!tables.hasBehavior("schemaStamps")) return {};
   const [input = "", promises = ""] = stamp.split(" ");
   return { takesSchemaNotes: true, acceptedBy: { input, promises }, isCodeReplaced: true };

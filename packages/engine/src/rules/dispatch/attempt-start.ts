@@ -14,17 +14,17 @@ import { setDeadline } from "../calls/deadlines.ts";
 import { postponeForStop } from "../calls/pending-stops.ts";
 import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
 import { addTagsToStart } from "../core/tags.ts";
-import { clearExpiry } from "../core/timers.ts";
-import { recordBreakerStart } from "../deployments/circuit-breaker.ts";
+import { clearStartDeadline } from "../core/timers.ts";
+import { countBreakerAttempt } from "../deployments/circuit-breaker.ts";
 import { selectRestateVersion } from "../deployments/restate-compatibility.ts";
-import { schemasForOtherCode } from "../deployments/schema-stamp.ts";
+import { replacedCodeSchemaInfo } from "../deployments/schema-stamp.ts";
 import { visibleState } from "../restarts/inherited-state.ts";
 import { addRestartIdentity } from "../restarts/restart-identity.ts";
 import { addInterruptions } from "./interrupted-attempts.ts";
 
 /** Starts an attempt of an invocation that already holds its lock and its slots. */
 export function runAttempt(context: ApplyContext, row: Invocation): void {
-  clearExpiry(context, row);
+  clearStartDeadline(context, row);
   if (postponeForStop(context, row)) return;
   enterStatus(context, row, "running");
   row.attempt += 1;
@@ -34,7 +34,7 @@ export function runAttempt(context: ApplyContext, row: Invocation): void {
   // An invocation that has reached no handler may have moved to a deployment with another timeout.
   if (row.attempt === 1 + (row.extras?.unreachedAttempts ?? 0))
     setDeadline(context, row, context.tables.invocationSettings(row).manifest?.timeoutMs);
-  recordBreakerStart(context.tables, row.deployment ?? "");
+  countBreakerAttempt(context.tables, row.deployment ?? "");
   row.restateVersion = selectRestateVersion(context, row);
   const start = addRestartIdentity(addInterruptions(startMessage(context, row), row), row);
   context.effects.push({
@@ -61,7 +61,7 @@ export function pinInvocation(context: ApplyContext, row: Invocation, deployment
  * Builds the Start message for a replay check: the message that the next attempt would get on different code. The caller
  * sets `deployment`, and adds the state if the check uses look-ahead.
  */
-export function replayCheckStart(
+export function replayCheckStartMessage(
   tables: Tables,
   row: Readonly<Invocation>,
   journal: readonly JournalEntry[],
@@ -72,7 +72,7 @@ export function replayCheckStart(
   const { awaiting } = row;
   return {
     ...start,
-    ...schemasForOtherCode(tables, journal[0]?.cause ?? ""),
+    ...replacedCodeSchemaInfo(tables, journal[0]?.cause ?? ""),
     ...(row.status === "suspended" && awaiting !== undefined ? { awaitedBefore: awaiting } : {}),
     ...(usesStrictCancellation(journal) && { isStrict: true }),
     isTrial: true,

@@ -5,7 +5,7 @@
  * after every record, so code that frees capacity or changes a deployment does not need to know about the backlog.
  */
 import { must } from "../../assert.ts";
-import type { BacklogQueue } from "../../backlog-rows.ts";
+import type { BacklogQueue } from "../../dispatch-backlog-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
@@ -15,8 +15,8 @@ import { findPauseRules, heldSlotBuckets } from "../limits/limit-buckets.ts";
 import { bucketConcurrency } from "../limits/limit-rules.ts";
 import { mayExceedLimit } from "../limits/partition-permits.ts";
 import { pinInvocation } from "./attempt-start.ts";
-import { freeCapacity, idInBacklog, joinBacklog, leaveBacklog } from "./backlog.ts";
-import { addClosedBuckets, releaseSlot, startWaiting } from "./fair-scheduling.ts";
+import { freeCapacity, idAtBacklogPosition, joinBacklog, leaveBacklog } from "./backlog.ts";
+import { collectBlockedBuckets, releaseSlot, startQueuedCalls } from "./fair-scheduling.ts";
 import { startAttempt } from "./next-attempt.ts";
 
 type Step = "reroute" | "release-slots" | "skip" | "start";
@@ -35,7 +35,7 @@ export function nextBacklogStep(tables: Tables, queue: Readonly<BacklogQueue>): 
 }
 
 function queueHead(tables: Tables, { id, head }: Readonly<BacklogQueue>): string {
-  return must(idInBacklog(tables, [id, head]), "head of a backlog");
+  return must(idAtBacklogPosition(tables, [id, head]), "head of a backlog");
 }
 
 function isHeadPaused(tables: Tables, queue: Readonly<BacklogQueue>): boolean {
@@ -107,12 +107,12 @@ export function startFromBacklog(context: ApplyContext, row: Invocation, deploym
   const isOverLimit = (bucket: string): boolean =>
     (tables.buckets.get(bucket)?.running ?? 0) > bucketConcurrency(tables.limitRules, bucket) ||
     mayExceedLimit(tables, bucket);
-  if (row.hasSlot) addClosedBuckets(tables, row, opened);
+  if (row.hasSlot) collectBlockedBuckets(tables, row, opened);
   leaveBacklog(context, row);
   if (deployment !== undefined) pinInvocation(context, row, deployment);
   if (heldSlotBuckets(row).some(isOverLimit)) releaseSlot(context, row);
   context.dequeued = row.id;
   startAttempt(context, row);
   context.dequeued = "";
-  startWaiting(context, opened);
+  startQueuedCalls(context, opened);
 }

@@ -10,14 +10,14 @@
  *   counted when the attempt starts, so a backlog cannot accumulate more starts than a rate limit's burst.
  */
 import { must } from "../../assert.ts";
-import type { BacklogPosition, BacklogQueue } from "../../backlog-rows.ts";
+import type { BacklogPosition, BacklogQueue } from "../../dispatch-backlog-rows.ts";
 import { hashText } from "../../hash.ts";
 import type { Invocation } from "../../rows.ts";
 import { nextOccupiedSeq } from "../../tables/inbox-gaps.ts";
-import { bucketInbox, inboxKey, timerDue, type Tables } from "../../tables/tables.ts";
+import { bucketInboxName, inboxKey, timerDue, type Tables } from "../../tables/tables.ts";
 import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { newInvocationEvent } from "../core/invocation-events.ts";
-import { clearExpiry } from "../core/timers.ts";
+import { clearStartDeadline } from "../core/timers.ts";
 import { DEPLOYMENT_UNAVAILABLE, deploymentThrottle } from "../deployments/circuit-breaker.ts";
 import { emptyQueueRange, reserveStart, heldSlotBuckets } from "../limits/limit-buckets.ts";
 import { pinInvocation } from "./attempt-start.ts";
@@ -80,14 +80,14 @@ export function mustJoinBacklog({ tables, dequeued }: ApplyContext, row: Readonl
 }
 
 function backlogInbox(queue: number): string {
-  return bucketInbox("backlog", String(queue));
+  return bucketInboxName("backlog", String(queue));
 }
 
 function backlogKey([queue, seq]: BacklogPosition): string {
   return inboxKey(backlogInbox(queue), seq);
 }
 
-export function idInBacklog(tables: Tables, position: BacklogPosition): string | undefined {
+export function idAtBacklogPosition(tables: Tables, position: BacklogPosition): string | undefined {
   return tables.inbox.get(backlogKey(position))?.id;
 }
 
@@ -95,7 +95,7 @@ export function idInBacklog(tables: Tables, position: BacklogPosition): string |
 export function joinBacklog(context: ApplyContext, row: Invocation, wasRejected = false): void {
   const { tables } = context;
   // `expireAfter` limits only the wait for locks and limits. An outage must not drop calls that were admitted.
-  clearExpiry(context, row);
+  clearStartDeadline(context, row);
   const isNew = row.deployment === undefined;
   if (isNew) pinInvocation(context, row, targetDeployment(tables, row));
   const queue = editQueueFor(tables, row, isNew);

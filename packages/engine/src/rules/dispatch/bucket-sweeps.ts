@@ -7,7 +7,7 @@
 import { must } from "../../assert.ts";
 import type { Invocation, BucketSweep } from "../../rows.ts";
 import { nextOccupiedSeq } from "../../tables/inbox-gaps.ts";
-import { bucketInbox, type Tables } from "../../tables/tables.ts";
+import { bucketInboxName, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
 import {
@@ -33,7 +33,7 @@ import {
 } from "../limits/limit-queues.ts";
 import { findHandlerBucket, isHandlerBucket } from "../limits/limit-rules.ts";
 import { scheduleRateTimer } from "../limits/rate-limits.ts";
-import { applyCurrentRules, startWaiting } from "./fair-scheduling.ts";
+import { requeueForNewRules, startQueuedCalls } from "./fair-scheduling.ts";
 
 /** Runs the next slice of a draining bucket. Nothing starts until all running attempts are counted. */
 export function continueBucketDrain(context: ApplyContext, bucket: string): void {
@@ -47,7 +47,7 @@ export function continueBucketDrain(context: ApplyContext, bucket: string): void
     return;
   }
   row.uncounted = undefined;
-  startWaiting(context, [bucket]);
+  startQueuedCalls(context, [bucket]);
   dropEmptyBucket(context.tables, bucket);
 }
 
@@ -102,13 +102,13 @@ function visit(context: ApplyContext, top: string, sweep: BucketSweep): boolean 
     if (row === undefined) {
       scheduleRateTimer(context, bucket);
       // The code that requested the sweep starts the invocations of `top`. For a service, that covers all descendants.
-      if (bucket !== top && !isHandlerBucket(bucket)) startWaiting(context, [bucket]);
+      if (bucket !== top && !isHandlerBucket(bucket)) startQueuedCalls(context, [bucket]);
       return true;
     }
     if (claimant === undefined && !isInWrongQueue(tables, row)) continue;
     const opened: string[] = [];
-    applyCurrentRules(context, tables.invocations.edit(row.id), false, opened);
-    startWaiting(context, opened);
+    requeueForNewRules(context, tables.invocations.edit(row.id), false, opened);
+    startQueuedCalls(context, opened);
   }
   return false;
 }
@@ -125,7 +125,7 @@ function takeUnvisited(tables: Tables, { bucket, next }: BucketSweep): Readonly<
   const row = tables.buckets.get(bucket);
   const candidates = (row === undefined ? [] : bucketQueues(row)).flatMap(([line, { head, tail }]) => {
     if (line === CLAIMS_QUEUE) return [];
-    const seq = nextOccupiedSeq(tables, bucketInbox(bucket, line), Math.max(head, next[line] ?? 0), tail);
+    const seq = nextOccupiedSeq(tables, bucketInboxName(bucket, line), Math.max(head, next[line] ?? 0), tail);
     return seq === tail ? [] : [queuedInvocation(tables, { bucket, line, seq })];
   });
   const [oldest] = candidates.sort(compareByAge);

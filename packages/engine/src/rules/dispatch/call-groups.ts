@@ -21,7 +21,7 @@ export function editCallGroup(tables: Tables, key: string): CallGroupRow {
   return tables.groups.edit(key);
 }
 
-export function dropEmptyGroup(tables: Tables, key: string, group: CallGroupRow): void {
+export function dropEmptyCallGroup(tables: Tables, key: string, group: CallGroupRow): void {
   if (group.debounced === "") group.since = 0;
   if (group.debounced === "" && group.active === "" && group.next === "" && group.delayed === undefined)
     tables.groups.delete(key);
@@ -37,6 +37,6 @@ export function leaveCallGroup(context: ApplyContext, row: Invocation): void {
   if (group.next === row.id) group.next = "";
   const wasActive = group.active === row.id;
   if (wasActive) [group.active, group.next] = [group.next, ""];
-  dropEmptyGroup(context.tables, key, group);
+  dropEmptyCallGroup(context.tables, key, group);
   if (wasActive && group.active !== "") startOrQueue(context, context.tables.invocations.edit(group.active));
 }

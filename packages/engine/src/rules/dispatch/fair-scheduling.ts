@@ -10,15 +10,15 @@ import type { QueueClaim, Invocation } from "../../rows.ts";
 import { BUCKET_SKIPS_PER_UNIT } from "../../settings.ts";
 import { timerDue, type Tables } from "../../tables/tables.ts";
 import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { recordBudget, spendBudget } from "../core/work-budget.ts";
+import { budgetPerRecord, spendBudget } from "../core/work-budget.ts";
 import {
   scheduleBucketDrain,
   hasOutdatedClaim,
-  isAnyDraining,
+  isAnyBucketDraining,
   isInWrongQueue,
   queueingBucket,
   requestBucketSweep,
-  wouldOvertake,
+  wouldJumpQueue,
 } from "../limits/deferred-queue-work.ts";
 import {
   invocationBuckets,
@@ -35,12 +35,12 @@ import {
   takeSlots,
 } from "../limits/limit-buckets.ts";
 import {
-  endClaim,
+  endQueueClaim,
   joinQueue,
   leaveQueue,
-  makeClaim,
-  moveClaim,
-  nextInService,
+  createQueueClaim,
+  moveQueueClaim,
+  nextQueuedInService,
   queuePosition,
   admissibleInvocations,
 } from "../limits/limit-queues.ts";
@@ -68,7 +68,7 @@ export function startWithinLimits(context: ApplyContext, row: Invocation): void 
   setHandlerBucket(row, queueing);
   if (
     row.hasSlot ||
-    (queueing === handlerBucket && areBucketsOpen(tables, buckets) && !wouldOvertake(tables, row, buckets))
+    (queueing === handlerBucket && areBucketsOpen(tables, buckets) && !wouldJumpQueue(tables, row, buckets))
   ) {
     start(context, row, row.hasSlot ? [] : buckets);
     return;
@@ -80,7 +80,7 @@ export function startWithinLimits(context: ApplyContext, row: Invocation): void 
   for (const bucket of buckets) scheduleRateTimer(context, bucket);
   serveDraining(context, bucketPath(queueing));
   serveDraining(context, scopeBuckets(row.target));
-  if (queueing !== undefined) startWaiting(context, [queueing]);
+  if (queueing !== undefined) startQueuedCalls(context, [queueing]);
 }
 
 /**
@@ -89,18 +89,18 @@ export function startWithinLimits(context: ApplyContext, row: Invocation): void 
  */
 function serveDraining(context: ApplyContext, path: readonly string[]): void {
   const { tables } = context;
-  const bucket = path.find((each) => isAnyDraining(tables, [each]));
+  const bucket = path.find((each) => isAnyBucketDraining(tables, [each]));
   if (bucket === undefined || tables.buckets.get(bucket)?.uncounted !== undefined) return;
   if (!areBucketsOpen(tables, bucketPath(bucket))) return;
   const isOfService = isHandlerBucket(bucket);
   const [id] = isOfService
-    ? [nextInService(tables, bucket)]
+    ? [nextQueuedInService(tables, bucket)]
     : admissibleInvocations(tables, bucket, { left: BUCKET_SKIPS_PER_UNIT });
   if (id === undefined || !spendBudget(context)) return;
   const opened: OpenedBuckets = [];
   if (isOfService) serveHandlerQueue(context, readyRow(context, id), opened);
   else serveScopeQueue(context, readyRow(context, id), opened);
-  startWaiting(context, opened);
+  startQueuedCalls(context, opened);
 }
 
 /**
@@ -128,7 +128,7 @@ export function releaseSlot(context: ApplyContext, row: Invocation): void {
   const isQueued = row.status === "ready" && row.inboxSeq !== 0;
   const opened: OpenedBuckets = [];
   if (isInBacklog(row)) {
-    addClosedBuckets(context.tables, row, opened);
+    collectBlockedBuckets(context.tables, row, opened);
     leaveBacklog(context, row);
   }
   if (!row.hasSlot && !isQueued) return;
@@ -139,15 +139,15 @@ export function releaseSlot(context: ApplyContext, row: Invocation): void {
     row.extras?.handlerBucket === undefined &&
     row.extras?.expiry === undefined;
   if (isQueued) {
-    dropClaim(context, row, opened);
+    dropQueueClaim(context, row, opened);
     leaveQueue(context.tables, row, costsTurn);
   } else releaseHeldSlots(context.tables, row, opened);
   setHandlerBucket(row, undefined);
-  startWaiting(context, opened);
+  startQueuedCalls(context, opened);
 }
 
 function releaseHeldSlots(tables: Tables, row: Invocation, opened: OpenedBuckets): void {
-  addClosedBuckets(tables, row, opened);
+  collectBlockedBuckets(tables, row, opened);
   returnSlots(tables, heldSlotBuckets(row));
   row.hasSlot = false;
 }
@@ -156,7 +156,7 @@ function releaseHeldSlots(tables: Tables, row: Invocation, opened: OpenedBuckets
  * Adds to `opened` the buckets that the upcoming change might open: the invocation's handler bucket, and the highest closed
  * bucket of its scope.
  */
-export function addClosedBuckets(
+export function collectBlockedBuckets(
   tables: Tables,
   { target, extras }: Invocation,
   opened: OpenedBuckets,
@@ -167,7 +167,7 @@ export function addClosedBuckets(
 }
 
 /** Ends an invocation's claim, if it has one. The invocation keeps its position in its handler's queue. */
-export function dropClaim(
+export function dropQueueClaim(
   context: ApplyContext,
   row: Invocation,
   opened: OpenedBuckets = [],
@@ -175,19 +175,19 @@ export function dropClaim(
 ): void {
   const claim = row.extras?.claim;
   if (claim === undefined) return;
-  addClosedBuckets(context.tables, row, opened);
+  collectBlockedBuckets(context.tables, row, opened);
   if (row.hasSlot) {
     reserveStart(context, heldSlotBuckets(row), -1);
     releaseHeldSlots(context.tables, row, opened);
   }
-  endClaim(context.tables, row, claim, costsTurn);
+  endQueueClaim(context.tables, row, claim, costsTurn);
 }
 
 /**
  * Drops the claim of a queued invocation, and moves the invocation if the current rules assign it to a different queue. See
  * `removeFromQueues` for `costsTurn`.
  */
-export function applyCurrentRules(
+export function requeueForNewRules(
   context: ApplyContext,
   row: Invocation,
   costsTurn: boolean,
@@ -195,7 +195,7 @@ export function applyCurrentRules(
 ): void {
   const { tables } = context;
   if (!isInWrongQueue(tables, row)) {
-    dropClaim(context, row, opened, costsTurn);
+    dropQueueClaim(context, row, opened, costsTurn);
     return;
   }
   removeFromQueues(context, row, costsTurn, opened);
@@ -220,7 +220,7 @@ function isOutdated(tables: Tables, row: Invocation): boolean {
  * Starts the invocations that can start now, and leaves the rest to later slices when the budget is exhausted. Scope queues
  * are processed first, because an invocation with a claim in one of them has already reached the front of its handler's queue.
  */
-export function startWaiting(context: ApplyContext, opened: OpenedBuckets): void {
+export function startQueuedCalls(context: ApplyContext, opened: OpenedBuckets): void {
   const services = new Set<string>();
   for (;;) {
     for (let bucket = opened.pop(); bucket !== undefined; bucket = opened.pop()) {
@@ -229,7 +229,9 @@ export function startWaiting(context: ApplyContext, opened: OpenedBuckets): void
     }
     const [service] = [...services].sort();
     if (service === undefined) return;
-    const id = isAnyDraining(context.tables, [service]) ? undefined : nextInService(context.tables, service);
+    const id = isAnyBucketDraining(context.tables, [service])
+      ? undefined
+      : nextQueuedInService(context.tables, service);
     if (id === undefined) services.delete(service);
     else if (spendBudget(context)) serveHandlerQueue(context, readyRow(context, id), opened);
     else scheduleBucketDrain(context, service);
@@ -246,13 +248,13 @@ function startInScope(context: ApplyContext, bucket: string, opened: OpenedBucke
   const { tables } = context;
   if ((tables.buckets.get(bucket)?.turns.size ?? 0) === 0) return;
   const path = bucketPath(bucket);
-  if (!areBucketsOpen(tables, path) || isAnyDraining(tables, path)) return;
+  if (!areBucketsOpen(tables, path) || isAnyBucketDraining(tables, path)) return;
   if (context.budget <= 0) {
     scheduleBucketDrain(context, bucket);
     return;
   }
   const above = path.slice(0, -1);
-  const skipsMax = recordBudget(tables.settings) * BUCKET_SKIPS_PER_UNIT;
+  const skipsMax = budgetPerRecord(tables.settings) * BUCKET_SKIPS_PER_UNIT;
   const skips = { left: skipsMax };
   for (const id of admissibleInvocations(tables, bucket, skips)) {
     if (!spendBudget(context)) {
@@ -275,7 +277,7 @@ function startFromQueue(context: ApplyContext, row: Invocation): void {
 function serveScopeQueue(context: ApplyContext, row: Invocation, opened: OpenedBuckets): void {
   const claim = row.extras?.claim;
   if (isStartOverdue(context, row)) removeFromQueues(context, row, true, opened);
-  else if (isOutdated(context.tables, row)) applyCurrentRules(context, row, true, opened);
+  else if (isOutdated(context.tables, row)) requeueForNewRules(context, row, true, opened);
   else if (claim === undefined) startFromQueue(context, row);
   else advanceClaim(context, row, claim, opened);
 }
@@ -290,7 +292,7 @@ function advanceClaim(
     startClaimed(context, row, claim, opened);
     return;
   }
-  moveClaim(context.tables, row, claim);
+  moveQueueClaim(context.tables, row, claim);
   row.hasSlot = true;
   takeSlots(context.tables, heldSlotBuckets(row));
   reserveStart(context, heldSlotBuckets(row), 1);
@@ -303,12 +305,12 @@ function serveHandlerQueue(context: ApplyContext, row: Invocation, opened: Opene
   // Park the deepest closed bucket, so that the scope's other limit keys can continue.
   const closed = scope.findLastIndex((bucket) => !isBucketOpen(tables, bucket));
   if (isStartOverdue(context, row)) removeFromQueues(context, row, false, opened);
-  else if (isOutdated(tables, row)) applyCurrentRules(context, row, true, opened);
+  else if (isOutdated(tables, row)) requeueForNewRules(context, row, true, opened);
   else if (claim !== undefined) startClaimed(context, row, claim, opened);
   else if (closed < 0) startFromQueue(context, row);
   else {
     const path = queuePosition(row).bucket.split("/");
-    makeClaim(tables, row, path.slice(0, HANDLER_BUCKET_DEPTH + closed).join("/"));
+    createQueueClaim(tables, row, path.slice(0, HANDLER_BUCKET_DEPTH + closed).join("/"));
     for (const bucket of scope) scheduleRateTimer(context, bucket);
   }
 }
@@ -321,9 +323,9 @@ function startClaimed(
 ): void {
   // Recheck the closed buckets afterward. Counting the reserved start also updates the debt for the elapsed time, which may
   // allow more starts.
-  addClosedBuckets(context.tables, row, opened);
+  collectBlockedBuckets(context.tables, row, opened);
   const held = heldSlotBuckets(row);
-  endClaim(context.tables, row, claim, true);
+  endQueueClaim(context.tables, row, claim, true);
   leaveQueue(context.tables, row, false);
   reserveStart(context, held, -1);
   row.modifiedAt = context.at;
@@ -348,7 +350,7 @@ function removeFromQueues(
   opened: OpenedBuckets,
 ): void {
   const claim = row.extras?.claim;
-  dropClaim(context, row, opened, costsTurn);
+  dropQueueClaim(context, row, opened, costsTurn);
   leaveQueue(context.tables, row, costsTurn && claim === undefined);
   setHandlerBucket(row, undefined);
 }

@@ -5,13 +5,13 @@ import { INVOCATION_EVENTS_MAX } from "../../settings.ts";
 import { service } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
 import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, SESSION_CLOSED } from "../deployments/circuit-breaker.ts";
-import { replayCheckStart } from "./attempt-start.ts";
+import { replayCheckStartMessage } from "./attempt-start.ts";
 import { addInterruptions } from "./interrupted-attempts.ts";
 
 function factsOf(w: World, id: string): unknown {
   const row = w.tables.invocations.get(id);
   assert.ok(row);
-  const start = { ...replayCheckStart(w.tables, row, [], 0), attempt: row.attempt };
+  const start = { ...replayCheckStartMessage(w.tables, row, [], 0), attempt: row.attempt };
   const { failedEntries, lostEntries } = addInterruptions(start, row);
   return [failedEntries, lostEntries];
 }

@@ -1,15 +1,15 @@
 /** Decides whether the next attempt of an invocation starts now. */
 import { assert } from "../../assert.ts";
 import type { Invocation } from "../../rows.ts";
-import { suspendFailed } from "../calls/callee-wait-state.ts";
+import { suspendForCallees } from "../calls/callee-wait-state.ts";
 import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
 import { clearRowTimer } from "../core/timers.ts";
-import { holdIfOutdated } from "../restarts/state-validation.ts";
+import { holdOutdatedRestart } from "../restarts/state-validation.ts";
 import { closeStepOutput } from "../streams/streams.ts";
 import { runAttempt } from "./attempt-start.ts";
 import { isInBacklog, joinBacklog, mustJoinBacklog } from "./backlog.ts";
 import { isStartOverdue, startWithinLimits } from "./fair-scheduling.ts";
-import { moveToReplacement } from "./undelivered-attempts.ts";
+import { moveToNewDeployment } from "./undelivered-attempts.ts";
 
 /**
  * Starts the next attempt, or queues the invocation if a limit has been reached. The invocation already holds its lock, if
@@ -19,15 +19,15 @@ import { moveToReplacement } from "./undelivered-attempts.ts";
 export function startAttempt(context: ApplyContext, row: Invocation): void {
   assert(row.status !== "completed", `attempt of the completed invocation ${row.id}`);
   if (isInBacklog(row)) return;
-  if (row.extras?.ending?.failure !== undefined) return suspendFailed(context, row);
+  if (row.extras?.ending?.failure !== undefined) return suspendForCallees(context, row);
   // An operator action can replace a running attempt.
   if (row.status === "running") closeStepOutput(context, row, "withdrawn");
   clearRowTimer(context, row);
   row.awaiting = undefined;
   row.nextRetryAt = 0;
   row.modifiedAt = context.at;
-  moveToReplacement(context, row);
-  if (holdIfOutdated(context, row)) return;
+  moveToNewDeployment(context, row);
+  if (holdOutdatedRestart(context, row)) return;
   const { scope, service } = row.target;
   // An overdue invocation waits for its expiry timer, outside of any queue.
   // A restart whose journal is being copied waits for its last slice in the same way.

@@ -63,7 +63,7 @@ export function leaveInbox(context: ApplyContext, row: Invocation): void {
 }
 
 /** Gives a queued invocation the lock or the inbox position of a completing invocation of the same object, if that has one. */
-export function takeOverPosition(context: ApplyContext, from: Invocation, to: Invocation): void {
+export function inheritLockPosition(context: ApplyContext, from: Invocation, to: Invocation): void {
   const { objects, inbox } = context.tables;
   const key = toObjectKey(to.target);
   if (objects.get(key)?.holder === from.id) {

@@ -32,13 +32,13 @@ import {
 } from "../limits/partition-permits.ts";
 import { grantPermits, decayLedgerDebts, recordPermitReport } from "../limits/permit-ledger.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
-import { startWaiting } from "./fair-scheduling.ts";
+import { startQueuedCalls } from "./fair-scheduling.ts";
 
 /** The maximum number of permits that a bucket requests in one report. This limit bounds the work of a grant. */
 const WANTED_MAX = 1_000;
 
 /** Call this when the rules of these services may have changed, before any invocation starts under the new rules. */
-export function syncSharedRules(context: ApplyContext, services: Iterable<string>): void {
+export function syncPermitRules(context: ApplyContext, services: Iterable<string>): void {
   const { partitions, limitRules, limits } = context.tables;
   if (partitions.placement === undefined) return;
   const ofHandlers = [...limitRules.values()].filter(({ pattern }) =>
@@ -85,7 +85,7 @@ function voidPermits(tables: Tables, service: string, rules: readonly LimitRule[
 }
 
 /** Returns the records that the server must propose. Running invocations are always in memory. */
-export function pendingCountRecords({ limits, partitions, invocations }: Tables): CountRunningRecord[] {
+export function pendingPermitRecounts({ limits, partitions, invocations }: Tables): CountRunningRecord[] {
   const records = new Map<string, CountRunningRecord & { readonly ids: string[] }>();
   for (const service of limits.services) {
     const row = partitions.permits(service);
@@ -99,7 +99,7 @@ export function pendingCountRecords({ limits, partitions, invocations }: Tables)
 }
 
 /** An attempt that starts after the change is counted at its start, so a list from any time after the change is complete. */
-export function countRunning(context: ApplyContext, { service, version, ids }: CountRunningRecord): void {
+export function recountPermitUse(context: ApplyContext, { service, version, ids }: CountRunningRecord): void {
   const { partitions, buckets } = context.tables;
   const known = partitions.permits(service);
   if (known?.version !== version || known.isCounted) return;
@@ -212,7 +212,7 @@ export function applyPermitGrant(context: ApplyContext, { service, buckets }: Pe
     own.unused += permits;
     own.mode = mode;
   }
-  startWaiting(context, [`${HANDLERS_BUCKET}/${service}`]);
+  startQueuedCalls(context, [`${HANDLERS_BUCKET}/${service}`]);
   // The coordinator must not respond to itself in the same record, because that could cause further grants without a bound.
   if (tables.partitions.isCoordinator) reportLater(context, service);
   else report(context, service);

@@ -6,7 +6,7 @@
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { checkDeployment } from "../deployments/deployments.ts";
+import { checkCanContinueOn } from "../deployments/deployments.ts";
 import { pinInvocation } from "./attempt-start.ts";
 
 /** The code of an attempt that the server did not send, because the call is incompatible with the deployment. */
@@ -35,11 +35,13 @@ export function replacementDeployment(tables: Tables, row: Readonly<Invocation>)
   const { attempt, extras, target } = row;
   if (extras?.unreachedAttempts !== attempt || extras.hasRequestedDeployment === true) return undefined;
   const current = tables.service(target.service)?.deployment ?? "";
-  return checkDeployment(tables, current, { target, restateVersion: 0 }) === undefined ? current : undefined;
+  return checkCanContinueOn(tables, current, { target, restateVersion: 0 }) === undefined
+    ? current
+    : undefined;
 }
 
 /** Call this before an attempt, while the invocation is not in the backlog. */
-export function moveToReplacement(context: ApplyContext, row: Invocation): void {
+export function moveToNewDeployment(context: ApplyContext, row: Invocation): void {
   const current = replacementDeployment(context.tables, row);
   if (current === undefined || current === row.deployment) return;
   pinInvocation(context, row, current);

@@ -10,7 +10,7 @@ import type {
 } from "../../event-rows.ts";
 import { COORDINATOR } from "../../partition-placement.ts";
 import { defaultApplySettings } from "../../settings.ts";
-import { findCancelList } from "../../tables/cancel-lists.ts";
+import { findCancelList } from "../../tables/cancel-on-index.ts";
 import {
   eventIdKey,
   eventKey,

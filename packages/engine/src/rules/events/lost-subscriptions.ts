@@ -2,7 +2,7 @@
  * Counts the events that start no handler because a release removed the last subscriber of their name. An event name that never
  * had a subscriber is not counted, because it may be meant only for waits.
  */
-import type { EventLogRow, LostSubscription, RetainedEventRow } from "../../event-rows.ts";
+import type { EventCountersRow, LostSubscription, RetainedEventRow } from "../../event-rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 
@@ -10,7 +10,7 @@ import type { ApplyContext } from "../core/apply-context.ts";
 const IDLE_NAMES_MAX = 1_000;
 
 /** Returns the name under which an event records a recipient. */
-export function recipientName({ service, handler }: { service: string; handler: string }): string {
+export function eventRecipientName({ service, handler }: { service: string; handler: string }): string {
   return `${service}/${handler}`;
 }
 
@@ -23,7 +23,7 @@ export function syncLostSubscriptions(tables: Tables, before: Tables["subscriber
   const all = (log.lostSubscriptions ??= []);
   for (const each of all) if (tables.subscribers.has(each.name)) each.isCounting = false;
   for (const [name, handlers] of lost) {
-    const fields = { subscribers: handlers.map(recipientName), isCounting: true };
+    const fields = { subscribers: handlers.map(eventRecipientName), isCounting: true };
     const known = find(log, name);
     if (known === undefined) all.push({ name, missed: 0, since: 0, ...fields });
     else Object.assign(known, fields);
@@ -62,11 +62,11 @@ export function uncountMissedEvent(
   prune(log);
 }
 
-function find(log: Readonly<EventLogRow>, name: string): LostSubscription | undefined {
+function find(log: Readonly<EventCountersRow>, name: string): LostSubscription | undefined {
   return log.lostSubscriptions?.find((each) => each.name === name);
 }
 
-function prune(log: EventLogRow): void {
+function prune(log: EventCountersRow): void {
   const needed = log.lostSubscriptions?.filter(({ missed, isCounting }) => missed > 0 || isCounting) ?? [];
   if (needed.length > 0) log.lostSubscriptions = needed;
   else delete log.lostSubscriptions;

@@ -1,15 +1,15 @@
 /** Implements durable promises. Each workflow has its own set of named promises, and each promise can be settled only once. */
 import type { Failure, Result } from "@holdfast/protocol";
 
+import type { Task } from "../../deferred-task-rows.ts";
 import { hashBytes } from "../../hash.ts";
 import type { Invocation, PromiseRow, HandlerTarget } from "../../rows.ts";
 import { type ObjectName, type Tables, toObjectKey } from "../../tables/tables.ts";
-import type { Task } from "../../task-rows.ts";
 import { takeWaiters } from "../calls/waiters.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { editObject } from "../dispatch/object-locks.ts";
 import { deliverToWaiters } from "./result-delivery.ts";
-import { hasRunStarted, setUnclaimedExpiry } from "./unclaimed-promises.ts";
+import { hasWorkflowStarted, setPromiseExpiry } from "./unclaimed-promises.ts";
 
 export type SettleResult =
   | { readonly kind: "settled" }
@@ -35,7 +35,9 @@ export function latestWorkflowRun(tables: Tables, workflow: ObjectName): Readonl
 /** True if open promises can no longer be settled, because the workflow has completed. */
 function isClosed({ tables }: ApplyContext, workflow: ObjectName): boolean {
   const run = latestWorkflowRun(tables, workflow);
-  return run?.status === "completed" && (hasRunStarted(tables, run) || !tables.hasBehavior("earlyPromises"));
+  return (
+    run?.status === "completed" && (hasWorkflowStarted(tables, run) || !tables.hasBehavior("earlyPromises"))
+  );
 }
 
 function editPromise(tables: Tables, promise: PromiseName): PromiseRow {
@@ -65,7 +67,7 @@ export function settlePromise(
   row.result = result;
   row.settledAt = context.at;
   notifyWaiters(context, [[promise.name, row]], result);
-  if (context.tables.hasBehavior("earlyPromises")) setUnclaimedExpiry(context, promise);
+  if (context.tables.hasBehavior("earlyPromises")) setPromiseExpiry(context, promise);
   return { kind: "settled" };
 }
 

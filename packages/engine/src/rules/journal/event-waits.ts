@@ -18,7 +18,7 @@ import {
   EXPIRED_EVENT_PREFIX,
   EVENT_POSITIONS_PER_MS,
   topicKey,
-  waiterKey,
+  eventWaiterKey,
 } from "../../tables/event-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
@@ -27,17 +27,17 @@ import { dropEmptyTopic, editTopic, firstEventAfter, eventAtOffset } from "../ev
 import { completeCommand } from "./journal.ts";
 
 /** The fields of an invocation that determine which events its waits can receive. */
-export type EventReader = Pick<Readonly<Invocation>, "extras" | "createdAt">;
+export type EventWaitFields = Pick<Readonly<Invocation>, "extras" | "createdAt">;
 
 type Cursor = Pick<RequestEventCommand, "after" | "lookBackMs">;
 
 /** Returns the position after which the events of an invocation's lifetime begin. */
-export function eventStartPosition({ extras, createdAt }: EventReader): number {
+export function eventStartPosition({ extras, createdAt }: EventWaitFields): number {
   return extras?.eventsAfter ?? createdAt * EVENT_POSITIONS_PER_MS - 1;
 }
 
 /** Returns the position after which a request looks for an event. */
-function requestPosition(tables: Tables, row: EventReader, { after, lookBackMs }: Cursor): number {
+function requestPosition(tables: Tables, row: EventWaitFields, { after, lookBackMs }: Cursor): number {
   const since = eventStartPosition(row) - lookBackMs * EVENT_POSITIONS_PER_MS;
   return after || Math.min(since, row.extras?.eventsSeen ?? tables.events.log.sharedAfter ?? since);
 }
@@ -45,7 +45,7 @@ function requestPosition(tables: Tables, row: EventReader, { after, lookBackMs }
 /** Returns the retained event that would complete a request, if there is one. */
 export function retainedEvent(
   tables: Tables,
-  row: EventReader,
+  row: EventWaitFields,
   name: TopicName,
   request: Cursor,
 ): Readonly<EventRow> | undefined {
@@ -87,7 +87,7 @@ function waitAfter(
   const event = known === undefined ? undefined : firstEventAfter(tables, known, after);
   if (event !== undefined) return complete(context, row, completionId, event);
   const topic = editTopic(tables, key);
-  const waiter = waiterKey(topic, topic.tail);
+  const waiter = eventWaiterKey(topic, topic.tail);
   tables.events.waiters.insert(waiter, { topic: key, id: row.id, completionId, offset: topic.next }, true);
   topic.tail += 1;
   topic.waiters += 1;
@@ -107,7 +107,7 @@ export function deliverDueEvents(context: ApplyContext, key: string): void {
   const { tables } = context;
   const topic = tables.events.topics.edit(key);
   for (let skipped = 0; topic.head < topic.due && topic.waiters > 0 && context.budget > 0; topic.head++) {
-    const waiter = waiterKey(topic, topic.head);
+    const waiter = eventWaiterKey(topic, topic.head);
     const row = tables.events.waiters.get(waiter);
     if (row !== undefined || ++skipped % BUCKET_SKIPS_PER_UNIT === 0) spendBudget(context);
     if (row !== undefined) deliver(context, waiter, row);

@@ -39,16 +39,16 @@ export function journalLimits(
 ): JournalLimits {
   const cleansUp =
     row.cancelledInAttempt > 0 || row.extras?.ending !== undefined || beginsCleanup(next) || isUndoing(row);
-  return cleansUp ? cleanupLimits(settings) : baseLimits(settings);
+  return cleansUp ? cleanupJournalLimits(settings) : baseLimits(settings);
 }
 
 function baseLimits(settings: ApplySettings): JournalLimits {
   return { entries: settings.journalEntriesMax, bytes: settings.journalBytesMax };
 }
 
-export function cleanupLimits(settings: ApplySettings): JournalLimits {
+export function cleanupJournalLimits(settings: ApplySettings): JournalLimits {
   if (!hasBehavior(settings, "journalMargin")) return baseLimits(settings);
-  const { entries, bytes } = withLimitMargin(baseLimits(settings));
+  const { entries, bytes } = withJournalMargin(baseLimits(settings));
   return { entries: 2 * entries, bytes: 2 * bytes };
 }
 
@@ -60,12 +60,12 @@ function beginsCleanup(command: Message | undefined): boolean {
   );
 }
 
-export function withLimitMargin({ entries, bytes }: JournalLimits): JournalLimits {
+export function withJournalMargin({ entries, bytes }: JournalLimits): JournalLimits {
   return { entries: entries + MARGIN.entries, bytes: bytes + MARGIN.bytes };
 }
 
 /** Returns the names of the steps that have no result yet. */
-export function openSteps(row: Readonly<Invocation>): string[] {
+export function pendingStepNames(row: Readonly<Invocation>): string[] {
   return [...row.open.values()].flatMap(({ kind, detail }) => (kind === "run" ? [detail] : []));
 }
 
@@ -79,7 +79,7 @@ export function isNamedUndoStep({ extras }: Pick<Readonly<Invocation>, "extras">
 
 /** Returns true if an undo step has no result yet. */
 export function isUndoing(row: Readonly<Invocation>): boolean {
-  return openSteps(row).some((name) => isNamedUndoStep(row, name));
+  return pendingStepNames(row).some((name) => isNamedUndoStep(row, name));
 }
 
 /** Returns true if the journal exceeds its limits. */

@@ -30,7 +30,7 @@ export function recordLateReply({ tables, at }: ApplyContext, requester: RemoteR
   extendJournal(row, { type, body, at, attempt: row.attempt, deployment: "", cause: "" });
 }
 
-export function rejectUnconfirmed({ id, extras }: Readonly<Invocation>): Rejection | undefined {
+export function rejectIfRepliesPending({ id, extras }: Readonly<Invocation>): Rejection | undefined {
   if (extras?.unconfirmed === undefined) return undefined;
   const message = `Another partition has not yet confirmed the calls of ${id}: retry when all partitions are available`;
   return { code: "invocation-not-completed", message };

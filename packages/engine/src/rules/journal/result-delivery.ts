@@ -2,7 +2,7 @@
 import { MessageType, type Result } from "@holdfast/protocol";
 
 import { assert, must } from "../../assert.ts";
-import type { Task } from "../../task-rows.ts";
+import type { Task } from "../../deferred-task-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, isDeliveryTask } from "../core/deferred-tasks.ts";
 import { spendBudget, spendCopyBudget } from "../core/work-budget.ts";

@@ -23,7 +23,7 @@ const PAGE = 1_000;
  * so its key can be reused, and promises that are settled later belong to the next run. Always true for a restart, because
  * it continues a run that has started.
  */
-export function hasRunStarted({ settings }: Tables, row: Readonly<Invocation>): boolean {
+export function hasWorkflowStarted({ settings }: Tables, row: Readonly<Invocation>): boolean {
   if (row.source.kind === "restart") return true;
   // Distinguish a rejected input from a handler that rethrows a callee's rejection. An invocation with a rejected input has
   // only the Input and Output commands. Once the journal is removed, the two cases are indistinguishable, so the key remains
@@ -38,7 +38,7 @@ export function hasUnclaimedPromise({ runId, promises }: Readonly<ObjectRow>): b
 }
 
 /** Sets the expiry timer if the workflow has not been called. Call this when a promise has been settled. */
-export function setUnclaimedExpiry(context: ApplyContext, workflow: ObjectName): void {
+export function setPromiseExpiry(context: ApplyContext, workflow: ObjectName): void {
   const key = toObjectKey(workflow);
   const object = context.tables.objects.get(key);
   if (object === undefined || object.runId !== undefined) return;
@@ -48,7 +48,7 @@ export function setUnclaimedExpiry(context: ApplyContext, workflow: ObjectName):
 }
 
 /** Removes the expired promises. Call this when the expiry timer fires. */
-export function expireUnclaimed(context: ApplyContext, key: string): void {
+export function expireUnclaimedPromises(context: ApplyContext, key: string): void {
   const known = context.tables.objects.get(key);
   if (known === undefined || known.runId !== undefined) return;
   const object = context.tables.objects.edit(key);
@@ -79,7 +79,7 @@ export function removeWorkflow(context: ApplyContext, run: Readonly<Invocation>)
   }
   if (known.lists !== undefined) clearLists(context, context.tables.objects.edit(key));
   context.tables.objects.delete(key);
-  if (hasRunStarted(context.tables, run) || !context.tables.hasBehavior("earlyPromises")) return;
+  if (hasWorkflowStarted(context.tables, run) || !context.tables.hasBehavior("earlyPromises")) return;
   const settled = [...known.promises].filter(([, promise]) => isSettled(promise));
   if (settled.length === 0) return;
   const object = editObject(context.tables, run.target);
@@ -92,7 +92,7 @@ export function removeWorkflow(context: ApplyContext, run: Readonly<Invocation>)
  * Sets timers for the promises that servers before the third edition kept forever. Skips virtual objects, which have no
  * promises.
  */
-export function setAllUnclaimedExpiries(context: ApplyContext): void {
+export function backfillPromiseExpiries(context: ApplyContext): void {
   const { objects } = context.tables;
   let from = "";
   for (;;) {
@@ -113,7 +113,7 @@ export function setAllUnclaimedExpiries(context: ApplyContext): void {
 }
 
 /** Returns the time at which a settled promise is removed, or `undefined` if it is kept with the workflow's run. */
-export function unclaimedExpiryTime(
+export function promiseExpiryTime(
   tables: Tables,
   workflow: ObjectName,
   promise: Readonly<PromiseRow>,

@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { RESUME_STREAK_MAX } from "../../settings.ts";
 import { service } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
-import { estimateLimitWait } from "../limits/queue-position.ts";
+import { estimateQueueWait } from "../limits/queue-wait-estimate.ts";
 
 const TICK_MS = 1_000;
 const STREAM_TICKS = 28;
@@ -261,7 +261,7 @@ test("the reported queue positions match the order in which retries and new call
   const waiting = [...failing, ...["a", "b", "c", "d"].map((id) => send(w, id))].filter(
     (id) => rowOf(w, id).status === "ready",
   );
-  const places = waiting.map((id) => estimateLimitWait(w.tables, rowOf(w, id), w.now)?.place);
+  const places = waiting.map((id) => estimateQueueWait(w.tables, rowOf(w, id), w.now)?.place);
   w.advance(60_000);
   const started = waiting.toSorted((a, b) => rowOf(w, a).modifiedAt - rowOf(w, b).modifiedAt);
   assert.deepEqual(

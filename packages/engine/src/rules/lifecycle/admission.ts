@@ -10,11 +10,11 @@ import { setDeadline } from "../calls/deadlines.ts";
 import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { codedFailure } from "../core/rejections.ts";
 import { setTimer, timeAfter } from "../core/timers.ts";
-import { droppedMessage, expiredMessage } from "../core/versioned-messages.ts";
+import { droppedCallText, expiredCallText } from "../core/versioned-error-texts.ts";
 import { isInBacklog } from "../dispatch/backlog.ts";
-import { dropEmptyGroup, editCallGroup, callGroupKey } from "../dispatch/call-groups.ts";
+import { dropEmptyCallGroup, editCallGroup, callGroupKey } from "../dispatch/call-groups.ts";
 import { startOrQueue } from "../dispatch/object-locks.ts";
-import { awaitsCancelSweep } from "../events/cancel-keys.ts";
+import { awaitsCancelSweep } from "../events/cancel-on-keys.ts";
 import { findPauseRules } from "../limits/limit-buckets.ts";
 import { needsPermits } from "../limits/partition-permits.ts";
 import { applyCancelEvents } from "./cancel-on-event.ts";
@@ -156,10 +156,10 @@ function enterGroup(context: ApplyContext, row: Invocation, key: string, { singl
   if (group.delayed === row.id) delete group.delayed;
   if (group.debounced === row.id) group.debounced = "";
   if (singleton !== undefined && active === "") group.active = row.id;
-  dropEmptyGroup(context.tables, key, group);
+  dropEmptyCallGroup(context.tables, key, group);
   if (singleton === undefined || active === "") startOrQueue(context, row);
   else if (singleton === "drop")
-    end(context, row, 409, "dropped", droppedMessage(context.tables.settings, active));
+    end(context, row, 409, "dropped", droppedCallText(context.tables.settings, active));
   else {
     group.next = row.id;
     // The invocation is not in any queue. It starts when the active call completes, which may happen immediately.
@@ -175,7 +175,7 @@ function supersede(context: ApplyContext, id: string, newer: Invocation): void {
 
 /** Fails an invocation that has not started in time. */
 export function expireUnstarted(context: ApplyContext, row: Invocation): void {
-  const message = expiredMessage(context.tables.settings, row.extras?.queueing?.expireAfterMs ?? 0);
+  const message = expiredCallText(context.tables.settings, row.extras?.queueing?.expireAfterMs ?? 0);
   end(context, row, 429, "queue-expired", message);
 }
 

@@ -8,7 +8,11 @@ import { defaultApplySettings } from "../../settings.ts";
 import { type ApplyContext, enterStatus } from "../core/apply-context.ts";
 import { addInvocationEvent, newInvocationEvent, recordInvocationEvent } from "../core/invocation-events.ts";
 import { backOffUntil, clearRowTimer, setTimer, timeAfter } from "../core/timers.ts";
-import { countRecovery, countStall, countSuspension } from "../deployments/release-outcomes.ts";
+import {
+  uncountReleaseStall,
+  countReleaseStall,
+  countReleaseSuspension,
+} from "../deployments/release-outcomes.ts";
 import { joinBacklog } from "../dispatch/backlog.ts";
 import { releaseSlot } from "../dispatch/fair-scheduling.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
@@ -72,7 +76,7 @@ export function failAttempt(context: ApplyContext, row: Invocation, failure: Att
     row.lastFailure = { ...event, count: countRepeats(row.lastFailure, event) + 1 };
   row.modifiedAt = context.at;
   addInvocationEvent(row, event);
-  if (failure.counted) countStall(context, row);
+  if (failure.counted) countReleaseStall(context, row);
   if (failure.behavior === ErrorBehavior.Fail) {
     failAfterCallees(context, row, { code: failure.status, message: failure.message });
     return;
@@ -217,7 +221,7 @@ export function pauseInvocation(context: ApplyContext, row: Invocation, code: st
 }
 
 /** Resets the failure counters. Call this when an attempt has made progress. */
-export function recordProgress(row: Invocation): void {
+export function resetFailureCounts(row: Invocation): void {
   row.retryCount = 0;
   row.lostAttempts = 0;
   row.lastFailure = undefined;
@@ -229,14 +233,14 @@ export function recordProgress(row: Invocation): void {
  */
 export function suspendInvocation(context: ApplyContext, row: Invocation, awaiting: AwaitingSet): void {
   closeStepOutput(context, row, "withdrawn");
-  recordProgress(row);
+  resetFailureCounts(row);
   row.failuresSinceCommand = 0;
-  countRecovery(context, row);
+  uncountReleaseStall(context, row);
   if (hasAwaitedNotification(row, awaiting)) {
     startAttempt(context, row);
     return;
   }
-  countSuspension(context, row);
+  countReleaseSuspension(context, row);
   releaseSlot(context, row);
   row.awaiting = awaiting;
   enterStatus(context, row, "suspended");

@@ -1,17 +1,17 @@
 /**
  * Makes a failed invocation cancel its calls and wait for them. The wait is over when no call is open. A call for which the
- * invocation must not wait is completed early (`release-cancelled-call.ts`).
+ * invocation must not wait is completed early (`detach-cancelled-call.ts`).
  */
 import { type Failure } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
 import type { CalleeWait, Invocation } from "../../rows.ts";
-import { markCancelled, pendingCalls } from "../calls/call-ownership.ts";
+import { markCallCancelled, pendingCalls } from "../calls/call-ownership.ts";
 import {
   getCalleeWait,
   isWaitingForCallees,
-  scheduleWaitProbe,
-  suspendFailed,
+  scheduleDeadlockProbe,
+  suspendForCallees,
   updateCalleeWait,
 } from "../calls/callee-wait-state.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
@@ -19,12 +19,12 @@ import { deferTasks } from "../core/deferred-tasks.ts";
 import { releaseSlot } from "../dispatch/fair-scheduling.ts";
 import { endCalleeWait } from "../journal/journal.ts";
 import { completeInvocation } from "./completion.ts";
-import { waitProbeTasks } from "./deadlock-probe.ts";
+import { deadlockProbeTasks } from "./deadlock-probe.ts";
 
 /** Cancels pending calls in slices, so that no callee starts with the lock or the slot that another one releases. */
 export function cancelCalls(context: ApplyContext, row: Invocation, completionIds: readonly number[]): void {
   const tasks = completionIds.flatMap((id) =>
-    row.open.get(id)?.mode === "cancelled" ? [] : (markCancelled(row, id) ?? []),
+    row.open.get(id)?.mode === "cancelled" ? [] : (markCallCancelled(row, id) ?? []),
   );
   deferTasks(context, tasks, { stopped: row.id });
 }
@@ -39,7 +39,7 @@ export function beginCalleeWait(
   setExtras(row, { ending: { ...then, since: context.at, calls, timer: "" } });
   cancelCalls(context, row, pendingCalls(context.tables, row));
   if (calls === 0) endCalleeWait(context, row);
-  else scheduleWaitProbe(context, row);
+  else scheduleDeadlockProbe(context, row);
 }
 
 /** Fails an invocation whose handler will not run again. It keeps its lock until its callees have ended. */
@@ -49,7 +49,7 @@ export function failAfterCallees(context: ApplyContext, row: Invocation, failure
     beginCalleeWait(context, row, { failure });
   else return completeInvocation(context, row, { kind: "failure", failure });
   releaseSlot(context, row);
-  suspendFailed(context, row);
+  suspendForCallees(context, row);
 }
 
 /** Fires an `ending` timer. */
@@ -60,6 +60,6 @@ export function continueCalleeWait(context: ApplyContext, id: string): void {
   context.budget -= 1;
   if (calls === 0)
     return completeInvocation(context, row, { kind: "failure", failure: must(failure, "failure") });
-  deferTasks(context, waitProbeTasks(context.tables, row));
-  scheduleWaitProbe(context, row);
+  deferTasks(context, deadlockProbeTasks(context.tables, row));
+  scheduleDeadlockProbe(context, row);
 }

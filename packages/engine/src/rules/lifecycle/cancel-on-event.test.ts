@@ -8,7 +8,7 @@ import { growInMemory } from "../../testing/grow-in-memory.ts";
 import { MemoryRows } from "../../testing/memory-rows.ts";
 import { Partitions } from "../../testing/partitions.ts";
 import { World } from "../../testing/test-world.ts";
-import { clockCovers } from "../partitions/cancel-clock.ts";
+import { clockCoversEvent } from "../partitions/cancel-clock.ts";
 
 function stateOf({ status, attempt, cancelledInAttempt }): string {
   if (status === "completed" && attempt === 0) return "never ran";
@@ -200,7 +200,10 @@ it("keeps the order of events and calls when the number of partitions grows", ()
       position: grown[0].events.log.position + 1,
       origin: [partition, grown[partition].meta.nextTimerSeq],
     };
-    assert.ok(!clocks.some((clock) => clockCovers(clock, next)), `the next event of partition ${partition}`);
+    assert.ok(
+      !clocks.some((clock) => clockCoversEvent(clock, next)),
+      `the next event of partition ${partition}`,
+    );
   }
 });
 

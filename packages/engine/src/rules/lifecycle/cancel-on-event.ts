@@ -3,15 +3,20 @@
  * that invocation has a pending stop (see `pending-stops.ts`).
  */
 import { must } from "../../assert.ts";
-import type { CancelKey } from "../../cancel-key.ts";
+import type { CancelOnKey } from "../../cancel-on-key.ts";
 import type { TopicName } from "../../event-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import { cancelLink, cancelLinkKey, findCancelList, joinCancelLists } from "../../tables/cancel-lists.ts";
+import { cancelLink, cancelLinkKey, findCancelList, joinCancelLists } from "../../tables/cancel-on-index.ts";
 import { topicKey } from "../../tables/event-tables.ts";
 import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { recordInvocationEvent } from "../core/invocation-events.ts";
 import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
-import { deriveCancelKey, cancellingEvent, cancelOnOption, currentCutoff } from "../events/cancel-keys.ts";
+import {
+  deriveCancelKey,
+  cancellingEvent,
+  cancelOnOption,
+  currentCancelCutoff,
+} from "../events/cancel-on-keys.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 
 /**
@@ -20,9 +25,10 @@ import { cancelCallTree } from "./cancel-tree.ts";
  */
 export function watchCancelEvents(context: ApplyContext, row: Invocation, key: string | undefined): boolean {
   const { tables } = context;
-  const cancelKey: CancelKey | undefined =
+  const cancelKey: CancelOnKey | undefined =
     row.extras?.cancelKey ??
-    (cancelOnOption(tables, row.target) && deriveCancelKey(tables, row.target, key, currentCutoff(tables)));
+    (cancelOnOption(tables, row.target) &&
+      deriveCancelKey(tables, row.target, key, currentCancelCutoff(tables)));
   if (cancelKey === undefined) return true;
   setExtras(row, { cancelKey });
   joinCancelLists(tables.events, row);

@@ -1,14 +1,19 @@
 /** Propagates a cancellation to an invocation and to the callees that it is waiting for. */
 import type { CancelReason } from "@holdfast/protocol";
 
+import type { DirectTaskContext, Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import type { DirectTaskContext, Task } from "../../task-rows.ts";
-import { isPendingCall, survivesCancel, markCancelled, propagateCancel } from "../calls/call-ownership.ts";
+import {
+  isPendingCall,
+  survivesCancel,
+  markCallCancelled,
+  propagateCancel,
+} from "../calls/call-ownership.ts";
 import { listCallees, fitsRecordBudget } from "../calls/call-tree.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, pushTasks, type TaskStack } from "../core/deferred-tasks.ts";
 import { recordInvocationEvent } from "../core/invocation-events.ts";
-import { cancelRepeatedMessage, cancelRequestedMessage } from "../core/versioned-messages.ts";
+import { cancelRepeatedText, cancelRequestedText } from "../core/versioned-error-texts.ts";
 import { sdkCancelsCallees, usesRestateSdk } from "../deployments/restate-compatibility.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
 import { neverReachedHandler } from "../dispatch/undelivered-attempts.ts";
@@ -16,7 +21,7 @@ import { deliverCancel, hasOutlivedCancel, deferCancel } from "../journal/cancel
 import { deliverPendingResults } from "../journal/result-delivery.ts";
 import { forwardTask } from "../partitions/remote-tasks.ts";
 import { completeInvocation } from "./completion.ts";
-import { cancelledResult, releaseCancelledCall } from "./release-cancelled-call.ts";
+import { cancelledResult, detachCancelledCall } from "./detach-cancelled-call.ts";
 
 /**
  * Cancels an invocation. An invocation that has not started completes immediately. Otherwise, its handler receives the
@@ -61,7 +66,7 @@ export function cancelCall(
   reason: CancelReason,
 ): void {
   const task = isPendingCall(context.tables, caller, completionId)
-    ? markCancelled(caller, completionId)
+    ? markCallCancelled(caller, completionId)
     : undefined;
   if (task !== undefined && !forwardTask(context, task, { reason })) cancelLocalCallee(context, task, reason);
 }
@@ -105,7 +110,7 @@ function reachesCallee(context: ApplyContext, task: Task, reason: CancelReason):
     return (
       callee.cancelledInAttempt === 0 || isFirstDeadline(callee, reason) || hasOutlivedCancel(context, callee)
     );
-  releaseCancelledCall(context, task, reason);
+  detachCancelledCall(context, task, reason);
   return false;
 }
 
@@ -141,7 +146,7 @@ function cancel(context: ApplyContext, row: Invocation, { by, reason }: Cause, i
     context.tables.hasBehavior("uninterruptedCleanup") &&
     (row.id === by || !hasOutlivedCancel(context, row));
   const { settings } = context.tables;
-  const message = isRepeated ? cancelRepeatedMessage(settings) : cancelRequestedMessage(settings);
+  const message = isRepeated ? cancelRepeatedText(settings) : cancelRequestedText(settings);
   recordInvocationEvent(context, row, "cancel-requested", "cancelled", message);
   // Deliver first, because delivery can start an attempt, and that attempt's SDK determines who cancels the callees.
   if (!isRepeated) deliverCancel(context, row, reason);

@@ -2,20 +2,20 @@
 import type { Result } from "@holdfast/protocol";
 
 import { assert } from "../../assert.ts";
+import type { Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import { leaveCancelLists } from "../../tables/cancel-lists.ts";
+import { leaveCancelLists } from "../../tables/cancel-on-index.ts";
 import { toObjectKey } from "../../tables/tables.ts";
-import type { Task } from "../../task-rows.ts";
 import { clearCalleeWait } from "../calls/callee-wait-state.ts";
 import { clearDeadline, removeOperation, withTimeoutReason } from "../calls/deadlines.ts";
 import { forwardPendingStop } from "../calls/pending-stops.ts";
 import { finishJournalRead, removeJournal } from "../calls/restate-kill.ts";
-import { currentWaiters, runLeaveTask, removeWaitersOf, takeWaiters } from "../calls/waiters.ts";
+import { currentWaiters, runWaiterRemoval, removeWaitersOf, takeWaiters } from "../calls/waiters.ts";
 import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, isDeliveryTask } from "../core/deferred-tasks.ts";
-import { clearExpiry, clearRowTimer, clearTimer, timeAfter } from "../core/timers.ts";
+import { clearStartDeadline, clearRowTimer, clearTimer, timeAfter } from "../core/timers.ts";
 import { spendBudget } from "../core/work-budget.ts";
-import { countCompletion } from "../deployments/release-outcomes.ts";
+import { countReleaseOutcome } from "../deployments/release-outcomes.ts";
 import { leaveCallGroup } from "../dispatch/call-groups.ts";
 import { releaseSlot } from "../dispatch/fair-scheduling.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "../dispatch/object-locks.ts";
@@ -24,7 +24,7 @@ import { removeEventWaiter } from "../journal/event-waits.ts";
 import { expectLateReplies } from "../journal/late-replies.ts";
 import { deliverToWaiters } from "../journal/result-delivery.ts";
 import { removeWorkflow } from "../journal/unclaimed-promises.ts";
-import { isUnconfirmedCall, removeAliases } from "../partitions/remote-tasks.ts";
+import { isUnconfirmedCall, removeInvocationAliases } from "../partitions/remote-tasks.ts";
 import { journalRetention } from "../restarts/failure-retention.ts";
 import { isAbortedRestart } from "../restarts/restart-identity.ts";
 import { markUnhandledFailure } from "../restarts/unhandled-failures.ts";
@@ -63,13 +63,13 @@ export function recordOutcome(context: ApplyContext, row: Invocation, outcome: R
   stopWaiting(context, row);
   if ((row.extras?.cancelledAt ?? row.extras?.cancels) !== undefined)
     setExtras(row, { cancelledAt: undefined, cancels: undefined });
-  if (row.extras?.aliases !== undefined) removeAliases(context.tables, row);
+  if (row.extras?.aliases !== undefined) removeInvocationAliases(context.tables, row);
   if (row.extras?.cancelKey !== undefined) leaveCancelLists(context.tables.events, row);
   row.result = result;
   row.completedAt = context.at;
   markUnhandledFailure(context, row, deliveries.some(isCall));
   enterStatus(context, row, "completed");
-  countCompletion(context, row);
+  countReleaseOutcome(context, row);
   row.modifiedAt = context.at;
   if (row.deployment !== undefined && context.tables.deployments.get(row.deployment) !== undefined) {
     context.tables.deployments.edit(row.deployment).live -= 1;
@@ -96,7 +96,7 @@ function isCall({ kind }: Task): boolean {
 function stopWaiting(context: ApplyContext, row: Invocation): void {
   clearRowTimer(context, row);
   row.nextRetryAt = 0;
-  clearExpiry(context, row);
+  clearStartDeadline(context, row);
   clearDeadline(context, row);
   if (row.extras?.ending !== undefined) clearCalleeWait(context, row);
   // An operation whose result was about to be delivered is no longer in a waiter list.
@@ -131,7 +131,7 @@ function closeOperations(context: ApplyContext, row: Invocation): void {
     if (isRemote || (free < 0 && !spendBudget(context))) deferred.push(task);
     else if (kind === "sleep") clearTimer(context, timer);
     else if (kind === "event") removeEventWaiter(context.tables, timer);
-    else runLeaveTask(context.tables, task);
+    else runWaiterRemoval(context.tables, task);
   });
   if (context.tables.partitions.placement !== undefined) expectLateReplies(row);
   row.open.clear();

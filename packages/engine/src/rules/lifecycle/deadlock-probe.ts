@@ -2,16 +2,17 @@
  * Finds out whether a cancelled callee is waiting for its failed caller through other partitions. A *probe* is a depth-first
  * search that travels as a message and carries its whole state, so it leaves nothing behind in the tables.
  */
-import type { WaitProbeMessage } from "../../partition-rows.ts";
+
+import type { Task } from "../../deferred-task-rows.ts";
+import type { DeadlockProbeMessage } from "../../partition-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import type { Task } from "../../task-rows.ts";
 import { pendingCalls } from "../calls/call-ownership.ts";
 import { needsLock, waitTargets } from "../calls/wait-chain-search.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { rejectFullOutbox, sendToPartition } from "../partitions/partition-outbox.ts";
 import { isUnconfirmedCall } from "../partitions/remote-tasks.ts";
-import { releaseCancelledCall } from "./release-cancelled-call.ts";
+import { detachCancelledCall } from "./detach-cancelled-call.ts";
 
 /** The number of invocations after which a probe is abandoned. */
 const VISITS_MAX = 1_000;
@@ -19,7 +20,7 @@ const VISITS_MAX = 1_000;
 const WAITS_MAX = 32;
 
 /** Returns a `probe` task for each call of a failed invocation. */
-export function waitProbeTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
+export function deadlockProbeTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
   // If only a cancelled call leads to the invocation, no probe can succeed. See `nextProbeTargets`.
   const hasOtherWaiter = row.waiters.some(({ id }) => id !== row.source.id);
   if (row.extras?.cancelReason === "caller" && !hasOtherWaiter && row.target.kind !== "exclusive") return [];
@@ -30,8 +31,8 @@ export function waitProbeTasks(tables: Tables, row: Readonly<Invocation>): Task[
   });
 }
 
-export function startWaitProbe(context: ApplyContext, { subject, source, number }: Task): void {
-  continueWaitProbe(context, {
+export function startDeadlockProbe(context: ApplyContext, { subject, source, number }: Task): void {
+  continueDeadlockProbe(context, {
     kind: "wait-probe",
     call: { subject, source, number },
     ahead: [subject],
@@ -39,7 +40,7 @@ export function startWaitProbe(context: ApplyContext, { subject, source, number 
   });
 }
 
-export function continueWaitProbe(context: ApplyContext, probe: WaitProbeMessage): void {
+export function continueDeadlockProbe(context: ApplyContext, probe: DeadlockProbeMessage): void {
   const { tables } = context;
   const { call } = probe;
   const ahead = [...probe.ahead];
@@ -64,7 +65,7 @@ export function continueWaitProbe(context: ApplyContext, probe: WaitProbeMessage
         operation.detail === call.subject &&
         !isUnconfirmedCall(operation)
       )
-        releaseCancelledCall(context, call);
+        detachCancelledCall(context, call);
       return;
     }
     visited.add(id);

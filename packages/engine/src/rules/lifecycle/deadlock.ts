@@ -5,17 +5,17 @@
 import type { Failure } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
+import type { DeadlockSearchRow, DeadlockCandidate } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import { DEADLOCK_NAMES_MAX } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
-import type { DeadlockSearchRow, NewWait } from "../../task-rows.ts";
 import {
   advanceWaitSearch,
   findWaitChain,
   isWaitChainIntact,
   needsLock,
   newWaitSearch,
-  searchForward,
+  searchWaitsForward,
   usesHoldfastSdk,
   waitTargets,
 } from "../calls/wait-chain-search.ts";
@@ -28,7 +28,7 @@ import { deliverResult } from "../journal/result-delivery.ts";
 import { isBucketFull, heldSlotBuckets, waitsForHeldSlot } from "../limits/limit-buckets.ts";
 import { isSlotAwaited } from "../limits/partition-permits.ts";
 import { completeInvocation } from "./completion.ts";
-import { releaseFirstCancelled } from "./release-cancelled-call.ts";
+import { breakChainAtCancelled } from "./detach-cancelled-call.ts";
 
 /**
  * Returns a failure if waiting for `target` would make `caller` wait for itself, through any number of calls, attaches and
@@ -43,13 +43,13 @@ export function findDeadlock(
   context: ApplyContext,
   caller: Readonly<Invocation>,
   target: Readonly<Invocation>,
-  wait: Omit<NewWait, "caller" | "target">,
+  wait: Omit<DeadlockCandidate, "caller" | "target">,
 ): Failure | undefined {
   const { tables } = context;
   context.watcher?.awaited?.(target);
   const query = { from: target, to: caller.id, mustPassOurs: !usesHoldfastSdk(caller) };
   let chain = findWaitChain(context, query);
-  while (typeof chain !== "string" && releaseFirstCancelled(context, chain))
+  while (typeof chain !== "string" && breakChainAtCancelled(context, chain))
     chain = spendBudget(context) ? findWaitChain(context, query) : "unfinished";
   if (chain === "none") return undefined;
   if (chain !== "unfinished") return deadlockFailure(tables.invocations, chain, wait.kind);
@@ -62,7 +62,11 @@ type Member = Pick<Invocation, "id" | "target" | "status">;
 type Members = { get(id: string): Member | undefined };
 
 /** `chain` leads from the target to the caller. */
-export function deadlockFailure(members: Members, chain: readonly string[], kind: NewWait["kind"]): Failure {
+export function deadlockFailure(
+  members: Members,
+  chain: readonly string[],
+  kind: DeadlockCandidate["kind"],
+): Failure {
   const target = must(members.get(chain[0] ?? ""), "deadlock target");
   const message = `Deadlock: ${describeChain(members, chain, target, kind === "call" ? "calls" : "attaches to")}`;
   return codedFailure(409, "deadlock", message);
@@ -78,11 +82,11 @@ export function isBlockedBy(context: ApplyContext, id: string, caller: string): 
   const query = { from, to: caller, mustPassOurs: false };
   const chain = findWaitChain(context, query);
   if (chain !== "unfinished") return chain !== "none";
-  return searchForward(context.tables, query, { budget: Number.POSITIVE_INFINITY }) !== "none";
+  return searchWaitsForward(context.tables, query, { budget: Number.POSITIVE_INFINITY }) !== "none";
 }
 
 /** The number of invocations that searches may still visit. Each search decrements it. */
-export type SearchBudget = { invocations: number };
+export type WaitSearchBudget = { invocations: number };
 
 /**
  * Returns true if `row` holds a concurrency slot and is waiting, directly or indirectly, for an invocation that needs that
@@ -92,7 +96,7 @@ export type SearchBudget = { invocations: number };
 export function occupiesAwaitedSlot(
   tables: Tables,
   row: Readonly<Invocation>,
-  budget: SearchBudget,
+  budget: WaitSearchBudget,
 ): boolean {
   // A chain of waits cannot be followed into other partitions, so any call may be the one that needs a shared slot.
   if (isSlotAwaited(tables, row.extras?.handlerBucket))
@@ -158,7 +162,7 @@ function continueSearch(context: ApplyContext, row: DeadlockSearchRow): boolean 
   row.search ??= newWaitSearch(row.target, row.caller, !usesHoldfastSdk(tables.invocations.get(row.caller)));
   const chain = advanceWaitSearch(tables, row.search, context, (each) => waitTargets(tables, each));
   if (typeof chain === "string") return chain === "none";
-  if (!isWaitChainIntact(tables, chain) || releaseFirstCancelled(context, chain)) {
+  if (!isWaitChainIntact(tables, chain) || breakChainAtCancelled(context, chain)) {
     // A wait of the chain has ended. Start again, because there may be another chain.
     delete row.search;
     return false;
@@ -168,7 +172,7 @@ function continueSearch(context: ApplyContext, row: DeadlockSearchRow): boolean 
 }
 
 /** Fails a wait whose target belongs to this partition. A queued target that the call has created fails too. */
-export function failWait(context: ApplyContext, wait: NewWait, failure: Failure): void {
+export function failWait(context: ApplyContext, wait: DeadlockCandidate, failure: Failure): void {
   const { kind, caller, completionId } = wait;
   const result = { kind: "failure", failure } as const;
   const target = context.tables.invocations.edit(wait.target);
@@ -179,7 +183,10 @@ export function failWait(context: ApplyContext, wait: NewWait, failure: Failure)
   }
 }
 
-function isWaiting({ invocations, tasks }: Tables, { caller, completionId, kind, target }: NewWait): boolean {
+function isWaiting(
+  { invocations, tasks }: Tables,
+  { caller, completionId, kind, target }: DeadlockCandidate,
+): boolean {
   const operation = invocations.get(caller)?.open.get(completionId);
   if (operation?.kind !== kind || operation.detail !== target) return false;
   return !tasks.of(caller).some(({ task }) => isDeliveryTask(task) && task.number === completionId);

@@ -3,14 +3,14 @@ import {
   decodeMessage,
   encodeMessage,
   FAILURE_HEADER,
-  failureTargetProblem,
+  failureHandlerProblem,
   formatInvocationId,
   MessageType,
   newRawInvocationId,
   hashPartitionKey,
   type Failure,
   type FailureHeader,
-  type FailureTarget,
+  type OnFailureTarget,
   type InputCommand,
   type ServiceManifest,
 } from "@holdfast/protocol";
@@ -22,7 +22,7 @@ import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { wasDisplaced } from "../core/termination-reason.ts";
 import { spendCopyBudget } from "../core/work-budget.ts";
-import { startOrQueue, takeOverPosition } from "../dispatch/object-locks.ts";
+import { startOrQueue, inheritLockPosition } from "../dispatch/object-locks.ts";
 import { createInvocation, forwardSubmission, type Submission } from "./new-invocation.ts";
 
 /** Longer metadata values are omitted, because the failure shares one message with the input. */
@@ -68,7 +68,7 @@ export function startFailureHandler(context: ApplyContext, row: Invocation, fail
   // Admission is skipped, because neither a full inbox nor a limit rule may discard a failure handler.
   const created = createInvocation(context, submission);
   startOrQueue(context, created);
-  if (created.status === "queued") takeOverPosition(context, row, created);
+  if (created.status === "queued") inheritLockPosition(context, row, created);
 }
 
 /** Unlike the source, the header also identifies a restarted failure handler. */
@@ -94,10 +94,10 @@ function readInput(tables: Tables, row: Readonly<Invocation>): InputCommand {
  * If the declared handler is gone, uses the one that the newest code names. Without that too, the invocation is still created,
  * and its attempts report the missing handler.
  */
-function failureTarget(tables: Tables, failed: HandlerTarget, declared: FailureTarget): HandlerTarget {
-  const usable = (named: FailureTarget | undefined): FailureTarget | undefined => {
+function failureTarget(tables: Tables, failed: HandlerTarget, declared: OnFailureTarget): HandlerTarget {
+  const usable = (named: OnFailureTarget | undefined): OnFailureTarget | undefined => {
     const found = named && tables.service(named.service)?.handlers.get(named.handler);
-    return found && failureTargetProblem(failed.kind, found) === undefined
+    return found && failureHandlerProblem(failed.kind, found) === undefined
       ? { ...named, kind: found.kind }
       : undefined;
   };
@@ -145,7 +145,7 @@ export function invalidFailureHandler(
         target === undefined
           ? "no Holdfast SDK deployment serves"
           : isSupported
-            ? failureTargetProblem(kind, target)
+            ? failureHandlerProblem(kind, target)
             : "was registered with an older SDK. Upgrade that SDK and register its deployment again";
       if (problem !== undefined)
         return `onFailure of ${service.name}/${name} names ${onFailure.service}/${onFailure.handler}, which ${problem}`;

@@ -10,10 +10,10 @@ import {
   INPUT_REJECTED,
   type InputCommand,
   type InvalidEvent,
-  joinBatch,
+  joinEventBatch,
   MessageType,
   type Result,
-  splitBatch,
+  splitEventBatch,
 } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
@@ -77,12 +77,12 @@ function readItems({ tables }: ApplyContext, row: Invocation): readonly Item[] {
   const events = JSON.parse(headers.find(([name]) => name === EVENTS_HEADER)?.[1] ?? "[]") as EventHeader[];
   if (events[0]?.[3] === undefined) return [];
   const lengths = events.map(([, , , bytes = 0]) => bytes);
-  const values = splitBatch(value, lengths) ?? [];
+  const values = splitEventBatch(value, lengths) ?? [];
   return values.map((each, index) => ({ header: must(events[index], "event header"), value: each }));
 }
 
 function encodeInput(context: ApplyContext, items: readonly Item[], isBatch: boolean): Uint8Array {
-  const value = isBatch ? joinBatch(items.map((item) => item.value)) : must(items[0], "event").value;
+  const value = isBatch ? joinEventBatch(items.map((item) => item.value)) : must(items[0], "event").value;
   spendCopyBudget(context, value);
   const described = items.map(({ header }) => (isBatch ? header : header.slice(0, 3)));
   return encodeEventInput(described, value);

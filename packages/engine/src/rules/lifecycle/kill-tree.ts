@@ -1,14 +1,14 @@
 /** Propagates a kill to an invocation and to the callees that it is waiting for. */
-import { ABORT_KILLED } from "@holdfast/protocol";
+import { ABORT_REASON_KILLED } from "@holdfast/protocol";
 
+import type { Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import type { Task } from "../../task-rows.ts";
 import { listCallees, fitsRecordBudget, visitCallTree } from "../calls/call-tree.ts";
-import { ANCESTORS_MAX, killTasks, pendingStop } from "../calls/pending-stops.ts";
+import { ANCESTORS_MAX, killPropagationTasks, pendingStop } from "../calls/pending-stops.ts";
 import {
   journaledCallees,
   isCreatedBy,
-  needsJournalTasks,
+  needsKillJournalScan,
   unconfirmedCallees,
 } from "../calls/restate-kill.ts";
 import { currentWaiters } from "../calls/waiters.ts";
@@ -20,7 +20,7 @@ import { recordOutcome } from "./completion.ts";
 export function killCallTree(context: ApplyContext, id: string): void {
   const { tables } = context;
   const fits = fitsRecordBudget(context, id, (row, limit) =>
-    needsJournalTasks(row)
+    needsKillJournalScan(row)
       ? undefined
       : listCallees(tables, row, limit).concat(
           journaledCallees(tables, row),
@@ -76,13 +76,18 @@ export function killCallee(context: ApplyContext, stack: TaskStack, { kind, subj
 
 function killAndPush(context: ApplyContext, stack: TaskStack, row: Invocation): void {
   // Push first, so that no callee starts with the lock or the slot that the kill releases.
-  pushTasks(context, stack, killTasks(context.tables, row), { stopped: row.id });
+  pushTasks(context, stack, killPropagationTasks(context.tables, row), { stopped: row.id });
   kill(context, row);
 }
 
 function kill(context: ApplyContext, row: Invocation): void {
   if (row.status === "running")
-    context.effects.push({ kind: "abort-attempt", id: row.id, attempt: row.attempt, reason: ABORT_KILLED });
+    context.effects.push({
+      kind: "abort-attempt",
+      id: row.id,
+      attempt: row.attempt,
+      reason: ABORT_REASON_KILLED,
+    });
   // The kill replaces a deadline as the cause of the failure.
   if (row.extras?.cancelReason === "timeout") setExtras(row, { cancelReason: undefined });
   recordOutcome(context, row, { kind: "failure", failure: { code: 409, message: "killed" } });

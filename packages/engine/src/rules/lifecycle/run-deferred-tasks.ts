@@ -1,8 +1,8 @@
 /** Runs one slice of a stack of tasks. */
 import { must, unreachable } from "../../assert.ts";
-import type { DirectTaskContext, Task } from "../../task-rows.ts";
+import type { DirectTaskContext, Task } from "../../deferred-task-rows.ts";
 import { runReadJournalTask } from "../calls/restate-kill.ts";
-import { runLeaveTask } from "../calls/waiters.ts";
+import { runWaiterRemoval } from "../calls/waiters.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { isStopTask, pushTasks, scheduleTasks, type TaskStack } from "../core/deferred-tasks.ts";
 import { clearTimer } from "../core/timers.ts";
@@ -11,7 +11,7 @@ import { removeEventWaiter } from "../journal/event-waits.ts";
 import { deliverResult } from "../journal/result-delivery.ts";
 import { forwardTask } from "../partitions/remote-tasks.ts";
 import { cancelCallee } from "./cancel-tree.ts";
-import { startWaitProbe } from "./deadlock-probe.ts";
+import { startDeadlockProbe } from "./deadlock-probe.ts";
 import { killCallee } from "./kill-tree.ts";
 
 /** A page is deleted only after the pages above it, so `isPropagating` is true until the whole subtree has been visited. */
@@ -38,7 +38,7 @@ export function runTask(
     case "cancel":
       return cancelCallee(context, stack, task, taskContext);
     case "probe":
-      return startWaitProbe(context, task);
+      return startDeadlockProbe(context, task);
     case "kill":
     case "kill-created":
       return killCallee(context, stack, task);
@@ -50,7 +50,7 @@ export function runTask(
     case "promise":
       return deliverResult(context, task, must(taskContext.result, "result of a delivery"));
     case "leave":
-      return runLeaveTask(context.tables, task);
+      return runWaiterRemoval(context.tables, task);
     case "clear-timer":
       return clearTimer(context, task.subject);
     case "leave-topic":

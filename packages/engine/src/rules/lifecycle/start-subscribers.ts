@@ -2,17 +2,23 @@
  * Starts the handlers that subscribe to events. Events wait in one queue, so every handler and key receives them in the order
  * in which they were accepted. A start leaves the queue in the record that creates its invocation or adds it to a batch.
  */
-import { encodeMessage, EVENTS_HEADER, joinBatch, MessageType, type EventHeader } from "@holdfast/protocol";
+import {
+  encodeMessage,
+  EVENTS_HEADER,
+  joinEventBatch,
+  MessageType,
+  type EventHeader,
+} from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
-import type { CancelKey } from "../../cancel-key.ts";
+import type { CancelOnKey } from "../../cancel-on-key.ts";
 import type { BatchedEvent, PendingEventRow, SubscriberStart, TopicName } from "../../event-rows.ts";
-import { BATCH_BYTES_MAX } from "../../settings.ts";
-import { batchKey, pendingEventKey } from "../../tables/event-tables.ts";
+import { EVENT_BATCH_BYTES_MAX } from "../../settings.ts";
+import { eventBatchKey, pendingEventKey } from "../../tables/event-tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer, setTimer, timeAfter } from "../core/timers.ts";
 import { scheduleSlice, spendBudget, spendCopyBudget } from "../core/work-budget.ts";
-import { deriveCancelKey, cancellingEvent, cancelOnOption } from "../events/cancel-keys.ts";
+import { deriveCancelKey, cancellingEvent, cancelOnOption } from "../events/cancel-on-keys.ts";
 import { reportEventPressure } from "../events/event-broadcast.ts";
 import { handlersCancelledBy } from "../events/event-topics.ts";
 import { forwardSubmission } from "./new-invocation.ts";
@@ -63,7 +69,7 @@ function cancelKeyOfStart(
   { tables }: ApplyContext,
   { target, predecessor, clock }: SubscriberStart,
   event: BatchedEvent,
-): CancelKey | undefined {
+): CancelOnKey | undefined {
   if (cancelOnOption(tables, target) === undefined) return undefined;
   // With an inherited cutoff for its own name, the event would cancel the invocation that it starts.
   const inherited = predecessor && {
@@ -78,7 +84,11 @@ function cancelKeyOfStart(
 export function cancelBatchedEvents(context: ApplyContext, { name, key, scope }: TopicName): void {
   if (key === "") return;
   for (const handler of handlersCancelledBy(context.tables, name) ?? []) {
-    const rowKey = batchKey({ ...handler, key: handler.kind === "plain" ? "" : key, scope: scope ?? "" });
+    const rowKey = eventBatchKey({
+      ...handler,
+      key: handler.kind === "plain" ? "" : key,
+      scope: scope ?? "",
+    });
     removeFromBatch(context, rowKey, (event) => event.key === key);
   }
 }
@@ -113,11 +123,11 @@ function addToBatch(
 ): void {
   const { batches } = context.tables.events;
   const { size, withinMs } = must(rule, "batch rule");
-  const key = batchKey(target);
+  const key = eventBatchKey(target);
   const bytes = eventBytes(event);
   // A release may have lowered the size since the batch was opened.
   const open = batches.get(key);
-  if (open !== undefined && (open.bytes + bytes > BATCH_BYTES_MAX || open.events.length >= size))
+  if (open !== undefined && (open.bytes + bytes > EVENT_BATCH_BYTES_MAX || open.events.length >= size))
     startEventBatch(context, key);
   if (batches.get(key) === undefined) {
     const timer = setTimer(context, timeAfter(context, withinMs), "batch", key);
@@ -149,7 +159,7 @@ function startHandler(
   { id, target }: SubscriberStart,
   events: readonly BatchedEvent[],
   isBatch: boolean,
-  cancelKey: CancelKey | undefined,
+  cancelKey: CancelOnKey | undefined,
 ): void {
   const last = must(events.at(-1), "event to deliver");
   const input = eventInput(events, isBatch, (value) => spendCopyBudget(context, value));
@@ -175,7 +185,9 @@ export function eventInput(
   const described = events.map(({ name, key, id, value }): EventHeader =>
     isBatch ? [name, key, id, value.length] : [name, key, id],
   );
-  const value = isBatch ? joinBatch(events.map((event) => event.value)) : must(events.at(-1), "event").value;
+  const value = isBatch
+    ? joinEventBatch(events.map((event) => event.value))
+    : must(events.at(-1), "event").value;
   onValue?.(value);
   return encodeEventInput(described, value);
 }

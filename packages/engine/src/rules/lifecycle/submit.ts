@@ -1,16 +1,16 @@
 /** Creates invocations for calls from clients and handlers. */
-import { findFlowViolation, pickFlowControl, type FlowControl } from "@holdfast/protocol";
+import { findLimitKeyViolation, pickFlowControl, type FlowControl } from "@holdfast/protocol";
 
 import type { Invocation, HandlerTarget } from "../../rows.ts";
 import { toObjectKey, type ObjectName, type Tables } from "../../tables/tables.ts";
 import { directStopTask, pendingStop } from "../calls/pending-stops.ts";
 import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
-import { inboxFullMessage, invalidFlowMessage } from "../core/versioned-messages.ts";
-import { awaitsCancelSweep } from "../events/cancel-keys.ts";
+import { inboxFullText, invalidFlowControlText } from "../core/versioned-error-texts.ts";
+import { awaitsCancelSweep } from "../events/cancel-on-keys.ts";
 import { latestWorkflowRun } from "../journal/durable-promises.ts";
-import { hasRunStarted } from "../journal/unclaimed-promises.ts";
+import { hasWorkflowStarted } from "../journal/unclaimed-promises.ts";
 import { resolveQueueing } from "../limits/limit-rules.ts";
-import { hasReleasedKey } from "../restarts/failure-retention.ts";
+import { isFailureReplaceable } from "../restarts/failure-retention.ts";
 import { latestRestartId } from "../restarts/restart-identity.ts";
 import { admitInvocation } from "./admission.ts";
 import { applyCancelEvents, watchCancelEvents } from "./cancel-on-event.ts";
@@ -58,9 +58,9 @@ export function resolveTarget(
           message: `"${service}" is keyed: call ${service}/{key}/${handler} with a key that is not empty`,
         };
   }
-  const fault = findFlowViolation(flow);
+  const fault = findLimitKeyViolation(flow);
   if (fault !== undefined)
-    return { code: "scope-invalid", message: invalidFlowMessage(context.tables.settings, fault) };
+    return { code: "scope-invalid", message: invalidFlowControlText(context.tables.settings, fault) };
   return { service, handler, key, kind: manifest.kind, ...pickFlowControl(flow) };
 }
 
@@ -83,7 +83,8 @@ export function submitInvocation(context: ApplyContext, submission: Submission):
   const { tables } = context;
   if (tables.tasks.hasStops || tables.events.isSweeping) stopUnstarted(context, submission);
   const existing = findExisting(tables, submission);
-  if (existing !== undefined && !isKeyFree(tables, existing)) return { kind: "existed", row: existing };
+  if (existing !== undefined && !isCallKeyReusable(tables, existing))
+    return { kind: "existed", row: existing };
   // The inboxes of an event's subscribers were checked when the event was accepted.
   const isAccepted = submission.isAccepted === true || submission.source.kind === "event";
   const rejection = isAccepted ? undefined : rejectFullInbox(context, submission);
@@ -105,7 +106,7 @@ export function submitInvocation(context: ApplyContext, submission: Submission):
 function stopUnstarted(context: ApplyContext, submission: Submission): void {
   const { tables } = context;
   const row = findExisting(tables, submission);
-  if (row === undefined || row.status === "completed" || hasRunStarted(tables, row)) return;
+  if (row === undefined || row.status === "completed" || hasWorkflowStarted(tables, row)) return;
   // `killEarly` also kills the callers that have a pending kill, and the sender must not complete during its own command.
   const { source } = submission;
   const sender = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
@@ -121,20 +122,22 @@ function stopUnstarted(context: ApplyContext, submission: Submission): void {
  * invocation did no work, so its key can be reused. For example, a caller that cancelled a delayed deletion can send it
  * again with the same key. Also returns true for a failure that has outlived its key's retention period.
  */
-export function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
-  if (hasReleasedKey(tables, row)) return true;
+export function isCallKeyReusable(tables: Tables, row: Readonly<Invocation>): boolean {
+  if (isFailureReplaceable(tables, row)) return true;
   if (row.extras?.isReplaced === true) return false;
   // A restart does the work of the original, so a call that reused the key would repeat that work.
   if (tables.hasBehavior("restartHoldsKey") && latestRestartId(row) !== undefined) return false;
   return (
-    row.status === "completed" && !hasRunStarted(tables, row) && tables.hasBehavior("unstartedCallFreesKey")
+    row.status === "completed" &&
+    !hasWorkflowStarted(tables, row) &&
+    tables.hasBehavior("unstartedCallFreesKey")
   );
 }
 
 /** Call before a promise is settled. Once a failed run has released its key, the promise belongs to the next run. */
-export function removeReleasedRun(context: ApplyContext, workflow: ObjectName): void {
+export function removeReplaceableRun(context: ApplyContext, workflow: ObjectName): void {
   const run = latestWorkflowRun(context.tables, workflow);
-  if (run !== undefined && hasReleasedKey(context.tables, run)) removeCompleted(context, run);
+  if (run !== undefined && isFailureReplaceable(context.tables, run)) removeCompleted(context, run);
 }
 
 /**
@@ -171,6 +174,6 @@ export function rejectFullInbox(
     return undefined;
   return {
     code: "overloaded",
-    message: inboxFullMessage(tables.settings, `${target.service}/${target.key}`, waiting),
+    message: inboxFullText(tables.settings, `${target.service}/${target.key}`, waiting),
   };
 }

@@ -21,7 +21,7 @@ export function scheduleBucketDrain(context: ApplyContext, bucket: string): void
   row.isDraining = true;
 }
 
-export function isAnyDraining(tables: Tables, buckets: readonly string[]): boolean {
+export function isAnyBucketDraining(tables: Tables, buckets: readonly string[]): boolean {
   return buckets.some((bucket) => tables.buckets.get(bucket)?.isDraining === true);
 }
 
@@ -41,12 +41,12 @@ export function requestBucketSweep(context: ApplyContext, top: string, moves: bo
 }
 
 /** Returns true if starting the invocation now would overtake invocations that a later slice will start. */
-export function wouldOvertake(
+export function wouldJumpQueue(
   tables: Tables,
   row: Readonly<Invocation>,
   buckets: readonly string[],
 ): boolean {
-  if (isAnyDraining(tables, buckets)) return true;
+  if (isAnyBucketDraining(tables, buckets)) return true;
   if (!buckets.some((bucket) => tables.buckets.get(bucket)?.sweep !== undefined)) return false;
   return [queuePosition(row).bucket, leafScopeBucket(row.target)].some(
     (bucket) => bucket !== undefined && tables.buckets.get(bucket)?.turns.has(OWN_QUEUES_ENTRY) === true,

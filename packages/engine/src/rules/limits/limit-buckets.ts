@@ -100,7 +100,7 @@ export function findPauseRules(tables: Tables, target: HandlerTarget): LimitRule
 }
 
 /** Returns true if a rate limit or a pause applies to a call, in which case each retry of a step must be admitted separately. */
-export function isMetered(tables: Tables, target: HandlerTarget): boolean {
+export function isRateLimitedOrPaused(tables: Tables, target: HandlerTarget): boolean {
   if (!tables.limits.hasRates && !tables.limits.hasPauses) return false;
   const buckets = invocationBuckets(target, findHandlerBucket(tables, target));
   return buckets.some(

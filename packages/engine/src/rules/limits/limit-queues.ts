@@ -19,7 +19,7 @@ import { must } from "../../assert.ts";
 import type { BucketRow, QueueClaim, Invocation, QueueRange } from "../../rows.ts";
 import { RESUME_STREAK_MAX } from "../../settings.ts";
 import { nextOccupiedSeq } from "../../tables/inbox-gaps.ts";
-import { bucketInbox, inboxKey, type Tables } from "../../tables/tables.ts";
+import { bucketInboxName, inboxKey, type Tables } from "../../tables/tables.ts";
 import { setExtras } from "../core/apply-context.ts";
 import {
   dropEmptyBucket,
@@ -72,7 +72,7 @@ export function claimPosition({ bucket, seq }: QueueClaim): QueuePosition {
 }
 
 export function queuedId(tables: Tables, { bucket, line, seq }: QueuePosition): string | undefined {
-  return tables.inbox.get(inboxKey(bucketInbox(bucket, line), seq))?.id;
+  return tables.inbox.get(inboxKey(bucketInboxName(bucket, line), seq))?.id;
 }
 
 /** Returns the non-empty lines of a bucket. */
@@ -98,18 +98,23 @@ function enter(tables: Tables, bucket: string, line: string, id: string): number
   const seq = range.tail;
   range.tail += 1;
   range.length += 1;
-  tables.inbox.insert(inboxKey(bucketInbox(bucket, line), seq), { id }, true);
+  tables.inbox.insert(inboxKey(bucketInboxName(bucket, line), seq), { id }, true);
   return seq;
 }
 
 function exit(tables: Tables, position: QueuePosition): void {
   const row = tables.buckets.edit(position.bucket);
   const range = editQueue(row, position.line);
-  tables.inbox.delete(inboxKey(bucketInbox(position.bucket, position.line), position.seq));
+  tables.inbox.delete(inboxKey(bucketInboxName(position.bucket, position.line), position.seq));
   range.length -= 1;
   if (range.length === 0) row.lines.delete(position.line);
   // Keep `head` at an occupied position. Each gap is skipped only once, when all positions before it are free.
-  range.head = nextOccupiedSeq(tables, bucketInbox(position.bucket, position.line), range.head, range.tail);
+  range.head = nextOccupiedSeq(
+    tables,
+    bucketInboxName(position.bucket, position.line),
+    range.head,
+    range.tail,
+  );
 }
 
 /**
@@ -158,7 +163,7 @@ export function leaveQueue(tables: Tables, row: Invocation, hadTurn: boolean): v
  * Creates a claim for the invocation at the front of a handler's queue. Parks the bucket `parked`, and adds the claim to the
  * queue of the invocation's scope.
  */
-export function makeClaim(tables: Tables, row: Invocation, parked: string): void {
+export function createQueueClaim(tables: Tables, row: Invocation, parked: string): void {
   tables.buckets.edit(parked).isParked = true;
   update(tables, queuePosition(row).bucket, 0, row);
   const bucket = must(leafScopeBucket(row.target), "scope of a claim");
@@ -171,7 +176,7 @@ export function makeClaim(tables: Tables, row: Invocation, parked: string): void
  * Moves a claim that has reached the front of its scope's queue to its handler's bucket. The invocation already counts as
  * waiting there.
  */
-export function moveClaim(tables: Tables, row: Invocation, claim: QueueClaim): void {
+export function moveQueueClaim(tables: Tables, row: Invocation, claim: QueueClaim): void {
   exit(tables, claimPosition(claim));
   update(tables, claim.bucket, -1, row);
   const bucket = must(row.extras?.handlerBucket, "handler of a claim");
@@ -183,7 +188,7 @@ export function moveClaim(tables: Tables, row: Invocation, claim: QueueClaim): v
  * Ends a claim. `hadTurn` is true if the invocation is starting. The start uses a round-robin turn only in the invocation's
  * scope, because the invocation has already used its turn in the handler's bucket.
  */
-export function endClaim(tables: Tables, row: Invocation, claim: QueueClaim, hadTurn: boolean): void {
+export function endQueueClaim(tables: Tables, row: Invocation, claim: QueueClaim, hadTurn: boolean): void {
   exit(tables, claimPosition(claim));
   if (claim.bucket === row.extras?.handlerBucket) update(tables, claim.bucket, 0);
   else update(tables, claim.bucket, -1, hadTurn ? row : undefined);
@@ -244,7 +249,7 @@ function staysInRotation(tables: Tables, above: Readonly<BucketRow>, bucket: str
  * Returns the next invocation under a service's bucket, considering only handlers whose buckets are open. Returns undefined
  * if there is no such invocation or the service's bucket is closed.
  */
-export function nextInService(tables: Tables, service: string): string | undefined {
+export function nextQueuedInService(tables: Tables, service: string): string | undefined {
   if (!isBucketOpen(tables, service)) return undefined;
   for (const handler of tables.buckets.get(service)?.turns ?? []) {
     let bucket = `${service}/${handler}`;
@@ -308,7 +313,7 @@ export function queuedIds(tables: Tables, buckets: Iterable<string>, what: "plac
   for (const bucket of buckets) {
     for (const [line, { head, tail }] of bucketQueues(must(tables.buckets.get(bucket), bucket))) {
       if ((line === CLAIMS_QUEUE) !== (what === "claims")) continue;
-      const inbox = bucketInbox(bucket, line);
+      const inbox = bucketInboxName(bucket, line);
       for (let seq = head; seq < tail; seq = nextOccupiedSeq(tables, inbox, seq + 1, tail))
         ids.push(must(queuedId(tables, { bucket, line, seq }), `a position in the bucket ${bucket}`));
     }

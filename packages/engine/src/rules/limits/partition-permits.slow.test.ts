@@ -10,9 +10,9 @@ import { growInMemory } from "../../testing/grow-in-memory.ts";
 import { object } from "../../testing/manifest-builders.ts";
 import { MemoryRows } from "../../testing/memory-rows.ts";
 import { Partitions } from "../../testing/partitions.ts";
-import { pendingCountRecords } from "../dispatch/permit-reports.ts";
+import { pendingPermitRecounts } from "../dispatch/permit-reports.ts";
 import { occupiesAwaitedSlot } from "../lifecycle/deadlock.ts";
-import { estimateLimitWait } from "./queue-position.ts";
+import { estimateQueueWait } from "./queue-wait-estimate.ts";
 
 const COUNT = 4;
 const NUMBERS = [0, 1, 2, 3];
@@ -146,7 +146,7 @@ describe("a handler rule with several partitions", () => {
     const [id] = NUMBERS.map((partition) => invoke(partition));
     all.settle();
     assert.deepEqual(running(), []);
-    assert.equal(estimateLimitWait(all.at(0).tables, all.row(id), 0).rule.concurrency, 0);
+    assert.equal(estimateQueueWait(all.at(0).tables, all.row(id), 0).rule.concurrency, 0);
     set(SERVICE, { concurrency: 3 });
     all.settle();
     assert.equal(running().length, 3);
@@ -288,7 +288,7 @@ function runSeed(seed: number): void {
     () =>
       all.worlds.forEach(
         (world, number) =>
-          number !== frozen && pendingCountRecords(world.tables).map((each) => world.must(each)),
+          number !== frozen && pendingPermitRecounts(world.tables).map((each) => world.must(each)),
       ),
     () => pick(rare)(),
   ];

@@ -21,7 +21,7 @@ import type { ApplyContext } from "../core/apply-context.ts";
 import { clearRowTimer, setTimer } from "../core/timers.ts";
 import { bucketConcurrency, bucketRate, bucketWeight } from "./limit-rules.ts";
 import { limitedBuckets } from "./partition-permits.ts";
-import { lateStartCredit, decayedDebt } from "./rate-limits.ts";
+import { lateStartCredit, decayedRateDebt } from "./rate-limits.ts";
 
 /** The sums of the accounts in one bucket, and the limits that apply to them. */
 class Total {
@@ -82,7 +82,7 @@ export function decayLedgerDebts(
   for (const [bucket, debt] of Object.entries(debts)) {
     const rate = bucketRate(tables.limitRules, bucket) ?? debt.rate;
     const least = isLate || reserved.has(bucket) ? 0 - lateStartCredit(rate) : 0;
-    const amount = decayedDebt(debt, rate, at, least);
+    const amount = decayedRateDebt(debt, rate, at, least);
     if (amount === 0 && !reserved.has(bucket)) delete debts[bucket];
     else debts[bucket] = { amount, at, rate };
   }

@@ -41,7 +41,7 @@ function debtAmount(debt: RateDebt | undefined, { burst, periodMs }: Rate): numb
 }
 
 /** Returns the debt at a later time, with a lower bound of `least`. */
-export function decayedDebt(debt: RateDebt | undefined, rate: Rate, at: number, least = 0): number {
+export function decayedRateDebt(debt: RateDebt | undefined, rate: Rate, at: number, least = 0): number {
   const amount = debtAmount(debt, rate);
   return debt === undefined || debt.at === at
     ? amount
@@ -57,7 +57,7 @@ export function lateStartCredit({ periodMs, limit }: Rate): number {
 export function addRateDebt(context: ApplyContext, bucket: string, row: BucketRow): void {
   const rate = bucketRate(context.tables.limitRules, bucket);
   if (rate === undefined) return;
-  row.debt = { amount: decayedDebt(row.debt, rate, context.at) + rate.periodMs, at: context.at, rate };
+  row.debt = { amount: decayedRateDebt(row.debt, rate, context.at) + rate.periodMs, at: context.at, rate };
   scheduleRateTimer(context, bucket);
 }
 
@@ -65,7 +65,7 @@ export function addRateDebt(context: ApplyContext, bucket: string, row: BucketRo
  * Reduces a bucket's debt for the elapsed time. Call this when the bucket's timer fires, then start the waiting invocations
  * and call `scheduleRateTimer`.
  */
-export function decayDebt(context: ApplyContext, bucket: string): void {
+export function decayRateDebt(context: ApplyContext, bucket: string): void {
   const row = context.tables.buckets.edit(bucket);
   row.timer = "";
   if (row.debt === undefined) return;
@@ -73,7 +73,7 @@ export function decayDebt(context: ApplyContext, bucket: string): void {
   // burst.
   const rate = bucketRate(context.tables.limitRules, bucket) ?? row.debt.rate;
   row.debt = {
-    amount: decayedDebt(row.debt, rate, context.at, 0 - lateStartCredit(rate)),
+    amount: decayedRateDebt(row.debt, rate, context.at, 0 - lateStartCredit(rate)),
     at: context.at,
     rate,
   };
@@ -110,6 +110,6 @@ export function allowedStartTime(
   const rate = bucketRate(tables.limitRules, bucket);
   if (rate === undefined) return undefined;
   const debt = tables.buckets.get(bucket)?.debt;
-  const amount = decayedDebt(debt, rate, Math.max(now, debt?.at ?? 0));
+  const amount = decayedRateDebt(debt, rate, Math.max(now, debt?.at ?? 0));
   return now + Math.max(0, Math.ceil((amount + (number - rate.burst) * rate.periodMs) / rate.limit));
 }

@@ -2,16 +2,16 @@
  * The outboxes of a partition, one for each other partition. A message is stored in the record that causes it, and is removed
  * only after its receiver has durably applied it. A crash on either side therefore cannot lose a message.
  */
-import { encodePartitionMessage } from "../../codec/partition-codec.ts";
+import { encodePartitionMessage } from "../../codec/partition-message-codec.ts";
 import type { PartitionMessage } from "../../partition-rows.ts";
 import { OUTBOX_BYTES_MAX, OUTBOX_MESSAGES_MAX } from "../../settings.ts";
 import { outboxMessageKey } from "../../tables/partition-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext, Rejection } from "../core/apply-context.ts";
-import { takeUnsentClock } from "./cancel-clock.ts";
+import { takeUnsentCancelClock } from "./cancel-clock.ts";
 
 export function sendToPartition(context: ApplyContext, to: number, message: PartitionMessage): void {
-  const clock = takeUnsentClock(context.tables, to);
+  const clock = takeUnsentCancelClock(context.tables, to);
   if (clock !== undefined) sendToPartition(context, to, { kind: "cancel-clock", clock });
   const { partitions } = context.tables;
   const link = partitions.editLink(to);
@@ -26,7 +26,7 @@ export function sendToPartition(context: ApplyContext, to: number, message: Part
 }
 
 /** Removes the messages up to a number. The proposer bounds how many that are. */
-export function removeAcknowledged({ partitions }: Tables, to: number, acknowledged: number): void {
+export function trimAckedOutbox({ partitions }: Tables, to: number, acknowledged: number): void {
   if (acknowledged < partitions.link(to).head) return;
   const link = partitions.editLink(to);
   for (; link.head <= acknowledged; link.head++) {

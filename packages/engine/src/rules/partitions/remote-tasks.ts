@@ -4,10 +4,11 @@
  * A subject's ID can be reused while a task is in an outbox. A stop therefore takes effect only if its source is still a
  * caller of the subject. A removal never overtakes a stop from the same source, because it would make the stop fail that check.
  */
+
+import type { DirectTaskContext, Task } from "../../deferred-task-rows.ts";
 import type { Invocation, OpenOperation } from "../../rows.ts";
 import { aliasKey } from "../../tables/partition-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
-import type { DirectTaskContext, Task } from "../../task-rows.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { isDeliveryTask, isStopTask } from "../core/deferred-tasks.ts";
 import { sendToPartition } from "./partition-outbox.ts";
@@ -61,14 +62,14 @@ export function toLocalTask({ invocations, partitions }: Tables, task: Task): Ta
 }
 
 /** Makes an in-flight invocation reachable under the ID that a sender chose, which is the only ID it knows until the reply. */
-export function addAlias({ invocations, partitions }: Tables, alias: string, id: string): void {
+export function addInvocationAlias({ invocations, partitions }: Tables, alias: string, id: string): void {
   if (partitions.aliases.get(aliasKey(alias)) !== undefined) return;
   partitions.aliases.insert(aliasKey(alias), id);
   const row = invocations.edit(id);
   setExtras(row, { aliases: [...(row.extras?.aliases ?? []), alias] });
 }
 
-export function removeAliases({ partitions }: Tables, row: Invocation): void {
+export function removeInvocationAliases({ partitions }: Tables, row: Invocation): void {
   for (const alias of row.extras?.aliases ?? []) partitions.aliases.delete(aliasKey(alias));
   setExtras(row, { aliases: undefined });
 }

@@ -9,7 +9,7 @@ import type { HandlerSettings, Invocation } from "../../rows.ts";
 import { FAILURE_RETENTION_MS } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { terminationReason, hasFailedPermanently } from "../core/termination-reason.ts";
-import { inFlightSuccessor } from "./restart-identity.ts";
+import { inFlightRestart } from "./restart-identity.ts";
 
 /** Returns how long the journal of an invocation that has just completed is kept, if its row is kept that long. */
 export function journalRetention(
@@ -32,10 +32,10 @@ function isNeededForRestart(row: Readonly<Invocation>): boolean {
 }
 
 /** Returns true if a new call may replace this failure. A restart that still depends on the failure prevents that. */
-export function hasReleasedKey(tables: Tables, row: Readonly<Invocation>): boolean {
+export function isFailureReplaceable(tables: Tables, row: Readonly<Invocation>): boolean {
   return (
     row.extras?.isKeyReleased === true &&
-    inFlightSuccessor(tables, row) === undefined &&
+    inFlightRestart(tables, row) === undefined &&
     !tables.restarts.isCopying(row.id)
   );
 }

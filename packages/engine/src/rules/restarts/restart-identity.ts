@@ -101,7 +101,7 @@ export function restartSpecificIds(id: string): readonly [string, string] {
  * Returns a fingerprint that is the same in every restart, or undefined if the call contains none of its caller's own ids. Those
  * include the id of the first invocation, which is the seed, because a kept result can contain it.
  */
-export function stableFingerprint(
+export function stableCallFingerprint(
   command: CallCommand | OneWayCallCommand,
   { id, seedId }: Pick<Invocation, "id" | "seedId">,
 ): InheritedCall["neutral"] {
@@ -127,7 +127,9 @@ export function findInheritedCall(
   if (inherited === undefined || inherited.calls.length === 0) return undefined;
   const { calls } = inherited;
   const { target, input } = callFingerprint(command);
-  const neutral = calls.some((each) => "neutral" in each) ? stableFingerprint(command, caller) : undefined;
+  const neutral = calls.some((each) => "neutral" in each)
+    ? stableCallFingerprint(command, caller)
+    : undefined;
   const hasTarget = (each: InheritedCall): boolean =>
     each.target === target || (neutral !== undefined && each.neutral?.target === neutral.target);
   const hasInput = (each: InheritedCall): boolean =>
@@ -143,10 +145,7 @@ export function findInheritedCall(
  * Returns the in-flight invocation that receives the awakeable results and signals addressed to `row`. That is `row` itself
  * or, once `row` has completed, the restart that continues its work.
  */
-export function inFlightSuccessor(
-  tables: Tables,
-  row: Readonly<Invocation>,
-): Readonly<Invocation> | undefined {
+export function inFlightRestart(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> | undefined {
   let successor: Readonly<Invocation> | undefined = row;
   while (successor?.status === "completed") {
     const restart: string | undefined = latestRestartId(successor);

@@ -8,8 +8,8 @@
 import { hashBytes, hashText } from "../../hash.ts";
 import type { ExpectedState } from "../../restart-inheritance.ts";
 import type { Invocation, ObjectRow } from "../../rows.ts";
-import type { ListRow } from "../../sequence-rows.ts";
-import { listKey } from "../../tables/sequence-tables.ts";
+import type { ListRow } from "../../stream-list-rows.ts";
+import { listKey } from "../../tables/stream-list-tables.ts";
 import { type Tables, toObjectKey } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { backOffUntil } from "../core/timers.ts";
@@ -18,7 +18,11 @@ import { backOffUntil } from "../core/timers.ts";
 export function checkOutdatedState({ tables }: ApplyContext, row: Invocation): boolean {
   const { inherited } = row;
   if (inherited?.state === undefined || row.attempt > 0) return false;
-  const changed = changedState(tables, tables.objects.get(toObjectKey(row.target)), inherited.state.expected);
+  const changed = diffStateKeys(
+    tables,
+    tables.objects.get(toObjectKey(row.target)),
+    inherited.state.expected,
+  );
   row.inherited = { ...inherited, state: { ...inherited.state, changed } };
   return !inherited.state.rereads && changedStateReads(row).length > 0;
 }
@@ -31,7 +35,7 @@ export function changedStateReads({ inherited }: Readonly<Invocation>): readonly
 }
 
 /** Returns true if the invocation is outdated. It then keeps its lock until the timer calls `failOutdatedRestart`. */
-export function holdIfOutdated(context: ApplyContext, row: Invocation): boolean {
+export function holdOutdatedRestart(context: ApplyContext, row: Invocation): boolean {
   if (!checkOutdatedState(context, row)) return false;
   backOffUntil(context, row, context.at);
   return true;
@@ -51,7 +55,7 @@ export function digestStateKeys(names: Iterable<string>): string {
 }
 
 /** Returns the names of the entries that differ. */
-export function changedState(
+export function diffStateKeys(
   tables: Tables,
   object: ObjectState | undefined,
   expected: readonly ExpectedState[],

@@ -7,15 +7,15 @@ import { activeSchedules, FORMER_NAMES_MAX } from "@holdfast/protocol";
 import type { ScheduleRow } from "../../schedule-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer } from "../core/timers.ts";
-import { coveredPeriods } from "./schedule-coverage.ts";
+import { scheduleRunPeriods } from "./covered-occurrences.ts";
 import { beginUndeclaredPeriod, deleteSchedule, endUndeclaredPeriod } from "./schedule-profile.ts";
 import {
   changeScheduleSettings,
   dropWaitingRuns,
   insertSchedule,
-  recordNotRun,
+  recordOccurrencesNotRun,
   replanSchedule,
-  retireTiming,
+  retireScheduleTiming,
   scheduleSettings,
   setScheduleTimer,
 } from "./schedules.ts";
@@ -54,14 +54,14 @@ export function syncDeclaredSchedules(context: ApplyContext): void {
 
 function undeclare(context: ApplyContext, row: ScheduleRow): void {
   if (context.tables.hasBehavior("schedulePeriods")) beginUndeclaredPeriod(row, context.at);
-  retireTiming(context, row, scheduleSettings(row));
+  retireScheduleTiming(context, row, scheduleSettings(row));
   row.ended = { why: "undeclared" };
   row.modifiedAt = context.at;
   dropWaitingRuns(context, row, "undeclared");
   // If an earlier timing still has occurrences without an outcome, the next tick handles them.
   if (row.earlier === undefined) {
     if (row.next !== undefined && row.next.due <= context.at)
-      recordNotRun(context, row, { due: row.next.due, why: "undeclared" });
+      recordOccurrencesNotRun(context, row, { due: row.next.due, why: "undeclared" });
     delete row.next;
   }
   setScheduleTimer(context, row);
@@ -112,7 +112,7 @@ function rename(context: ApplyContext, former: ScheduleRow, name: string): void 
   };
   const deleted = schedules.takeDeleted(name);
   if (deleted !== undefined)
-    row.covered = [deleted, ...coveredPeriods(row, context.at)].sort((a, b) => a.from - b.from);
+    row.covered = [deleted, ...scheduleRunPeriods(row, context.at)].sort((a, b) => a.from - b.from);
   schedules.insert(row);
   for (const entry of history) schedules.addEntry(row, { ...entry });
   setScheduleTimer(context, row);

@@ -2,13 +2,18 @@
 import { comparableNumber, isExactNumber } from "@holdfast/protocol";
 
 import { hashText } from "../../hash.ts";
-import type { CoveredPeriod, ScheduleProfile, ScheduleRow } from "../../schedule-rows.ts";
+import type { ScheduleRunPeriod, ScheduleProfile, ScheduleRow } from "../../schedule-rows.ts";
 import { SCHEDULE_PERIODS_MAX } from "../../settings.ts";
 import { compareCodeUnits } from "../../tables/key-order.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer } from "../core/timers.ts";
-import { coveredPeriods, periodOfAllRuns, spanningPeriod, waitingPeriods } from "./schedule-coverage.ts";
-import { scheduleSettings, pickTiming } from "./schedules.ts";
+import {
+  scheduleRunPeriods,
+  periodOfAllRuns,
+  spanningPeriod,
+  queuedRunPeriods,
+} from "./covered-occurrences.ts";
+import { scheduleSettings, pickScheduleTiming } from "./schedules.ts";
 
 /** The `until` of an absence that has not ended. Rows are stored as JSON, which has no infinity. */
 const OPEN_END = Number.MAX_SAFE_INTEGER;
@@ -21,11 +26,11 @@ export function scheduleProfile(row: Readonly<ScheduleRow>, now: number): Schedu
   return {
     name: row.name,
     isDeclared: row.declared !== undefined,
-    settings: { service, handler, ...(key === undefined ? {} : { key }), ...pickTiming(settings) },
+    settings: { service, handler, ...(key === undefined ? {} : { key }), ...pickScheduleTiming(settings) },
     argumentsHash: hashText(JSON.stringify({ key, scope, limitKey, input }, normalized)),
     createdAt: row.createdAt,
     absences: undeclaredPeriods(row),
-    runs: [...coveredPeriods(row, lastActive), ...waitingPeriods(row)],
+    runs: [...scheduleRunPeriods(row, lastActive), ...queuedRunPeriods(row)],
   };
 }
 
@@ -42,7 +47,7 @@ export function deleteSchedule(context: ApplyContext, row: Readonly<ScheduleRow>
 }
 
 /** Returns the profile to keep for a schedule that is deleted at `now`. All of its runs lie in `period`. */
-function deletedProfile(row: Readonly<ScheduleRow>, period: CoveredPeriod, now: number): ScheduleProfile {
+function deletedProfile(row: Readonly<ScheduleRow>, period: ScheduleRunPeriod, now: number): ScheduleProfile {
   const absences =
     row.ended?.why === "undeclared" ? undeclaredPeriods(row) : [{ from: now, until: OPEN_END }];
   return { ...scheduleProfile(row, now), absences, runs: [period] };
@@ -64,7 +69,11 @@ export function endUndeclaredPeriod(row: ScheduleRow, now: number): void {
  * Returns the periods in which the schedule was not declared. Earlier editions did not record these periods. If such an
  * edition undeclared the schedule, the absence is assumed to have started at the last modification.
  */
-function undeclaredPeriods({ absences, ended, modifiedAt }: Readonly<ScheduleRow>): readonly CoveredPeriod[] {
+function undeclaredPeriods({
+  absences,
+  ended,
+  modifiedAt,
+}: Readonly<ScheduleRow>): readonly ScheduleRunPeriod[] {
   return absences ?? (ended?.why === "undeclared" ? [{ from: modifiedAt, until: OPEN_END }] : []);
 }
 

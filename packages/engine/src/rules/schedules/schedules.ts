@@ -11,9 +11,9 @@ import { COORDINATOR } from "../../partition-placement.ts";
 import type { Invocation } from "../../rows.ts";
 import type {
   NotRunReason,
-  RunEnd,
-  RunReport,
-  ScheduleEntryRow,
+  ScheduleRunEnd,
+  ScheduleRunReport,
+  ScheduleHistoryRow,
   ScheduleRow,
   ScheduleRun,
   ScheduleTiming,
@@ -23,7 +23,7 @@ import type { ApplyContext } from "../core/apply-context.ts";
 import { endedByRequest } from "../core/termination-reason.ts";
 import { clearTimer, setTimer } from "../core/timers.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
-import { addCoveredRun } from "./schedule-coverage.ts";
+import { addCoveredRun } from "./covered-occurrences.ts";
 
 const MESSAGE_LENGTH_MAX = 200;
 /**
@@ -53,7 +53,7 @@ function timingKey({ cron, every, zone, start, end, jitter }: ScheduleTiming): s
   return JSON.stringify([cron, every, zone, start, end, jitter]);
 }
 
-export function pickTiming(settings: ScheduleTiming): ScheduleTiming {
+export function pickScheduleTiming(settings: ScheduleTiming): ScheduleTiming {
   return Object.fromEntries(Object.entries(settings).filter(([name]) => TIMING_FIELDS.has(name)));
 }
 
@@ -83,7 +83,7 @@ export function changeScheduleSettings(
   Object.assign(row, changed);
   row.modifiedAt = context.at;
   if (timingKey(scheduleSettings(row)) === timingKey(before) || row.ended?.why === "undeclared") return;
-  retireTiming(context, row, before);
+  retireScheduleTiming(context, row, before);
   replanSchedule(context, row);
 }
 
@@ -91,13 +91,16 @@ export function changeScheduleSettings(
  * Appends a superseded timing to `row.earlier`. After an outage, that timing may still have overdue occurrences without an
  * outcome. The state machine cannot compute occurrence times, so it keeps the timing until the server has listed them.
  */
-export function retireTiming(context: ApplyContext, row: ScheduleRow, timing: ScheduleTiming): void {
+export function retireScheduleTiming(context: ApplyContext, row: ScheduleRow, timing: ScheduleTiming): void {
   if (!context.tables.hasBehavior("keepDueOccurrences") || row.ended !== undefined) return;
   if (row.next !== undefined && row.next.due > context.at) return;
   // Drop the remaining jitter, because waiting for it would delay the occurrences of the new timing.
   if (row.next !== undefined) row.next = { due: row.next.due, at: Math.min(row.next.at, context.at) };
   if (row.next === undefined && row.since === context.at) return;
-  row.earlier = [...(row.earlier ?? []), { timing: pickTiming(timing), after: row.since, until: context.at }];
+  row.earlier = [
+    ...(row.earlier ?? []),
+    { timing: pickScheduleTiming(timing), after: row.since, until: context.at },
+  ];
 }
 
 /** Makes the server recompute the next occurrence. An occurrence that is already due still gets an outcome. */
@@ -136,10 +139,10 @@ export function countOccurrences(
  * Records occurrences that did not run. They are merged into the newest entry if it has the same reason, so that a long
  * pause does not evict the rest of the history.
  */
-export function recordNotRun(
+export function recordOccurrencesNotRun(
   context: ApplyContext,
   row: ScheduleRow,
-  times: Pick<ScheduleEntryRow, "due" | "by" | "several" | "detail"> & { readonly why: NotRunReason },
+  times: Pick<ScheduleHistoryRow, "due" | "by" | "several" | "detail"> & { readonly why: NotRunReason },
 ): void {
   const { schedules } = context.tables;
   const outcome = MISSED.has(times.why) ? "missed" : "skipped";
@@ -159,7 +162,7 @@ export function recordNotRun(
 }
 
 /** Marks the existing history entry `n` as not run. */
-export function markEntryNotRun(
+export function markOccurrenceNotRun(
   context: ApplyContext,
   row: ScheduleRow,
   n: number,
@@ -180,7 +183,8 @@ export function dropWaitingRuns(
   isDropped: (run: ScheduleRun) => boolean = () => true,
   detail?: string,
 ): void {
-  for (const { entry } of row.waiting.filter(isDropped)) markEntryNotRun(context, row, entry, why, detail);
+  for (const { entry } of row.waiting.filter(isDropped))
+    markOccurrenceNotRun(context, row, entry, why, detail);
   row.waiting = row.waiting.filter((run) => !isDropped(run));
 }
 
@@ -198,16 +202,21 @@ export function pauseSchedule(context: ApplyContext, row: ScheduleRow, reason: s
 export function endScheduledRun(context: ApplyContext, run: Readonly<Invocation>): void {
   const failure = run.result?.kind === "failure" ? run.result.failure : undefined;
   const result = failure === undefined ? "succeeded" : endedByRequest(run) ? "cancelled" : "failed";
-  const report: RunEnd = {
+  const report: ScheduleRunEnd = {
     result,
     message: truncateText(failure?.message ?? "", MESSAGE_LENGTH_MAX),
   };
   const { id, source } = run;
-  if (context.tables.partitions.isCoordinator) applyRunReport(context, source.id, id, report);
+  if (context.tables.partitions.isCoordinator) applyScheduleReport(context, source.id, id, report);
   else sendToPartition(context, COORDINATOR, { kind: "run-report", schedule: source.id, id, report });
 }
 
-export function applyRunReport(context: ApplyContext, name: string, id: string, report: RunReport): void {
+export function applyScheduleReport(
+  context: ApplyContext,
+  name: string,
+  id: string,
+  report: ScheduleRunReport,
+): void {
   const { schedules } = context.tables;
   // The schedule may have been deleted or renamed, and its name may belong to a new one.
   const hasRun = ({ running }: Readonly<ScheduleRow>): boolean => running.some((run) => run.id === id);
@@ -222,10 +231,10 @@ export function applyRunReport(context: ApplyContext, name: string, id: string, 
   if ("startedAs" in report) {
     const { isSent: _isSent, ...run } = { ...known, id: report.startedAs };
     row.running = row.running.map((each) => (each.id === id ? run : each));
-    return recordRunStart(context, row, run);
+    return recordScheduledRun(context, row, run);
   }
   row.running = row.running.filter((run) => run.id !== id);
-  if ("why" in report) markEntryNotRun(context, row, known.entry, report.why, report.detail);
+  if ("why" in report) markOccurrenceNotRun(context, row, known.entry, report.why, report.detail);
   else {
     const { result, message } = report;
     const entry = schedules.editEntry(row, known.entry);
@@ -236,7 +245,7 @@ export function applyRunReport(context: ApplyContext, name: string, id: string, 
   setScheduleTimer(context, row);
 }
 
-export function recordRunStart(context: ApplyContext, row: ScheduleRow, run: ScheduleRun): void {
+export function recordScheduledRun(context: ApplyContext, row: ScheduleRow, run: ScheduleRun): void {
   if (context.tables.hasBehavior("schedulePeriods")) addCoveredRun(row, run, context.at);
   countOccurrences(context, row, "ran");
   const entry = context.tables.schedules.editEntry(row, run.entry);

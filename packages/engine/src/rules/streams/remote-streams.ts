@@ -5,8 +5,8 @@
 import { concatBytes, type StreamWrite } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
-import type { ExecutionEnd, StreamJoinedMessage, WrittenStream } from "../../sequence-rows.ts";
-import { splitStreamKey } from "../../tables/sequence-tables.ts";
+import type { StepOutputEnd, WriterOffsetMessage, WrittenStream } from "../../stream-list-rows.ts";
+import { splitStreamKey } from "../../tables/stream-list-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
@@ -57,7 +57,7 @@ export function forwardStreamClose(
   context: ApplyContext,
   writer: string,
   written: WrittenStream,
-  outcome: ExecutionEnd,
+  outcome: StepOutputEnd,
   step: number | undefined,
 ): boolean {
   const { key, steps = [] } = written;
@@ -73,7 +73,7 @@ export function forwardStreamClose(
 /** Stores the position of a writer's first entry. The writer may have completed, or its ID may have been reused. */
 export function confirmStreamWriter(
   { tables }: ApplyContext,
-  { writer, request, written }: StreamJoinedMessage,
+  { writer, request, written }: WriterOffsetMessage,
 ): void {
   const known = writtenStream(tables.invocations.get(writer), written.key);
   if (known?.request === request)

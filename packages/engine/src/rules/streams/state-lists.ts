@@ -13,8 +13,8 @@ import {
 
 import { assert, must } from "../../assert.ts";
 import type { Invocation, JournalEntry, ObjectRow } from "../../rows.ts";
-import type { ListRow, Sequence } from "../../sequence-rows.ts";
-import { listKey } from "../../tables/sequence-tables.ts";
+import type { ListRow, Sequence } from "../../stream-list-rows.ts";
+import { listKey } from "../../tables/stream-list-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
@@ -70,7 +70,10 @@ function release(context: ApplyContext, id: number): void {
 }
 
 /** Removes the pages of a deleted stream in slices, as a list that has no references. The stream must drop the ID. */
-export function discardPages(context: ApplyContext, { id, next, bytes, pages }: Readonly<Sequence>): void {
+export function discardStreamPages(
+  context: ApplyContext,
+  { id, next, bytes, pages }: Readonly<Sequence>,
+): void {
   const list = { id, next, bytes, pages, hash: 0, references: 0 };
   context.tables.sequences.lists.insert(listKey(id), list, true);
   removeList(context, listKey(id));

@@ -17,9 +17,9 @@ import {
 
 import { must } from "../../assert.ts";
 import type { Invocation } from "../../rows.ts";
-import type { ExecutionEnd, SequenceEntry, StreamRow, WrittenStream } from "../../sequence-rows.ts";
 import { defaultApplySettings, STREAM_WRITERS_MAX, STREAMS_PER_INVOCATION_MAX } from "../../settings.ts";
-import { firstOffset, isStreamKey, streamKey } from "../../tables/sequence-tables.ts";
+import type { StepOutputEnd, SequenceEntry, StreamRow, WrittenStream } from "../../stream-list-rows.ts";
+import { firstOffset, isStreamKey, streamKey } from "../../tables/stream-list-tables.ts";
 import { timerDue } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
 import { endedByRequest } from "../core/termination-reason.ts";
@@ -32,7 +32,7 @@ import {
   remoteOwnerOfStream,
   writtenStream,
 } from "./remote-streams.ts";
-import { discardPages } from "./state-lists.ts";
+import { discardStreamPages } from "./state-lists.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /** A page covers at most this fraction of the retention period, which bounds how much longer an entry is kept. */
@@ -110,7 +110,7 @@ export function appendStreamItems(
 export function closeStepOutput(
   context: ApplyContext,
   row: Readonly<Invocation>,
-  kind: ExecutionEnd,
+  kind: StepOutputEnd,
   step?: number,
 ): void {
   if (row.extras?.streams === undefined) return;
@@ -124,7 +124,7 @@ export function closeLocalStepOutput(
   context: ApplyContext,
   key: string,
   writer: string,
-  kind: ExecutionEnd,
+  kind: StepOutputEnd,
   step?: number,
 ): void {
   const { streams } = context.tables.sequences;
@@ -182,12 +182,12 @@ export function expireStream(context: ApplyContext, key: string): void {
 }
 
 /** Returns true if the disk budget may delete the stream. */
-export function isEvictable({ retentionMs, writers }: Readonly<StreamRow>): boolean {
+export function isStreamEvictable({ retentionMs, writers }: Readonly<StreamRow>): boolean {
   return retentionMs === 0 && writers.size === 0;
 }
 
 /** Returns true if the oldest page exceeds the current limits, but the stream's timer was set under higher ones. */
-export function isTrimOverdue(
+export function isStreamTrimOverdue(
   now: Pick<ApplyContext, "tables" | "at">,
   stream: Readonly<StreamRow>,
 ): boolean {
@@ -199,7 +199,7 @@ export function deleteStreamEntries(context: ApplyContext, key: string): void {
   const { tables } = context;
   const { streams } = tables.sequences;
   const stream = streams.edit(key);
-  discardPages(context, stream);
+  discardStreamPages(context, stream);
   Object.assign(stream, { id: tables.takeNumber(), bytes: 0, pages: [], timer: "" });
   stream.withdrawn.clear();
   if (stream.writers.size > 0) return;

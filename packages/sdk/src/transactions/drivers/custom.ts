@@ -7,9 +7,9 @@
 import { safeString, UsageError } from "../../errors.ts";
 import { isThenable } from "../../replay/step-executions.ts";
 import type { DatabaseAdapter } from "../database.ts";
-import { exclusiveTask } from "../event-loop.ts";
-import type { StatementGate } from "../statement-gate.ts";
-import { deepCopy, invokeMethod, forwardToCallback, type Driver, type Method } from "./driver.ts";
+import { exclusiveMacrotask } from "../event-loop.ts";
+import type { StatementGuard } from "../statement-guard.ts";
+import { deepCopy, invokeMethod, forwardToCallback, type Driver, type AnyFunction } from "./driver.ts";
 
 /**
  * Methods that send one statement and return a promise. Only these can be queued, because other methods may return a
@@ -49,7 +49,7 @@ export function customDriver(adapter: DatabaseAdapter<unknown>): Driver {
     confirmsCommit: false,
     query: (text, tx) => adapter.query(text, tx),
     async transaction(work, mode) {
-      if (dialect === "sqlite") await exclusiveTask();
+      if (dialect === "sqlite") await exclusiveMacrotask();
       const givenUp = Promise.withResolvers<never>();
       const workOrSettle = (tx: unknown): ReturnType<typeof work> =>
         work(tx).catch(async (error: unknown) => {
@@ -95,7 +95,7 @@ async function whenResponsive(
 }
 
 class Handles {
-  readonly #gate: StatementGate;
+  readonly #gate: StatementGuard;
   /** False for PostgreSQL, which itself rejects every statement after a failed one. */
   readonly #needsQueue: boolean;
   /** The number of queued statements for each builder. */
@@ -104,7 +104,7 @@ class Handles {
   readonly #proxies = new WeakMap<object, object>();
   readonly #targets = new WeakMap<object, object>();
 
-  constructor(gate: StatementGate, needsQueue: boolean) {
+  constructor(gate: StatementGuard, needsQueue: boolean) {
     this.#gate = gate;
     this.#needsQueue = needsQueue;
   }
@@ -118,7 +118,7 @@ class Handles {
       proxy = new Proxy(target, {
         get: (_, key) => this.#get(target, key),
         set: (_, key, input) => Reflect.set(target, key, this.#unwrap(input)),
-        apply: (_, self, args) => this.#call(target as Method, this.#unwrap(self), args, name),
+        apply: (_, self, args) => this.#call(target as AnyFunction, this.#unwrap(self), args, name),
       });
       this.#proxies.set(target, proxy);
       this.#targets.set(proxy, target);
@@ -139,7 +139,7 @@ class Handles {
     return this.wrap(value, String(key));
   }
 
-  #call(method: Method, self: unknown, input: readonly unknown[], name: string): unknown {
+  #call(method: AnyFunction, self: unknown, input: readonly unknown[], name: string): unknown {
     if (AWAITS.test(name)) {
       const start = (): unknown => new Promise((...settle) => invokeMethod(self as object, "then", settle));
       return invokeMethod(this.#send(self, start), name, input);
@@ -179,7 +179,7 @@ class Handles {
    * Calls a method, and reports a synchronous failure to the gate. A SQLite library may execute a statement synchronously,
    * and a failed statement may end the transaction.
    */
-  #apply(method: Method, self: unknown, args: readonly unknown[]): unknown {
+  #apply(method: AnyFunction, self: unknown, args: readonly unknown[]): unknown {
     try {
       return Reflect.apply(method, self, args);
     } catch (error) {
@@ -228,10 +228,10 @@ class Handles {
    * Calls a callback-style method without queuing it, because the caller may need its return value. The callback runs after
    * the gate has seen the outcome.
    */
-  #callWithCallback(method: Method, self: unknown, args: readonly unknown[]): unknown {
-    const report = args.at(-1) as Method;
+  #callWithCallback(method: AnyFunction, self: unknown, args: readonly unknown[]): unknown {
+    const report = args.at(-1) as AnyFunction;
     const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
-    const done: Method = (error, ...results) => (error ? reject(error) : resolve(results));
+    const done: AnyFunction = (error, ...results) => (error ? reject(error) : resolve(results));
     const result: unknown = Reflect.apply(method, self, [...args.slice(0, -1), done]);
     forwardToCallback(report, this.#gate.trackUnqueued(promise));
     return result;
@@ -241,7 +241,7 @@ class Handles {
     if (typeof arg !== "function" || this.#targets.has(arg) || !PASSES_HANDLE.test(name))
       return this.#unwrap(arg);
     return (handle: unknown, ...rest: unknown[]) => {
-      const result = (arg as Method)(this.wrap(handle), ...rest);
+      const result = (arg as AnyFunction)(this.wrap(handle), ...rest);
       // Wait for the queue to drain. The library releases its savepoint next, which must not overtake the statements inside
       // the savepoint.
       return isThenable(result) ? this.#afterQueue(result) : result;

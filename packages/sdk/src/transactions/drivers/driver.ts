@@ -3,30 +3,30 @@
  * helpers shared by the drivers.
  */
 import type { DatabaseAdapter, TransactionMode } from "../database.ts";
-import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
+import type { StatementGuard, StatementOutcome } from "../statement-guard.ts";
 
 export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
   /** True if `transaction` resolves only after the database has confirmed the commit. An application's adapter might not. */
   readonly confirmsCommit: boolean;
   /** Returns the handle for the transaction function. It behaves like `tx`, but its statements pass through the gate. */
-  guard(tx: Tx, gate: StatementGate): Tx;
+  guard(tx: Tx, gate: StatementGuard): Tx;
   /** Returns false if the statement with this outcome has ended the transaction. */
   isOpenAfter(outcome: StatementOutcome, tx: Tx): boolean | Promise<boolean>;
   /** Closes the connection at the end of the transaction instead of reusing it. An application's adapter cannot do that. */
   discard?(tx: Tx): void;
 }
 
-export type Method = (...args: unknown[]) => unknown;
+export type AnyFunction = (...args: unknown[]) => unknown;
 
 /** Calls the method `name` of `target`. */
 export function invokeMethod(target: object, name: PropertyKey, args: readonly unknown[]): unknown {
-  return Reflect.apply(Reflect.get(target, name) as Method, target, args);
+  return Reflect.apply(Reflect.get(target, name) as AnyFunction, target, args);
 }
 
 /** Returns a view of `target` in which `overrides` replace members. All other methods throw once the gate has closed. */
 export function withOverrides<Target extends object>(
   target: Target,
-  gate: StatementGate,
+  gate: StatementGuard,
   overrides: object = {},
 ): Target {
   const view: Target = new Proxy(target, {
@@ -45,20 +45,20 @@ export function withOverrides<Target extends object>(
 }
 
 /** Returns the SQL text from the first argument of a driver's `query`. */
-export function querySql(query: unknown): unknown {
+export function extractSqlText(query: unknown): unknown {
   const { sql, text } = Object(query) as { readonly sql?: unknown; readonly text?: unknown };
   return text ?? sql ?? query;
 }
 
 /** Calls `send` with a Node-style callback, and resolves with the results that the callback receives. */
-export function withCallback(send: (done: Method) => void): Promise<unknown[]> {
+export function promisifyCall(send: (done: AnyFunction) => void): Promise<unknown[]> {
   return new Promise((resolve, reject) =>
     send((error, ...results) => (error ? reject(error) : resolve(results))),
   );
 }
 
-/** Forwards the outcome of `withCallback` to the caller's own callback. */
-export function forwardToCallback(report: Method, outcome: Promise<unknown>): void {
+/** Forwards the outcome of `promisifyCall` to the caller's own callback. */
+export function forwardToCallback(report: AnyFunction, outcome: Promise<unknown>): void {
   void outcome.then((results) => report(null, ...(results as unknown[])), report);
 }
 
@@ -126,6 +126,6 @@ export function pooledDriver<Connection>(
 }
 
 /** Replaces `release` on the handle that the transaction function receives. */
-export function keepConnection(): void {
+export function noopRelease(): void {
   // Do nothing. The connection is returned to the pool when the transaction ends.
 }

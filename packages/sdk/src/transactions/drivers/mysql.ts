@@ -1,16 +1,16 @@
 /** The driver for a `mysql2/promise` pool. */
 import type { MysqlPool } from "../database.ts";
-import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
+import type { StatementGuard, StatementOutcome } from "../statement-guard.ts";
 import {
   deepCopy,
   type Driver,
   forwardToCallback,
   invokeMethod,
-  keepConnection,
-  type Method,
+  noopRelease,
+  type AnyFunction,
   pooledDriver,
-  querySql,
-  withCallback,
+  extractSqlText,
+  promisifyCall,
   withOverrides,
 } from "./driver.ts";
 import { StatementCacheKeys } from "./mysql-statement-cache.ts";
@@ -44,7 +44,7 @@ async function queryRows(sql: string, connection: MysqlConnection): Promise<read
   return (await connection.query({ sql, rowsAsArray: false, nestTables: false, typeCast: true }))[0];
 }
 
-function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnection {
+function guard(connection: MysqlConnection, gate: StatementGuard): MysqlConnection {
   const keys = new StatementCacheKeys(async () => {
     const [row] = await queryRows("SELECT HEX(DATABASE()) AS name", connection);
     return (row as { readonly name: string }).name;
@@ -54,21 +54,21 @@ function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnectio
 
 function guardPromises(
   connection: MysqlConnection,
-  gate: StatementGate,
+  gate: StatementGuard,
   keys: StatementCacheKeys,
 ): MysqlConnection {
   const kept = (input: unknown[]): unknown[] => (gate.isIdle ? input : input.map(deepCopy));
   const queued =
-    (name: string): Method =>
+    (name: string): AnyFunction =>
     (...input) => {
       const [query, ...rest] = kept(input);
       const send = (keyed: unknown): unknown => invokeMethod(connection, name, [keyed, ...rest]);
-      return gate.run(() => keys.send(name, query, send, rest[0]), querySql(query));
+      return gate.run(() => keys.send(name, query, send, rest[0]), extractSqlText(query));
     };
   const prepare = async (...args: unknown[]): Promise<object> => {
-    const sql = querySql(args[0]);
+    const sql = extractSqlText(args[0]);
     const statement = (await queued("prepare")(...args)) as object;
-    const execute: Method = (...input) => {
+    const execute: AnyFunction = (...input) => {
       const values = kept(input);
       return gate.run(() => {
         keys.recordSend(sql);
@@ -88,19 +88,19 @@ function guardPromises(
   });
 }
 
-function guardCallbacks(promised: MysqlConnection, gate: StatementGate, keys: StatementCacheKeys): object {
+function guardCallbacks(promised: MysqlConnection, gate: StatementGuard, keys: StatementCacheKeys): object {
   const { connection } = promised;
   const statement =
-    (name: string): Method =>
+    (name: string): AnyFunction =>
     (...args) => {
       const last = args.at(-1);
-      const sql = querySql(args[0]);
+      const sql = extractSqlText(args[0]);
       if (typeof last === "function") {
         const rest = args.slice(0, -1).map(deepCopy);
         const send = (query: unknown): unknown =>
-          withCallback((done) => invokeMethod(connection, name, [query, ...rest.slice(1), done]));
+          promisifyCall((done) => invokeMethod(connection, name, [query, ...rest.slice(1), done]));
         return forwardToCallback(
-          last as Method,
+          last as AnyFunction,
           gate.run(() => keys.send(name, rest[0], send, rest[1]), sql),
         );
       }
@@ -117,15 +117,15 @@ function guardCallbacks(promised: MysqlConnection, gate: StatementGate, keys: St
   });
 }
 
-function controlMethods(gate: StatementGate): object {
+function controlMethods(gate: StatementGuard): object {
   return {
     beginTransaction: () => gate.requireAllowed("START TRANSACTION"),
     commit: () => gate.requireAllowed("COMMIT"),
     rollback: () => gate.requireAllowed("ROLLBACK"),
     reset: () => gate.requireAllowed("ROLLBACK"),
     changeUser: () => gate.requireAllowed("ROLLBACK"),
-    release: keepConnection,
-    [Reflect.get(Symbol, "asyncDispose") as symbol]: keepConnection,
+    release: noopRelease,
+    [Reflect.get(Symbol, "asyncDispose") as symbol]: noopRelease,
   };
 }
 

@@ -1,16 +1,16 @@
 /** The driver for a `pg` `Pool`. */
 import type { PgPool } from "../database.ts";
-import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
+import type { StatementGuard, StatementOutcome } from "../statement-guard.ts";
 import {
   deepCopy,
   type Driver,
   forwardToCallback,
   invokeMethod,
-  keepConnection,
-  type Method,
+  noopRelease,
+  type AnyFunction,
   pooledDriver,
-  querySql,
-  withCallback,
+  extractSqlText,
+  promisifyCall,
   withOverrides,
 } from "./driver.ts";
 
@@ -27,11 +27,11 @@ export type PgClient = {
 
 /** A cursor, a stream or a COPY. */
 type Submittable = {
-  readonly submit: Method;
+  readonly submit: AnyFunction;
   /** pg-query-stream wraps a cursor. */
   readonly cursor?: Submittable;
   readonly state?: string;
-  read?: Method;
+  read?: AnyFunction;
   close?(): unknown;
   on?(event: "error", listener: () => void): unknown;
   handleError(error: unknown, connection: unknown): void;
@@ -76,13 +76,13 @@ export function postgresDriver(pool: PgPool<PgClient>): Driver<PgClient> {
   return { ...adapter, dialect: "postgres", confirmsCommit: true, guard, isOpenAfter };
 }
 
-function guard(client: PgClient, gate: StatementGate): PgClient {
+function guard(client: PgClient, gate: StatementGuard): PgClient {
   const send = (...args: unknown[]): unknown => invokeMethod(client, "query", args);
   const query = (...input: unknown[]): unknown => {
     const [first] = input;
     const args = gate.isIdle || isSubmittable(first) ? input : input.map(deepCopy);
     const last = args.at(-1);
-    const sql = querySql(first);
+    const sql = extractSqlText(first);
     if (isSubmittable(first)) {
       // Later statements wait in the queue of `pg`. This is safe, because PostgreSQL rejects all of them after a failure.
       watch(first, client, gate);
@@ -90,17 +90,17 @@ function guard(client: PgClient, gate: StatementGate): PgClient {
       return first;
     }
     if (typeof last !== "function") return gate.run(() => send(...args), sql);
-    const statement = (): Promise<unknown> => withCallback((done) => send(...args.slice(0, -1), done));
-    return forwardToCallback(last as Method, gate.run(statement, sql));
+    const statement = (): Promise<unknown> => promisifyCall((done) => send(...args.slice(0, -1), done));
+    return forwardToCallback(last as AnyFunction, gate.run(statement, sql));
   };
-  return withOverrides(client, gate, { query, release: keepConnection });
+  return withOverrides(client, gate, { query, release: noopRelease });
 }
 
 /**
  * Tracks a cursor or COPY. Its pending reads count as part of the transaction function's work. The cursor or COPY is closed
  * when the function ends, because it would otherwise block the connection.
  */
-function watch(query: Submittable, client: PgClient, gate: StatementGate): void {
+function watch(query: Submittable, client: PgClient, gate: StatementGuard): void {
   const cursor = query.cursor ?? query;
   /**
    * For each pending read, a function that stops tracking it. These are needed because a cursor that was never submitted
@@ -126,7 +126,7 @@ function watch(query: Submittable, client: PgClient, gate: StatementGate): void 
       return read.call(
         cursor,
         rows,
-        (...results: unknown[]) => (resolve(), (callback as Method)(...results)),
+        (...results: unknown[]) => (resolve(), (callback as AnyFunction)(...results)),
       );
     return (read.call(cursor, rows) as Promise<unknown>).finally(resolve);
   };

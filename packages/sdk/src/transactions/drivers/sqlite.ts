@@ -1,8 +1,8 @@
 /** The driver for a `node:sqlite` `DatabaseSync`. */
 import type { SqliteDatabase } from "../database.ts";
-import { exclusiveTask } from "../event-loop.ts";
-import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
-import { withOverrides, invokeMethod, type Driver, type Method } from "./driver.ts";
+import { exclusiveMacrotask } from "../event-loop.ts";
+import type { StatementGuard, StatementOutcome } from "../statement-guard.ts";
+import { withOverrides, invokeMethod, type Driver, type AnyFunction } from "./driver.ts";
 
 /** The methods of a prepared statement, and of a tag store, that execute SQL. */
 const EXECUTING = ["run", "get", "all", "iterate"];
@@ -35,7 +35,7 @@ export function sqliteDriver(db: SqliteDatabase): Driver<SqliteDatabase> {
           if (readOnly) db.exec("PRAGMA query_only = OFF");
           if (db.isTransaction) db.exec("ROLLBACK");
         }
-      }, last.then(exclusiveTask)),
+      }, last.then(exclusiveMacrotask)),
     guard,
     isOpenAfter: () => db.isTransaction,
   };
@@ -45,7 +45,7 @@ export function sqliteDriver(db: SqliteDatabase): Driver<SqliteDatabase> {
  * Returns the guarded handle. Statements are synchronous, so they need no queue. Each one is checked, because a conflict
  * clause, a trigger or a full disk can end the transaction.
  */
-function guard(db: SqliteDatabase, gate: StatementGate): SqliteDatabase {
+function guard(db: SqliteDatabase, gate: StatementGuard): SqliteDatabase {
   const checked = (execute: () => unknown, sql?: unknown): unknown => {
     // Check first, because the function may have ended the transaction by using the connection directly.
     if (!db.isTransaction) gate.endedBy({ value: undefined });
@@ -62,7 +62,7 @@ function guard(db: SqliteDatabase, gate: StatementGate): SqliteDatabase {
   };
   const guardStatement = (statement: object, sql?: unknown): object => {
     const executing =
-      (name: string): Method =>
+      (name: string): AnyFunction =>
       (...args) => {
         const result = checked(() => invokeMethod(statement, name, args), sql);
         return name === "iterate" ? guardIterator(result as object) : result;

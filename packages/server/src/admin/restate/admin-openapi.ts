@@ -2,9 +2,9 @@
 
 import { documentedPath } from "../../base/index.ts";
 import { ARROW_STREAM_TYPE } from "../../sql/index.ts";
-import type { ApiVersion } from "./exchange.ts";
 import { INVOCATION_CHANGES } from "./invocation-changes.ts";
 import { ERROR_REF, jsonContent, OPENAPI_SCHEMAS, type Schema, type SchemaName } from "./openapi-schemas.ts";
+import type { ApiVersion } from "./request-context.ts";
 
 /** The parameters and responses of a route. All errors have the same form. */
 export type RouteDescription = {

@@ -15,7 +15,7 @@ import {
   anyValue,
   boolean,
   invalidRequest,
-  known,
+  knownFields,
   list,
   normalizeHeaders,
   record,
@@ -37,8 +37,8 @@ import {
   restateServiceType,
   type ServiceRevision,
 } from "../operations/restate-views/service-view.ts";
-import { type AdminExchange, jsonBody, param } from "../routes/exchange.ts";
-import { queryFlag, readRequest, type RestateExchange, type RestateResponse } from "./exchange.ts";
+import { type AdminExchange, jsonBody, param } from "../routes/request-context.ts";
+import { queryFlag, readRequest, type RestateExchange, type RestateResponse } from "./request-context.ts";
 import { messageWithHint, RestateRefusal, unsupportedError } from "./restate-errors.ts";
 
 export type RestateRegistration = {
@@ -199,7 +199,7 @@ const REMOVED_MAX = 1_000;
 /** The number of removals proposed at a time, so that other requests are served in between. */
 const SLICE = 50;
 
-const readRemoval = known({ deployment_ids: list(text), force: boolean });
+const readRemoval = knownFields({ deployment_ids: list(text), force: boolean });
 
 type Failed = {
   readonly deployment_id: string;

@@ -16,8 +16,7 @@ import {
 } from "../../runtime/index.ts";
 import type { Operator } from "../operations/access/operator-auth.ts";
 import { loadPlanGraph, planBulk } from "../operations/bulk/bulk-plan.ts";
-import { param, queryCount, queryText } from "../routes/exchange.ts";
-import { readRequest, type RestateExchange, type RestateResponse, type RestateRoute } from "./exchange.ts";
+import { param, queryCount, queryText } from "../routes/request-context.ts";
 import {
   CHANGE_ACTIONS,
   changeInvocation,
@@ -26,6 +25,12 @@ import {
   type InvocationChange,
   isInvocationChange,
 } from "./invocation-changes.ts";
+import {
+  readRequest,
+  type RestateExchange,
+  type RestateResponse,
+  type RestateRoute,
+} from "./request-context.ts";
 import { messageWithHint } from "./restate-errors.ts";
 
 /** The maximum number of invocations in one request. */

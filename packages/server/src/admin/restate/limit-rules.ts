@@ -11,12 +11,12 @@ import {
   required,
   type FieldParser,
   type ParsedFields,
-  known,
+  knownFields,
 } from "../../base/index.ts";
 import { ANY_RULE_VERSION, changeRules } from "../../runtime/index.ts";
 import { descriptionField, patternField, putLimitRule } from "../routes/configuration/limit-rules.ts";
-import { jsonBody, type AdminRoute } from "../routes/exchange.ts";
-import { asAdminRoute, readItems, type RestateExchange, type RestateResponse } from "./exchange.ts";
+import { jsonBody, type AdminRoute } from "../routes/request-context.ts";
+import { asAdminRoute, readItems, type RestateExchange, type RestateResponse } from "./request-context.ts";
 
 const NO_RULE = 0;
 
@@ -34,10 +34,10 @@ const version: FieldParser<number> = (value, path) => {
 
 const RULE_FIELDS = {
   pattern: patternField,
-  limits: known({ concurrency }),
+  limits: knownFields({ concurrency }),
   description: descriptionField,
   disabled: boolean,
-  precondition: known({ type: oneOf("none", "matches", "does_not_exist"), version }),
+  precondition: knownFields({ type: oneOf("none", "matches", "does_not_exist"), version }),
 };
 
 export async function upsertRules(exchange: RestateExchange): Promise<RestateResponse> {

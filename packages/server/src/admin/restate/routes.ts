@@ -6,7 +6,7 @@
 import type { Role } from "@holdfast/protocol";
 
 import { Router } from "../../base/index.ts";
-import type { PartitionRouting, RouteOptions, RouteDeclaration } from "../routes/exchange.ts";
+import type { PartitionRouting, RouteOptions, RouteDeclaration } from "../routes/request-context.ts";
 import * as kafkaRoutes from "../routes/triggers/kafka-routes.ts";
 import { adminOpenApi, type DescribedRoute, type RouteDescription } from "./admin-openapi.ts";
 import {
@@ -17,17 +17,17 @@ import {
   removeRestateDeployment,
   updateDeployment,
 } from "./deployments.ts";
+import type { InvocationChange } from "./invocation-changes.ts";
+import { changeInvocations, deleteInvocation, patchInvocationRoute } from "./invocations.ts";
+import { deleteRules, upsertRules } from "./limit-rules.ts";
 import {
   asUnprocessable,
   type RestateExchange,
   type RestateResponse,
   type RestateRoute,
-} from "./exchange.ts";
-import type { InvocationChange } from "./invocation-changes.ts";
-import { changeInvocations, deleteInvocation, patchInvocationRoute } from "./invocations.ts";
-import { deleteRules, upsertRules } from "./limit-rules.ts";
+} from "./request-context.ts";
 import { unsupportedError } from "./restate-errors.ts";
-import { convertValue } from "./serdes.ts";
+import { handleSerdeRequest } from "./serdes.ts";
 import { getClusterHealth, getRestateHealth, getRestateVersion } from "./server-info.ts";
 import {
   getHandler,
@@ -188,7 +188,7 @@ const services: readonly Row[] = [
     "/internal/services/:service/serdes/:direction/*serde",
     "operator",
     "coordinator",
-    convertValue,
+    handleSerdeRequest,
     {
       id: "convert_value",
       summary: "Convert between JSON and bytes with the service's SDK",

@@ -5,8 +5,8 @@
 
 import { HoldfastError, isRestateEndpoint } from "@holdfast/protocol";
 
-import { param, queryText } from "../routes/exchange.ts";
-import type { RestateResponse, RestateExchange } from "./exchange.ts";
+import { param, queryText } from "../routes/request-context.ts";
+import type { RestateResponse, RestateExchange } from "./request-context.ts";
 import { RestateRefusal, unsupportedError } from "./restate-errors.ts";
 
 const JSON_TYPE = "application/json";
@@ -14,7 +14,7 @@ const BYTES_TYPE = "application/octet-stream";
 /** The status that an SDK returns for data that its serde does not accept. */
 const UNPROCESSABLE = 422;
 
-export async function convertValue(exchange: RestateExchange): Promise<RestateResponse> {
+export async function handleSerdeRequest(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine, body } = exchange;
   const direction = param(exchange, "direction");
   if (direction !== "encode" && direction !== "decode")

@@ -4,7 +4,7 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import { CLUSTER_NAME } from "../../runtime/index.ts";
 import type { AdminSettings } from "../routes/admin-settings.ts";
-import { API_VERSIONS, type RestateResponse, type RestateExchange } from "./exchange.ts";
+import { API_VERSIONS, type RestateResponse, type RestateExchange } from "./request-context.ts";
 
 const NODE = 1;
 

@@ -5,15 +5,15 @@ import type { ServiceOverrides, ServiceRow } from "@holdfast/engine";
 import { boolean, invalidRequest, type ParsedFields, type RestateStateChange } from "../../base/index.ts";
 import { findHandler, findService, rejectionError, requireKey, requireScope } from "../../ingress/index.ts";
 import { restateHandler, restateService } from "../operations/restate-views/service-view.ts";
-import { param } from "../routes/exchange.ts";
-import { editedEntries, requireState } from "../routes/state/state.ts";
+import { param } from "../routes/request-context.ts";
+import { editedEntries, requireStateful } from "../routes/state/state.ts";
 import {
   asUnprocessable,
   durationField,
   readRequest,
   type RestateExchange,
   type RestateResponse,
-} from "./exchange.ts";
+} from "./request-context.ts";
 import { serviceOpenApi } from "./service-openapi.ts";
 
 const SERVICE_FIELDS = {
@@ -89,7 +89,7 @@ const ANY_VERSION = -1;
 export async function modifyState(exchange: RestateExchange): Promise<RestateResponse> {
   const { engine, settings } = exchange;
   const service = param(exchange, "service");
-  requireState(exchange, service);
+  requireStateful(exchange, service);
   const input = await readChange(exchange);
   const { key } = input;
   const scope = requireScope(input.scope);

@@ -16,9 +16,9 @@ import {
   readQuery,
   type AdminResponse,
   type AdminExchange,
-} from "../routes/exchange.ts";
+} from "../routes/request-context.ts";
 import { changeDeployment, registerRestateDeployment, updateDeployment } from "./deployments.ts";
-import { asAdminRoute } from "./exchange.ts";
+import { asAdminRoute } from "./request-context.ts";
 import { RestateRefusal } from "./restate-errors.ts";
 import { restateVersion } from "./server-info.ts";
 

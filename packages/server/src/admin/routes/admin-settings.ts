@@ -1,7 +1,7 @@
 import type { DocumentChange } from "@holdfast/engine";
 import type {
   AlertTestReport,
-  CheckReport,
+  CompatibilityReport,
   ClusterInfo,
   ClusterPartitionInfo,
   ConfigEntryInfo,
@@ -17,12 +17,12 @@ import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { HttpHandler, MetricSample, ReceiveBudget, ServerProblem } from "../../base/index.ts";
 import type { Kafka, WebhookQueue } from "../../ingress/index.ts";
-import type { QueryHost } from "../../sql/index.ts";
-import type { OperatorAction } from "../operations/access/operator-actions.ts";
+import type { QueryPool } from "../../sql/index.ts";
+import type { OperatorAction } from "../operations/access/operator-action-log.ts";
 import type { AdminToken } from "../operations/access/operator-auth.ts";
 import type { AuditLimits } from "../operations/audit/audit-log.ts";
-import type { EngineHistory } from "../operations/history/engine-history.ts";
-import type { RecordedEvent } from "../operations/incidents/incident-timeline.ts";
+import type { MetricsHistory } from "../operations/history/metrics-history.ts";
+import type { TimelineEvent } from "../operations/incidents/incident-timeline.ts";
 
 /** Operator access to a cluster of servers that share a log. */
 export interface ClusterAccess {
@@ -53,13 +53,13 @@ export type AdminSettings = {
   readonly idempotencyKeyBytesMax: number;
   readonly jsonDepthMax: number;
   /** Runs SQL queries. Absent if they are disabled. */
-  readonly queries?: QueryHost;
+  readonly queries?: QueryPool;
   /** Absent if the server keeps no history. */
-  readonly history?: EngineHistory;
+  readonly history?: MetricsHistory;
   /** Absent if the server does not check for incidents. */
   readonly incidents?: {
     report(): Promise<IncidentReport>;
-    detail(id: string): Promise<{ readonly incident: Incident; readonly events: readonly RecordedEvent[] }>;
+    detail(id: string): Promise<{ readonly incident: Incident; readonly events: readonly TimelineEvent[] }>;
     counts(): IncidentCounts;
     /**
      * Acknowledges an incident, or removes the acknowledgement if `request` is undefined. `documents` are stored in the same
@@ -89,7 +89,7 @@ export type AdminSettings = {
   readonly versions?: {
     /** Call when the code at a deployment's address may have been replaced. */
     codeReplaced(deployment: string): void;
-    unserved(): Promise<CheckReport>;
+    unserved(): Promise<CompatibilityReport>;
     /** Returns the unreachable deployments, including those that no attempt has tried to reach. */
     away(): ReadonlySet<string>;
   };

@@ -3,7 +3,7 @@
  * address and no trust in the server's certificate.
  */
 
-import { type HttpHandler, PlainResponse } from "../../base/index.ts";
+import { type HttpHandler, FastPathResponse } from "../../base/index.ts";
 
 const HEAD_END = "\r\n\r\n";
 
@@ -30,7 +30,7 @@ export function inProcessFetch(handler: HttpHandler, host: string): typeof fetch
           socket: {},
           body,
         },
-        new PlainResponse({ isOpen: true, send }, 0, Date.now),
+        new FastPathResponse({ isOpen: true, send }, 0, Date.now),
       );
     });
   };

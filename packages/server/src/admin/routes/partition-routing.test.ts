@@ -13,7 +13,7 @@ import { READ_BLOCKER } from "../operations/invocations/blocking-chain.ts";
 import { restateRoutes } from "../restate/routes.ts";
 import { declarationOf } from "../testing/admin-operations.ts";
 import { partitionedAdmin } from "../testing/partitioned-admin.ts";
-import { requiredRole } from "./exchange.ts";
+import { requiredRole } from "./request-context.ts";
 
 const box = object("box", {
   wait: async (ctx) => await ctx.awakeable().promise,

@@ -7,7 +7,7 @@ import { HoldfastError, parseAwakeableId } from "@holdfast/protocol";
 
 import { PING, callPartition } from "../../runtime/index.ts";
 import { resolveInvocationId } from "../operations/invocations/invocation-lookup.ts";
-import { param, type AdminExchange, type PartitionRouting } from "./exchange.ts";
+import { param, type AdminExchange, type PartitionRouting } from "./request-context.ts";
 
 /** The interval between checks that the owner of a pending request still responds, in ms. */
 const CHECK_MS = 500;

@@ -3,7 +3,7 @@
 import { invalidRequest } from "../../base/index.ts";
 import type { EngineAccess } from "../../runtime/index.ts";
 import type { PartitionPage } from "../operations/pagination/merge-pages.ts";
-import { pageSizeOf } from "./exchange.ts";
+import { pageSizeOf } from "./request-context.ts";
 
 const SCANNED_ROWS_MAX = 10_000;
 

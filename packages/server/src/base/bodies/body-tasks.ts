@@ -7,12 +7,12 @@ import { digestInput } from "@holdfast/engine";
 import type { ErrorCode, HoldfastError } from "@holdfast/protocol";
 
 import { prepareInput, checkValue } from "./call-input.ts";
-import { parseEventList } from "./event-list.ts";
+import { parseEventList } from "./event-list-parser.ts";
 import { failureResponse } from "./failure-response.ts";
 import { extractValue, inspectJson } from "./json-inspection.ts";
 import { promiseResponse } from "./promise-response.ts";
 import { readRejection } from "./rejection-body.ts";
-import { isPlainStateValue, readRestateState, readStateChange } from "./state-change.ts";
+import { isPlainStateValue, readRestateState, readStateChange } from "./state-edit-parser.ts";
 
 const FUNCTIONS = {
   checkValue,

@@ -1,6 +1,6 @@
 /** Converts the body of a call to the input of its record. */
 
-import { digestInput, type DigestRequest, type InputDigest, type Tables } from "@holdfast/engine";
+import { digestInput, type InputDigestOptions, type InputDigest, type Tables } from "@holdfast/engine";
 import { encodeMessage, MessageType, type InputCommand } from "@holdfast/protocol";
 
 import { checkInput, type CheckedInput } from "./input-check.ts";
@@ -17,7 +17,7 @@ export type InputRequest = {
   readonly isRaw?: boolean;
   readonly headers: InputCommand["headers"];
   /** Undefined for a small body, from which the state machine derives only what it needs. */
-  readonly digest: DigestRequest | undefined;
+  readonly digest: InputDigestOptions | undefined;
 };
 
 export type PreparedInput = { readonly input: Uint8Array; readonly digest: InputDigest | undefined };
@@ -26,7 +26,7 @@ export type PreparedInput = { readonly input: Uint8Array; readonly digest: Input
 export const SCHEMA_COST = 8;
 
 /** Returns the cost of a check, for `BodyProcessor.run`. */
-export function costOfCheck({ length }: Uint8Array, check: ValueCheck | undefined): number {
+export function validationCost({ length }: Uint8Array, check: ValueCheck | undefined): number {
   return check?.certain?.schema === undefined ? length : SCHEMA_COST * length;
 }
 
@@ -54,11 +54,11 @@ function bytesValue({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array 
   );
 }
 
-export function digestRequest(
+export function inputDigestOptions(
   tables: Tables,
   { service, handler }: { readonly service: string; readonly handler: string },
   idempotencyKey: string | undefined,
-): DigestRequest {
+): InputDigestOptions {
   const paths = tables.service(service)?.tagSources.get(handler)?.paths;
   return { hasIdempotencyKey: idempotencyKey !== undefined, tagPaths: [...(paths?.values() ?? [])] };
 }

@@ -4,7 +4,7 @@
  */
 
 import { Validator, type OutputUnit, type Schema, type SchemaDraft } from "@cfworker/json-schema";
-import { HoldfastError, type ServerSchema } from "@holdfast/protocol";
+import { HoldfastError, type ServerSideSchema } from "@holdfast/protocol";
 
 import { isJsonType, jsonErrorReason } from "../http/json-request.ts";
 import { isCertainlyJson } from "../json-scan.ts";
@@ -19,7 +19,7 @@ export type CheckedInput = {
     readonly awakeable?: string;
   };
   /** The part of the schema that can be checked here. If undefined, any value is accepted. */
-  readonly certain: ServerSchema | undefined;
+  readonly certain: ServerSideSchema | undefined;
 };
 
 /** `at` is a JSON pointer. It is "" for the whole value. */

@@ -32,7 +32,7 @@ type PackedResult =
 type PackedResults = { readonly stored: PackedResult | undefined; readonly given: PackedResult | undefined };
 
 /** Moves the values into one body. `stored` is the promise's result, and `given` is a result to compare it with. */
-export function packResults(
+export function packPromiseResults(
   stored: Result | undefined,
   given: Result | undefined,
 ): PackedResults & { readonly values: Uint8Array } {

@@ -6,7 +6,7 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { HttpRequest } from "./exchange.ts";
+import type { HttpRequest } from "./http-messages.ts";
 import { isJsonType } from "./json-request.ts";
 import { splitTarget } from "./request-path.ts";
 import { malformedRequest } from "./response.ts";
@@ -91,7 +91,7 @@ function isOneOf(hosts: readonly string[], authority: RegExpExecArray | null): b
  * type. `checkAccess` already checks the origin if the browser sends it. This check covers browsers that do not. Throws
  * `media-type-unsupported`.
  */
-export function rejectSimplePost(req: HttpRequest): void {
+export function rejectCsrfPost(req: HttpRequest): void {
   if (req.method !== "POST" || isJsonType(req.headers["content-type"] ?? "")) return;
   // Only Bearer tokens count, because browsers send Basic credentials automatically.
   if (/^bearer /i.test(req.headers.authorization ?? "")) return;

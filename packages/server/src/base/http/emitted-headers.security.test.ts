@@ -10,7 +10,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import fc from "fast-check";
 
 import { IngressHarness } from "../../ingress/testing/ingress-harness.ts";
-import { PlainResponse } from "./plain-response.ts";
+import { FastPathResponse } from "./fast-path-response.ts";
 import { rawProblemResponse } from "./response.ts";
 import { parseResponses, exchangeRaw } from "./testing/raw-http.ts";
 
@@ -41,7 +41,7 @@ function responseWith(value: string): string | undefined {
     isOpen: true,
     send: (bytes: Uint8Array) => void (sent = Buffer.from(bytes).toString("latin1")),
   };
-  const response = new PlainResponse(sink, 5, () => 0);
+  const response = new FastPathResponse(sink, 5, () => 0);
   response.writeHead(200, ["x-value", value, "x-next", "1"]);
   try {
     response.end("{}");

@@ -1,6 +1,6 @@
 /**
  * An HTTP listener. It wraps Node's HTTP/1.1 server, applies the configured limits, and responds to unparsable requests with
- * a problem document. Each connection starts as a plain connection (plain-connection.ts), which parses only the common form
+ * a problem document. Each connection starts as a plain connection (fast-path-connection.ts), which parses only the common form
  * of requests. The first request in any other form hands the connection over to Node's server.
  */
 
@@ -12,11 +12,11 @@ import { Duplex, Readable } from "node:stream";
 import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
 
 import type { RequestMeter } from "../metrics/request-meter.ts";
-import type { HttpHandler, HttpRequest, HttpResponse } from "./exchange.ts";
+import { FastPathConnection } from "./fast-path-connection.ts";
 import { watchHalfClosed } from "./half-closed.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "./http-messages.ts";
 import { Http2Adapter, isHttp2 } from "./http2-adapter.ts";
 import { OpenSockets } from "./open-sockets.ts";
-import { PlainConnection } from "./plain-connection.ts";
 import type { ReceiveBudget } from "./receive-budget.ts";
 import { malformedRequest, rawProblemResponse, RETRY_AFTER_S, sendError } from "./response.ts";
 import { TlsTerminator, type TlsOptions } from "./tls-terminator.ts";
@@ -66,7 +66,7 @@ export class HttpServer {
   /** Connections over the limit, which only get an error response. */
   readonly #rejected = new WeakSet<Socket>();
   readonly #adopted = new OpenSockets();
-  readonly #plain = new Set<PlainConnection>();
+  readonly #plain = new Set<FastPathConnection>();
   readonly #http2: Http2Adapter | undefined;
   readonly #tls: TlsTerminator | undefined;
   readonly #sweeper: NodeJS.Timeout;
@@ -247,7 +247,7 @@ export class HttpServer {
       budget,
       streamedPaths = [],
     } = this.#options;
-    const connection = new PlainConnection({
+    const connection = new FastPathConnection({
       socket,
       limits: {
         headBytesMax: headerBytesMax + urlBytesMax,

@@ -10,7 +10,7 @@ import { after, before, describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { listenOptions } from "../../ingress/testing/ingress-harness.ts";
-import type { HttpHandler } from "./exchange.ts";
+import type { HttpHandler } from "./http-messages.ts";
 import { HttpServer } from "./http-server.ts";
 import { readBody } from "./request-body.ts";
 import { sendError, sendJson } from "./response.ts";

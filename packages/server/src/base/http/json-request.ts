@@ -12,7 +12,7 @@ import {
   needsExactParsing,
   parseExactJson,
   parseInstant,
-  roundedIntegerMessage,
+  precisionLossMessage,
   truncateText,
 } from "@holdfast/protocol";
 
@@ -72,11 +72,11 @@ export function parseRequest(json: string): unknown {
   return request;
 }
 
-/** Rejects a body in which `oversizedNumbers` or `findRoundedInteger` has found a number. */
-export function rejectOversized(number: string | undefined): void {
+/** Rejects a body in which `oversizedNumbers` or `findLossyInteger` has found a number. */
+export function rejectLargeNumbers(number: string | undefined): void {
   if (number === undefined) return;
   const reason = /^-?\d+$/.test(number)
-    ? roundedIntegerMessage("the body", number).replace(/\.$/, "")
+    ? precisionLossMessage("the body", number).replace(/\.$/, "")
     : "the body contains a number that is too large for JavaScript. Pass it as a string";
   throw invalidRequest(reason, { oversizedNumber: truncateText(number, 100) });
 }
@@ -207,6 +207,6 @@ function join(path: string, name: string): string {
 }
 
 /** Reads only the fields in `shape` from an object, and ignores the rest. */
-export function known<S extends Shape>(shape: S): FieldParser<ParsedFields<S>> {
+export function knownFields<S extends Shape>(shape: S): FieldParser<ParsedFields<S>> {
   return (value, path) => readFields(dropUnknownFields(value, shape), shape, path);
 }

@@ -7,7 +7,7 @@
 
 import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
 
-import type { HttpHandler, HttpRequest, HttpResponse } from "./exchange.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "./http-messages.ts";
 import { sendError, sendJson } from "./response.ts";
 
 /**
@@ -21,7 +21,7 @@ const HEALTH_PATHS = new Set(["/health", "/restate/health"]);
 /** The maximum number of held requests. Each can buffer a body of one megabyte. */
 const WAITING_MAX = 256;
 
-export interface ServerState {
+export interface HealthProbes {
   /**
    * Returns the reason why the process must be replaced, as a sentence fragment. Returns undefined if the process is
    * healthy.
@@ -36,12 +36,12 @@ export interface ServerState {
 
 export class ReadinessGate {
   readonly #source: ErrorSource;
-  readonly #state: ServerState;
+  readonly #state: HealthProbes;
   readonly #onInternalError: (error: unknown) => void;
   #handler: HttpHandler | undefined;
   readonly #waiting: Array<(handler: HttpHandler) => void> = [];
 
-  constructor(source: ErrorSource, state: ServerState, onInternalError: (error: unknown) => void) {
+  constructor(source: ErrorSource, state: HealthProbes, onInternalError: (error: unknown) => void) {
     this.#source = source;
     this.#state = state;
     this.#onInternalError = onInternalError;

@@ -5,8 +5,8 @@ import { describe, it, type TestContext } from "node:test";
 
 import { makeCertificate, needsPosix, temporaryDirectory, type TestCertificate } from "@holdfast/testkit";
 
-import { readKeyPair } from "./key-pair.ts";
 import { ReloadingCertificate } from "./reloading-certificate.ts";
+import { readKeyPair } from "./tls-key-pair.ts";
 
 const NAMES = ["localhost"];
 

@@ -6,21 +6,21 @@
 
 import { errorMessage } from "@holdfast/protocol";
 
-import { readKeyPair, type KeyPair, type KeyPairFiles } from "./key-pair.ts";
+import { readKeyPair, type TlsKeyPair, type KeyPairFiles } from "./tls-key-pair.ts";
 
 /** The polling interval, in ms. */
 const INTERVAL_MS = 5_000;
 
 export class ReloadingCertificate implements Disposable {
   readonly files: KeyPairFiles;
-  #current: KeyPair;
+  #current: TlsKeyPair;
   /** The reason why the last read did not produce a usable pair. */
   #reason: string | undefined;
   #failures = 0;
   readonly #timer: NodeJS.Timeout;
   #isReloading = false;
 
-  private constructor(files: KeyPairFiles, current: KeyPair) {
+  private constructor(files: KeyPairFiles, current: TlsKeyPair) {
     this.files = files;
     this.#current = current;
     this.#timer = setInterval(() => {
@@ -35,7 +35,7 @@ export class ReloadingCertificate implements Disposable {
   }
 
   /** The newest usable pair. It stays the same object until the files change. */
-  get current(): KeyPair {
+  get current(): TlsKeyPair {
     return this.#current;
   }
 

@@ -5,7 +5,7 @@ import type { IncomingMessage } from "node:http";
 import { HoldfastError } from "@holdfast/protocol";
 import { COPY_SLICE_BYTES, copyInSlices } from "@holdfast/storage";
 
-import type { HttpRequest } from "./exchange.ts";
+import type { HttpRequest } from "./http-messages.ts";
 import { chunkMemoryBytes, type ReceiveBudget } from "./receive-budget.ts";
 
 export type BodyLimit = {

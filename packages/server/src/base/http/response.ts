@@ -11,7 +11,7 @@ import {
   type ProblemJson,
 } from "@holdfast/protocol";
 
-import type { HttpResponse } from "./exchange.ts";
+import type { HttpResponse } from "./http-messages.ts";
 
 /** A flat list of alternating header names and values. `writeHead` accepts this form, which avoids allocating an object. */
 export type RawHeaders = string[];

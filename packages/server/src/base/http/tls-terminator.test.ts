@@ -13,7 +13,7 @@ import { connect as connectTls, type TLSSocket } from "node:tls";
 import { makeCertificate, until } from "@holdfast/testkit";
 
 import { listenOptions } from "../../ingress/testing/ingress-harness.ts";
-import type { HttpHandler, HttpRequest } from "./exchange.ts";
+import type { HttpHandler, HttpRequest } from "./http-messages.ts";
 import { HttpServer } from "./http-server.ts";
 import { readBody } from "./request-body.ts";
 import { sendError, sendJson } from "./response.ts";

@@ -3,11 +3,11 @@
 import type { Socket } from "node:net";
 import { createServer, type SecureVersion, type Server, type TLSSocket } from "node:tls";
 
-import type { KeyPair } from "./key-pair.ts";
+import type { TlsKeyPair } from "./tls-key-pair.ts";
 
 export type TlsOptions = {
   /** `current` may change at any time. New connections use the latest value. */
-  readonly certificate: { readonly current: KeyPair };
+  readonly certificate: { readonly current: TlsKeyPair };
   readonly minVersion: SecureVersion;
 };
 
@@ -27,7 +27,7 @@ export class TlsTerminator {
   readonly #options: TlsTerminatorOptions;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
-  #used: KeyPair | undefined;
+  #used: TlsKeyPair | undefined;
 
   constructor(options: TlsTerminatorOptions) {
     this.#options = options;

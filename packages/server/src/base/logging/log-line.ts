@@ -1,6 +1,6 @@
 /** Defines a line of the server log and formats it as text or JSON. docs/operations/logging.md lists the kinds. */
 
-import { truncateText, formatLine } from "@holdfast/protocol";
+import { truncateText, escapeLine } from "@holdfast/protocol";
 
 /** The log levels, most severe first. */
 export const LOG_LEVELS = ["error", "warn", "info"] as const;
@@ -29,14 +29,14 @@ export function truncateForLog(text: string): string {
 
 export function formatTextLine({ time, level, message }: LogLine): string {
   const at = new Date(time).toISOString().replace("T", " ").replace(/\.\d+/, "");
-  return `${at} ${level.padEnd(5)} ${formatLine(message)}`;
+  return `${at} ${level.padEnd(5)} ${escapeLine(message)}`;
 }
 
 /**
- * Formats a line as JSON. `event` is the line's event name in a command's output. `formatLine` uses JSON escape sequences, so
+ * Formats a line as JSON. `event` is the line's event name in a command's output. `escapeLine` uses JSON escape sequences, so
  * the line remains valid JSON and is safe to print on a terminal.
  */
 export function formatJsonLine({ time, level, kind, message, fields }: LogLine, event?: string): string {
   const line = { event, time: new Date(time).toISOString(), level, kind, message, ...fields };
-  return formatLine(JSON.stringify(line));
+  return escapeLine(JSON.stringify(line));
 }

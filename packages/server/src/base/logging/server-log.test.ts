@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 
-import { logOperator } from "../../hosts/standalone/log-events.ts";
+import { logOperator } from "../../hosts/standalone/lifecycle-logging.ts";
 import { logTo } from "./line-writer.ts";
 import { formatJsonLine, formatTextLine, type LogLine } from "./log-line.ts";
 import { REPEAT_PERIOD_MS } from "./repeat-filter.ts";

@@ -23,7 +23,7 @@ export type FailedUndo = {
   readonly tags: Tags | undefined;
 };
 
-export type HandlerUndos = {
+export type HandlerFailedUndos = {
   readonly problem: UndoProblem;
   readonly service: string;
   readonly handler: string;
@@ -33,12 +33,12 @@ export type HandlerUndos = {
 };
 
 export class FailedUndos {
-  #byHandler = new Map<string, HandlerUndos>();
+  #byHandler = new Map<string, HandlerFailedUndos>();
 
   /** Records failed and skipped undos. Ignores invocations that have neither or are already listed. */
   note(row: Readonly<Invocation>): void {
     this.#add("failed-undo", row, causeOf(row));
-    this.#add("skipped-undo", row, skippedCauseOf(row));
+    this.#add("skipped-undo", row, skippedUndoCause(row));
   }
 
   #add(problem: UndoProblem, row: Readonly<Invocation>, cause: string | undefined): void {
@@ -61,19 +61,19 @@ export class FailedUndos {
     else undos.listed.push({ id, at, cause: truncateText(cause, CAUSE_LENGTH_MAX), tags: extras?.tags });
   }
 
-  take(): readonly HandlerUndos[] {
+  take(): readonly HandlerFailedUndos[] {
     const taken = [...this.#byHandler.values()];
     this.#byHandler = new Map();
     return taken;
   }
 }
 
-export function skippedStepsOf({ result }: Readonly<Invocation>): readonly string[] {
+export function skippedUndoSteps({ result }: Readonly<Invocation>): readonly string[] {
   return result?.kind === "failure" ? readSkippedUndos(result.failure) : [];
 }
 
-export function skippedCauseOf(row: Readonly<Invocation>): string | undefined {
-  const names = skippedStepsOf(row);
+export function skippedUndoCause(row: Readonly<Invocation>): string | undefined {
+  const names = skippedUndoSteps(row);
   if (names.length === 0) return undefined;
   return `${names.length === 1 ? "step" : "steps"} ${names.join(", ")} may have taken effect`;
 }

@@ -12,12 +12,12 @@ import {
   type InvocationStatus,
   type NewEvent,
 } from "@holdfast/engine";
-import { ABORT_KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
+import { ABORT_REASON_KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
 import { DurationBuckets } from "./duration-buckets.ts";
 import { FailedUndos } from "./failed-undos.ts";
-import { Histogram, WAIT_BOUNDS_MS } from "./histogram.ts";
+import { Histogram, WAIT_BUCKETS_MS } from "./histogram.ts";
 import { addDuration } from "./latest-durations.ts";
 import { sample, type MetricSample } from "./metric-families.ts";
 import { ALL_HANDLERS, RejectedRequests } from "./rejected-requests.ts";
@@ -108,12 +108,12 @@ export class HandlerMeter {
   /** The number of calls that expired in a queue. They are also counted as failed. */
   expired = 0;
   /**
-   * The run times of the most recent calls that succeeded in one attempt, in milliseconds. `EngineHistory` empties this list
+   * The run times of the most recent calls that succeeded in one attempt, in milliseconds. `MetricsHistory` empties this list
    * when it takes a sample.
    */
   readonly latest: number[] = [];
-  readonly durations: Histogram = new Histogram(WAIT_BOUNDS_MS);
-  /** The same durations in finer buckets. `EngineHistory` empties them when it takes a sample. */
+  readonly durations: Histogram = new Histogram(WAIT_BUCKETS_MS);
+  /** The same durations in finer buckets. `MetricsHistory` empties them when it takes a sample. */
   readonly recentDurations: DurationBuckets = new DurationBuckets();
   readonly attempts: Record<AttemptOutcome, number> = {
     completed: 0,
@@ -122,7 +122,7 @@ export class HandlerMeter {
     lost: 0,
     aborted: 0,
   };
-  readonly attemptDurations: Histogram = new Histogram(WAIT_BOUNDS_MS);
+  readonly attemptDurations: Histogram = new Histogram(WAIT_BUCKETS_MS);
   readonly steps = { succeeded: 0, failed: 0, retried: 0 };
   readonly stepTimes: Map<string, StepTime> = new Map();
   readonly #signal: ChangeSignal;
@@ -383,7 +383,7 @@ function outcomeOf(result: Result): keyof HandlerMeter["ended"] {
   if (result.kind !== "failure") return "succeeded";
   const { code, message, metadata = [] } = result.failure;
   if (code !== 409) return "failed";
-  if (message === ABORT_KILLED) return "killed";
+  if (message === ABORT_REASON_KILLED) return "killed";
   const isCancel = CANCELLED.test(message) || metadata.some(([, value]) => CANCEL_NAMES.has(value));
   return isCancel ? "cancelled" : "failed";
 }

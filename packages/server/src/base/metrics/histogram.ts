@@ -1,11 +1,11 @@
 /** Counts durations in fixed buckets. Adding a value costs a few comparisons and two additions, and allocates nothing. */
 
 /** Upper bucket bounds for durations that callers wait for, from milliseconds to a day. */
-export const WAIT_BOUNDS_MS: readonly number[] = [
+export const WAIT_BUCKETS_MS: readonly number[] = [
   5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 10_000, 60_000, 600_000, 3_600_000, 86_400_000,
 ];
 /** Upper bucket bounds for disk writes and thread delays, from a fraction of a millisecond to ten seconds. */
-export const DELAY_BOUNDS_MS: readonly number[] = [
+export const DELAY_BUCKETS_MS: readonly number[] = [
   0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 10_000,
 ];
 

@@ -3,14 +3,14 @@
 import { getHeapStatistics } from "node:v8";
 
 import packageJson from "../../../package.json" with { type: "json" };
-import { DELAY_BOUNDS_MS, Histogram } from "./histogram.ts";
+import { DELAY_BUCKETS_MS, Histogram } from "./histogram.ts";
 import { sample, type MetricSample } from "./metric-families.ts";
 
 /** The interval between measurements of the event-loop delay. */
 const INTERVAL_MS = 100;
 
 export class ProcessMeter {
-  readonly #delays = new Histogram(DELAY_BOUNDS_MS);
+  readonly #delays = new Histogram(DELAY_BUCKETS_MS);
   readonly #timer: NodeJS.Timeout;
   #due = performance.now() + INTERVAL_MS;
 

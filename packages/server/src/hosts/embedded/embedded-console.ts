@@ -8,7 +8,7 @@ import { loadConfig, type LoadedConfig } from "../standalone/config.ts";
 import { Listeners } from "../standalone/listeners.ts";
 import { requireSafeNode } from "../standalone/node-version.ts";
 import { serveAdminApi, type ServeEngineDeps } from "../standalone/serve-engine.ts";
-import { checkOpenAdmin } from "../standalone/server.ts";
+import { requireAdminAuth } from "../standalone/server.ts";
 import type { SettingKey } from "../standalone/settings.ts";
 import { openTls } from "../standalone/tls-settings.ts";
 
@@ -57,7 +57,7 @@ export async function openConsole(
   const { values } = config;
   requireSafeNode(process.versions.node);
   readAdminTokens(values["admin.tokens"]);
-  checkOpenAdmin(
+  requireAdminAuth(
     values,
     onWarning,
     "Set console.token, or omit console.host. Environment variables are ignored.",

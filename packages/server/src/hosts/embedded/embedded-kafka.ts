@@ -3,10 +3,10 @@
 import type { Subscriptions } from "@holdfast/protocol";
 
 import {
-  type ClusterDefinition,
+  type KafkaClusterConfig,
   defaultCallLimits,
   Kafka,
-  readClusters,
+  readKafkaClusters,
   requireKafkaClient,
 } from "../../ingress/index.ts";
 import type { Engine } from "../../runtime/index.ts";
@@ -14,7 +14,7 @@ import { ProblemLog } from "../standalone/problem-log.ts";
 
 export type KafkaOptions = {
   /** The clusters that subscriptions can read from, such as `[{ name: "main", brokers: ["broker:9092"] }]`. */
-  readonly clusters: readonly ClusterDefinition[];
+  readonly clusters: readonly KafkaClusterConfig[];
 };
 
 /** Starts the stored subscriptions, which run until `opened` is disposed. A console reports problems itself. */
@@ -24,7 +24,7 @@ export async function openKafka(
   { onWarning, hasConsole }: { readonly onWarning: (message: string) => void; readonly hasConsole: boolean },
   opened: AsyncDisposableStack,
 ): Promise<Kafka> {
-  const clusters = readClusters(options === undefined ? [] : options.clusters);
+  const clusters = readKafkaClusters(options === undefined ? [] : options.clusters);
   if (clusters.size > 0) await requireKafkaClient();
   const kafka = new Kafka(engine, { clusters, limits: defaultCallLimits, onWarning });
   opened.defer(() => kafka.close(true));

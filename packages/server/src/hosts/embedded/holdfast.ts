@@ -4,10 +4,10 @@ import { existsSync } from "node:fs";
 
 import { IN_PROCESS_SCHEME } from "@holdfast/engine";
 import {
-  formatLine,
+  escapeLine,
   limitOption,
   warnOfUnknownOptions,
-  type CheckReport,
+  type CompatibilityReport,
   type LogSink,
   type Servable,
   type SinceName,
@@ -20,12 +20,12 @@ import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-di
 
 import {
   backUp,
-  checkStart,
+  checkUnstartedCall,
   measureProblems,
-  readableOnce,
+  singleUseBackup,
   resumeRestarts,
   serverProblems,
-  sinceNames,
+  versionMarkerUsage,
   VersionWatch,
 } from "../../admin/index.ts";
 import {
@@ -162,7 +162,7 @@ export class Holdfast extends LocalClient {
     await using opened = new AsyncDisposableStack();
     opened.defer(keepProcessAlive());
     const onWarning =
-      options.onWarning ?? ((message: string) => console.warn(`holdfast: ${formatLine(message)}`));
+      options.onWarning ?? ((message: string) => console.warn(`holdfast: ${escapeLine(message)}`));
     warnOfUnknownOptions(options, OPTIONS, "Holdfast.open", onWarning);
     warnOfMissingUnits(options, "Holdfast.open", onWarning);
     // Validate first, so that an invalid setting leaves the directory untouched.
@@ -229,7 +229,7 @@ export class Holdfast extends LocalClient {
       endpoints: createEndpoints(options.services, { release, interceptors, ...(log && { log }) }),
       release,
       failures: embeddedLogOptions(options.log),
-      checkStart,
+      checkStart: checkUnstartedCall,
       hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,
       wasCrash: directory.wasCrash,
       hasOutbox: options.outbox !== undefined,
@@ -273,7 +273,7 @@ export class Holdfast extends LocalClient {
    * suggested code change. These invocations are waiting with their journals unchanged. They resume when you open the
    * directory with compatible code.
    */
-  unserved(): Promise<CheckReport> {
+  unserved(): Promise<CompatibilityReport> {
     return this.#parts.versions.unserved();
   }
 
@@ -282,7 +282,7 @@ export class Holdfast extends LocalClient {
    * find those invocations, this method replays their journals.
    */
   sinceNames(): Promise<readonly SinceName[]> {
-    return sinceNames(this.engine);
+    return versionMarkerUsage(this.engine);
   }
 
   /**
@@ -307,7 +307,9 @@ export class Holdfast extends LocalClient {
     if (!(rateMax > 0)) throw new TypeError("rateMax must be a positive number of bytes per second.");
     const { dir } = this.#parts;
     const installation = directoryOwner(dir);
-    return readableOnce(await backUp(this.engine, { keyPath: identityKeyPath(dir), rateMax, installation }));
+    return singleUseBackup(
+      await backUp(this.engine, { keyPath: identityKeyPath(dir), rateMax, installation }),
+    );
   }
 
   /**
@@ -339,6 +341,6 @@ export class Holdfast extends LocalClient {
  * data.
  */
 function exitWith(reason: Error): void {
-  console.error(`holdfast: stopped: ${formatLine(reason.message)}`);
+  console.error(`holdfast: stopped: ${escapeLine(reason.message)}`);
   process.exit(EXIT_SOFTWARE_ERROR);
 }

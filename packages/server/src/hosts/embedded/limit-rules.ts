@@ -1,7 +1,7 @@
 /** Converts limit rules from the form in which applications write them. */
 
 import type { LimitRuleChange } from "@holdfast/engine";
-import { HoldfastError, closestName, normalizeRule, type LimitRuleOptions } from "@holdfast/protocol";
+import { HoldfastError, closestName, normalizeLimitRule, type LimitRuleOptions } from "@holdfast/protocol";
 
 import { ANY_RULE_VERSION, requirePattern, requireRule } from "../../runtime/index.ts";
 
@@ -30,7 +30,7 @@ export function toRuleChanges(rules: LimitRules): readonly LimitRuleChange[] {
       const reason = `unknown option "${unknown}"; ${advice}`;
       throw new HoldfastError("limit-rule-invalid", { reason, pattern });
     }
-    const rule = options === null ? undefined : requireRule(pattern, normalizeRule(options));
+    const rule = options === null ? undefined : requireRule(pattern, normalizeLimitRule(options));
     return { pattern, rule, expectedVersion: ANY_RULE_VERSION };
   });
 }

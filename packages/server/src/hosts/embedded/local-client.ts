@@ -17,7 +17,7 @@ import {
   type EventList,
   type EventRef,
   FIRST_AWAKEABLE_SIGNAL,
-  FLOW_OPTIONS,
+  FLOW_CONTROL_OPTIONS,
   type FlowControl,
   type HandlerKind,
   headersOption,
@@ -59,7 +59,7 @@ import {
   performActionById,
   readAction,
   readFilter,
-  withReasons,
+  withWaitReasons,
 } from "../../admin/index.ts";
 import { checkEncoded } from "../../base/index.ts";
 import {
@@ -69,7 +69,7 @@ import {
   joinRedelivery,
   type ParsedCall,
   requireScope,
-  requireServerRules,
+  requireIngressRules,
   validateCall,
   workflowNotStarted,
 } from "../../ingress/index.ts";
@@ -111,7 +111,7 @@ export type LocalSendOptions = LocalCallOptions & {
 };
 
 const SEND_OPTIONS: OptionNames<LocalSendOptions> = {
-  ...FLOW_OPTIONS,
+  ...FLOW_CONTROL_OPTIONS,
   idempotencyKey: true,
   headers: true,
   url: true,
@@ -544,7 +544,7 @@ export class LocalClient {
   /** Without this warning, a call could pass its tests and fail in production. */
   #warnIfServerRejects(call: ParsedCall): void {
     try {
-      requireServerRules(call, defaultCallLimits);
+      requireIngressRules(call, defaultCallLimits);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       const subject = `A server would reject this call to ${call.service}/${call.handler} with ${error.code}`;
@@ -592,7 +592,7 @@ async function* eachInvocation(
   engine: EngineAccess,
   filter: InvocationFilter,
 ): AsyncGenerator<InvocationSummary, void, undefined> {
-  const query = await withReasons(engine, readFilter(filter, ""));
+  const query = await withWaitReasons(engine, readFilter(filter, ""));
   for await (const matches of eachMatch(engine, query)) {
     for (const { id } of matches) {
       // Check the filter again, because the caller may have changed the invocation since the search.

@@ -8,7 +8,7 @@ import {
   requireEventListLength,
   requireRawBytes,
   throwEventListError,
-  validatePayload,
+  validateEventPayload,
   type EncodedEvent,
   type EventToSend,
   type HandlerManifest,
@@ -21,15 +21,15 @@ import {
   verificationLimits,
   VERIFIED_MARKER,
   verifierHeaders,
-  verifyDelivery,
+  verifyWebhook,
   withoutSecrets,
-  type DeliveryKeys,
+  type WebhookKeys,
 } from "../../ingress/index.ts";
 import { type EngineAccess, VERIFICATION_WAIT_MS } from "../../runtime/index.ts";
 
-export type LocalInput = DeliveryKeys & { readonly value: Uint8Array; readonly headers: readonly Header[] };
+export type LocalInput = WebhookKeys & { readonly value: Uint8Array; readonly headers: readonly Header[] };
 
-type LocalCall = DeliveryKeys & {
+type LocalCall = WebhookKeys & {
   readonly service: string;
   readonly input: unknown;
   readonly headers: Readonly<Record<string, string>> | undefined;
@@ -64,7 +64,7 @@ export function prepareLocalInput(
       body: bytes ?? value,
       receivedAt: engine.now(),
     };
-    return verifyDelivery(engine, handler, request, verificationLimits(VERIFICATION_WAIT_MS)).then(
+    return verifyWebhook(engine, handler, request, verificationLimits(VERIFICATION_WAIT_MS)).then(
       (delivery) => ({
         key: delivery.key,
         idempotencyKey: delivery.idempotencyKey ?? idempotencyKey,
@@ -119,7 +119,7 @@ export function warnOfServerHeaders(
 }
 
 export async function prepareEvent(event: EventToSend): Promise<EncodedEvent> {
-  const validated = validatePayload(event);
+  const validated = validateEventPayload(event);
   return encodeEvent(event, "then" in validated ? await validated : validated);
 }
 

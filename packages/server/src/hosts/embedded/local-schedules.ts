@@ -3,7 +3,7 @@
 import { scheduleJson, stringifyRequest, type ScheduleInfo, type Schedules } from "@holdfast/protocol";
 
 import { ScheduleOperations } from "../../admin/index.ts";
-import { type EngineAccess, namedWarning } from "../../runtime/index.ts";
+import { type EngineAccess, withScheduleName } from "../../runtime/index.ts";
 
 /**
  * Creates the schedule API. `create` and `update` also pass the schedule's warnings to `warn`, because callers rarely
@@ -12,7 +12,7 @@ import { type EngineAccess, namedWarning } from "../../runtime/index.ts";
 export function localSchedules(engine: EngineAccess, warn: (message: string) => void): Schedules {
   const operations = new ScheduleOperations(engine);
   const reported = (info: ScheduleInfo): ScheduleInfo => {
-    for (const warning of info.warnings ?? []) warn(namedWarning(info.name, warning));
+    for (const warning of info.warnings ?? []) warn(withScheduleName(info.name, warning));
     return cloneJson(info);
   };
   return {

@@ -10,7 +10,7 @@ import { syncBuiltinESMExports } from "node:module";
  * `callers` returns the stack frames, starting with the one that made the read. It is slow, and only works during the
  * listener call.
  */
-export type ReadListener = (read: NondeterministicRead, callers: () => readonly string[]) => void;
+export type NondeterminismListener = (read: NondeterministicRead, callers: () => readonly string[]) => void;
 
 export type NondeterministicRead = { readonly name: string; readonly of: "the clock" | "chance" };
 
@@ -18,11 +18,11 @@ type AnyFunction = (...args: never[]) => unknown;
 
 const FRAMES_MAX = 30;
 
-const listeners = new Set<ReadListener>();
+const listeners = new Set<NondeterminismListener>();
 let restore: Array<() => void> = [];
 
 /** Adds a listener, and returns a function that removes it. */
-export function listenToReads(listener: ReadListener): () => void {
+export function watchNondeterminism(listener: NondeterminismListener): () => void {
   if (listeners.size === 0) replaceAll();
   listeners.add(listener);
   return () => {

@@ -9,7 +9,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import {
   JOURNAL_MISMATCH,
   endsAttempt,
-  ABORT_HANDOVER,
+  ABORT_REASON_SHUTDOWN,
   isCommandType,
   MessageType,
   type EngineSessionPort,
@@ -19,7 +19,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { listenToReads, type NondeterministicRead } from "./nondeterministic-reads.ts";
+import { watchNondeterminism, type NondeterministicRead } from "./nondeterministic-reads.ts";
 
 // Capture the built-in, because a test may replace the global with a fake.
 const { queueMicrotask } = globalThis;
@@ -61,7 +61,7 @@ export class ReplayAlways {
   /** Starts detecting reads. Call this before the engine opens, and always call `stop` afterward. */
   listen(): void {
     this.#found.promise.catch(() => {}); // Avoid an unhandled rejection if nothing awaits it.
-    this.#stopListening = listenToReads((read, callers) => this.#onRead(read, callers));
+    this.#stopListening = watchNondeterminism((read, callers) => this.#onRead(read, callers));
   }
 
   stop(): void {
@@ -121,7 +121,7 @@ export class ReplayAlways {
     // immediately, because the awaited result has already arrived.
     const end = (completionId: number): void => {
       if (isOver) return;
-      sdk.abort(ABORT_HANDOVER);
+      sdk.abort(ABORT_REASON_SHUTDOWN);
       engine.receive({
         type: MessageType.Suspension,
         completions: [completionId],

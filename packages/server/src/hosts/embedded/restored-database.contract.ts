@@ -9,7 +9,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { restoreBackup } from "../../admin/operations/backup/directory-backup.ts";
 import { defaultCallLimits } from "../../ingress/ingress-settings.ts";
-import { HistoryTable } from "../../ingress/outbox/history-table.ts";
+import { OutboxHistoryTable } from "../../ingress/outbox/history-table.ts";
 import { outboxConnection, readOutboxAddress } from "../../ingress/outbox/outbox-connection.ts";
 import { OutboxConsumer } from "../../ingress/outbox/outbox-consumer.ts";
 import { OutboxTable } from "../../ingress/outbox/outbox-table.ts";
@@ -211,7 +211,7 @@ export function restoredDatabaseContract(kind) {
       t.after(() => direct.close());
       const take = async ({ engine }, around = (_, send) => send()) => {
         const connection = { query: (text) => around(text, () => direct.query(text)) };
-        const history = { table: new HistoryTable(connection, address), retentionMs: 86_400_000 };
+        const history = { table: new OutboxHistoryTable(connection, address), retentionMs: 86_400_000 };
         const taker = new OutboxConsumer(
           engine,
           new OutboxTable(connection, address),

@@ -9,8 +9,8 @@ import { clearImmediate, setImmediate } from "node:timers";
 
 import {
   parseDuration,
-  formatLine,
-  formatInvalid,
+  escapeLine,
+  formatInvalidValue,
   readNumber,
   warnOfUnknownOptions,
   type AnyHandlerRef,
@@ -24,14 +24,14 @@ import {
   type OptionNames,
   type Interceptor,
 } from "@holdfast/protocol";
-import { type PartitionLog, LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
+import { type PartitionLog, MemoryLogData, MemoryLog, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
 import { resumeRestarts } from "../../admin/index.ts";
 import { TIME_MAX, VirtualClock } from "../../base/index.ts";
 import {
   type CheckpointThresholds,
   createEndpoints,
-  declaredWarnings,
+  lintDeclaredSchedules,
   embeddedLogOptions,
   Engine,
   type EngineLimits,
@@ -106,12 +106,12 @@ export function createTestEngine(options: TestEngineOptions): Promise<TestEngine
 
 /** Prints a warning about an option, a schedule or a limit rule. Warnings from the engine itself are not printed, but fail the test. */
 function printWarning(message: string): void {
-  console.warn(`holdfast: ${formatLine(message)}`);
+  console.warn(`holdfast: ${escapeLine(message)}`);
 }
 
 export type TestEngineInternals = {
   /** Opens the log at each start. */
-  readonly openLog?: (memory: LogMemory) => Promise<PartitionLog>;
+  readonly openLog?: (memory: MemoryLogData) => Promise<PartitionLog>;
   /** Endpoints to use instead of the one built from `services`. More can be added while the engine runs. */
   readonly endpoints?: ReadonlyMap<string, HandlerEndpoint>;
   /** Generates the random part of invocation IDs, so that a seeded test is reproducible. */
@@ -158,13 +158,13 @@ export class TestEngine extends LocalClient {
     );
     if (startTime === undefined)
       throw new TypeError(
-        `startTime must be a number of milliseconds since the Unix epoch, but is ${formatInvalid(start)}.`,
+        `startTime must be a number of milliseconds since the Unix epoch, but is ${formatInvalidValue(start)}.`,
       );
     const clock = new TestClock(Math.ceil(startTime));
     return TestEngine.#start({
       clock,
-      memory: new LogMemory(),
-      store: new StoreMemory(),
+      memory: new MemoryLogData(),
+      store: new MemoryStoreData(),
       options,
       internals,
     });
@@ -200,7 +200,8 @@ export class TestEngine extends LocalClient {
     resumeRestarts(engine, (error) => {
       throw error;
     });
-    for (const { manifest } of served.values()) declaredWarnings(manifest.services).forEach(printWarning);
+    for (const { manifest } of served.values())
+      lintDeclaredSchedules(manifest.services).forEach(printWarning);
     return new TestEngine(engine, parts, awaitedSchemas, replays);
   }
 
@@ -382,8 +383,8 @@ class TestClock extends VirtualClock {
 
 type Parts = {
   readonly clock: VirtualClock;
-  readonly memory: LogMemory;
-  readonly store: StoreMemory;
+  readonly memory: MemoryLogData;
+  readonly store: MemoryStoreData;
   readonly internals: TestEngineInternals;
   readonly options: TestEngineOptions;
 };

@@ -7,7 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { aesGcmCodec, fetchHandler, service, TerminalError, toNodeHandler, transaction } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
-import { sinceNames } from "../../admin/operations/versions/since-names.ts";
+import { versionMarkerUsage } from "../../admin/operations/versions/version-markers.ts";
 import { loadConfig } from "../standalone/config.ts";
 import { startServer } from "../standalone/server.ts";
 import { restart } from "./testing/bank.ts";
@@ -232,7 +232,7 @@ export function transactionContract(kind) {
       await cleaned();
       sent.length = 0;
       assert.deepEqual(
-        (await sinceNames(engine.engine)).map(({ name }) => name),
+        (await versionMarkerUsage(engine.engine)).map(({ name }) => name),
         ["wait"],
       );
       assert.deepEqual(sent, []);

@@ -5,8 +5,8 @@ import { redactAddress } from "@holdfast/protocol";
 
 import { toIso } from "../../base/index.ts";
 import {
-  CLUSTERS,
-  type ConfiguredClusters,
+  KAFKA_CLUSTERS,
+  type KafkaClusters,
   sinkUri,
   sourceUri,
   storedOffsets,
@@ -33,7 +33,7 @@ export type PendingWork = {
   }>;
 };
 
-export function findPendingWork(tables: Tables, clusters: ConfiguredClusters, now: number): PendingWork {
+export function findPendingWork(tables: Tables, clusters: KafkaClusters, now: number): PendingWork {
   let overdueTimers = 0;
   for (const [key] of tables.timers.all()) if (timerDue(key) <= now) overdueTimers += 1;
   return {
@@ -50,7 +50,7 @@ export function findPendingWork(tables: Tables, clusters: ConfiguredClusters, no
     subscriptions: SUBSCRIPTIONS.names(tables).flatMap((id) => {
       const stored = SUBSCRIPTIONS.get(tables, id);
       if (stored === undefined) return [];
-      const cluster = clusters.get(stored.cluster) ?? CLUSTERS.get(tables, stored.cluster)?.properties;
+      const cluster = clusters.get(stored.cluster) ?? KAFKA_CLUSTERS.get(tables, stored.cluster)?.properties;
       const groupId =
         (cluster === undefined ? stored.groupId : { ...cluster, ...stored.options }["group.id"]) ?? id;
       const offsets = storedOffsets(tables, id)?.offsets ?? [];

@@ -11,12 +11,12 @@ import { HoldfastError, redactAddress } from "@holdfast/protocol";
 import { DirectoryLockedError, readLayout } from "@holdfast/storage/data-directory";
 import { inspectTables } from "@holdfast/storage/doctor";
 
-import { checkOutbox, parseClusters } from "../../ingress/index.ts";
-import { readReceivers } from "../../monitoring/index.ts";
+import { checkOutbox, parseKafkaClusters } from "../../ingress/index.ts";
+import { readAlertReceivers } from "../../monitoring/index.ts";
 import { IdSecret } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "../standalone/config.ts";
 import { invalidLogCopy } from "../standalone/log-copy.ts";
-import { hasPartitions, configuredLayout } from "../standalone/stored-layout.ts";
+import { hasPartitions, configuredLayout } from "../standalone/partition-layout.ts";
 import { mergePendingWork, findPendingWork, type PendingWork } from "./pending-work.ts";
 import { replaySharedLog, type LogReplayResult } from "./replay-shared-log.ts";
 
@@ -40,7 +40,7 @@ export async function rehearse(config: LoadedConfig): Promise<Rehearsal> {
   if (values["outbox.url"] !== "")
     await checkOutbox({ url: values["outbox.url"], table: values["outbox.table"] });
   const destinations = destinationsOf(values);
-  const clusters = parseClusters(values["kafka.clusters"]);
+  const clusters = parseKafkaClusters(values["kafka.clusters"]);
   const secret = new IdSecret(values["ids.secret"], values["ids.formerSecret"]);
   const work: PendingWork[] = [];
   const failures: HoldfastError[] = [];
@@ -78,7 +78,7 @@ async function replayDirectory(
 }
 
 function destinationsOf(values: Config): Rehearsal["destinations"] {
-  const receivers = readReceivers(values["incidents.webhook"], values["incidents.receivers"]);
+  const receivers = readAlertReceivers(values["incidents.webhook"], values["incidents.receivers"]);
   return [
     ...ADDRESS_SETTINGS.filter((setting) => values[setting] !== "").map((setting) => ({
       setting,

@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import {
-  checkLinks,
+  checkPartitionLinks,
   checkTables,
   decodeRecords,
-  readLinkEnds,
+  readPartitionLinks,
   StateMachine,
   Tables,
-  type LinkEnds,
+  type PartitionLinkEnds,
 } from "@holdfast/engine";
 import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
 import { describeError } from "@holdfast/protocol";
@@ -35,7 +35,7 @@ import type { Config, LoadedConfig } from "../standalone/config.ts";
 import { invalidLogCopy } from "../standalone/log-copy.ts";
 import { partitionConfig } from "../standalone/partition-config.ts";
 import { LogUnreachableError, openEntryStore, wrapBackendErrors } from "../standalone/shared-log-backend.ts";
-import { partitionCountError, requireMatchingMarker } from "../standalone/shared-partitions.ts";
+import { partitionCountError, requireMatchingLayout } from "../standalone/shared-log-setup.ts";
 
 export type LogReplayResult = {
   readonly partitions: number;
@@ -57,11 +57,11 @@ export async function replaySharedLog(
   };
   const main = await open();
   const marker = await readPartitionMarker(main);
-  if (marker !== undefined) await requireMatchingMarker(main, marker, config);
+  if (marker !== undefined) await requireMatchingLayout(main, marker, config);
   else if (count > 1) throw partitionCountError(1, count);
   const problems: string[] = [];
   const warnings: string[] = [];
-  const links = new Map<number, LinkEnds>();
+  const links = new Map<number, PartitionLinkEnds>();
   const tails = new Map<EntryStore, number>();
   for (let partition = 0; partition < count; partition++) {
     await using replica = new AsyncDisposableStack();
@@ -71,7 +71,7 @@ export async function replaySharedLog(
     const { tables, tail } = await replay(entries, values, (text) => warnings.push(text), replica);
     onTables(tables);
     problems.push(...checkTables(tables).problems.map(({ subject, problem }) => `${subject} ${problem}`));
-    links.set(partition, readLinkEnds(tables));
+    links.set(partition, readPartitionLinks(tables));
     tails.set(entries, tail);
   }
   const grown = await Promise.all(
@@ -80,7 +80,7 @@ export async function replaySharedLog(
   // The partitions of a live log were read at different times, so their messages cannot be compared.
   if (grown.includes(true))
     warnings.push("A running server is writing to this log. A start would join its cluster");
-  else if (marker !== undefined) problems.push(...checkLinks(marker.layout, links));
+  else if (marker !== undefined) problems.push(...checkPartitionLinks(marker.layout, links));
   return { partitions: count, problems, warnings };
 }
 

@@ -3,7 +3,7 @@
 import { type Clock, isLoopbackAddress } from "../../base/index.ts";
 import {
   type Authenticate,
-  callerAddress,
+  clientIpResolver,
   createAuthenticator,
   createRejectionLog,
   fetchJson,
@@ -12,7 +12,7 @@ import {
   jwtAlgorithms,
   type JwtRules,
   JwtVerifier,
-  KeySet,
+  JwksCache,
   StaticTokens,
   type TokenVerifier,
 } from "../../ingress/index.ts";
@@ -35,7 +35,7 @@ export function createAuthentication(
     verifier,
     principalRateMax: values["ingress.principalRateMax"],
     failuresMax: values["ingress.authFailuresMax"],
-    addressOf: callerAddress(networkCheck(values["ingress.trustedProxies"], "ingress.trustedProxies")),
+    addressOf: clientIpResolver(networkCheck(values["ingress.trustedProxies"], "ingress.trustedProxies")),
     now: () => clock.now(),
   });
 }
@@ -69,7 +69,7 @@ function jwtVerifier(
   if (rules.algorithms.length === 0)
     throw invalidSetting("ingress.jwt.algorithms", "at least one algorithm is required");
   const { onWarning, onRejected } = listeners;
-  const keys = new KeySet({ fetchKeys: () => fetchJson(url), elapsed: () => clock.elapsed(), onWarning });
+  const keys = new JwksCache({ fetchKeys: () => fetchJson(url), elapsed: () => clock.elapsed(), onWarning });
   return new JwtVerifier(rules, keys, () => clock.now(), onRejected);
 }
 

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { after, before, describe, it } from "node:test";
 
 import {
-  formatCheckGroup,
+  formatFindingGroup,
   decodeMessage,
   encodeMessage,
   MANIFEST_MEDIA_TYPE,
@@ -41,7 +41,7 @@ function assertReport(report) {
   assert.deepEqual([report.total, report.goOn, report.stop, report.cannotTell], [30, 20, 10, 0]);
   const [group] = report.groups;
   assert.match(
-    formatCheckGroup(group),
+    formatFindingGroup(group),
     /^10 incompatible at `migrate` \(check\.test\.ts:\d+\): the new code calls `backup` instead of `migrate`\.$/,
   );
   assert.equal(group.invocations.length, 10);
@@ -120,7 +120,7 @@ describe("POST /check", () => {
   it("reports a removed handler by name and counts other services separately", async () => {
     const renamed = await post("/check", { url: await served([service("apps", { ship: async () => {} })]) });
     assert.equal(
-      formatCheckGroup(renamed.groups[0]),
+      formatFindingGroup(renamed.groups[0]),
       "30 incompatible: the new code has no handler apps/deploy.",
     );
     const other = await post("/check", { url: await served([service("mail", { send: async () => {} })]) });

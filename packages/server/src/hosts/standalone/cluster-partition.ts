@@ -16,7 +16,7 @@ import {
   type PartitionLeader,
   type PeerHandler,
   planLeaderMoves,
-  REPORT_HEADER,
+  FOLLOWER_REPORT_HEADER,
 } from "../../cluster/index.ts";
 import type { Engine, Procedure } from "../../runtime/index.ts";
 import type { PartitionHost, SharedLogHost } from "./partition-host.ts";
@@ -111,7 +111,7 @@ export class ClusterPartition implements Disposable {
   requests(others: PeerHandler): PeerHandler {
     const next = this.#parts.host.peers.requests(others);
     return (req, res) => {
-      if (req.headers[LEADERS_HEADER] !== undefined && req.headers[REPORT_HEADER] !== undefined) {
+      if (req.headers[LEADERS_HEADER] !== undefined && req.headers[FOLLOWER_REPORT_HEADER] !== undefined) {
         if (!isForPartition(req.headers, this.number)) return void res.writeHead(MISDIRECTED_STATUS).end();
         this.learn(req.headers);
         res.setHeaders(new Map(Object.entries(this.headers())));

@@ -37,7 +37,7 @@ import {
   toIso,
 } from "../../base/index.ts";
 import {
-  BucketHealth,
+  S3Health,
   checkBeforeHandover,
   checkpointOwner,
   type CheckpointStorage,
@@ -47,7 +47,7 @@ import {
   createForwarder,
   createStandby,
   defaultCheckpointTriggers,
-  fetchPendingBytes,
+  probeLeaderAppend,
   type FollowerReport,
   FollowerRoster,
   type HandoverRisk,
@@ -63,14 +63,14 @@ import {
   PeerClient,
   type PeerHandler,
   PeerServer,
-  receiveCalls,
+  acceptForwardingLinks,
   receiveForwarded,
-  receiveReports,
+  receiveFollowerReports,
   recordLastEntry,
   replicaDirectory,
   requireLastEntry,
   routePeerRequests,
-  servePendingBytes,
+  serveAppendProbe,
   SharedCheckpoints,
   type Standby,
   startFollowerReports,
@@ -82,9 +82,9 @@ import { CompletionWaiters, Engine } from "../../runtime/index.ts";
 import { ClusterPartition } from "./cluster-partition.ts";
 import { isNearlyFull } from "./disk-watch.ts";
 import { handleEngineFailure, engineOptions } from "./engine-options.ts";
+import { logStarted, roleChangeLogger } from "./lifecycle-logging.ts";
 import { Listeners } from "./listeners.ts";
-import { logStarted, roleChangeLogger } from "./log-events.ts";
-import { openMemberDirectory, type MemberDirectory } from "./member-directory.ts";
+import { openMemberDirectory, type MemberDataDirectory } from "./member-data-directory.ts";
 import { drainWithSiblings } from "./partition-host.ts";
 import {
   closeServer,
@@ -95,13 +95,13 @@ import {
 } from "./running-server.ts";
 import { accessRules, adminHosts, serveEngine, type ApiHandlers } from "./serve-engine.ts";
 import {
-  agreedValues,
+  sharedLogMetadata,
   agreeOnSecret,
   fencingIdOf,
   joinUnpartitioned,
   openLogWithRetries,
   partitionConflict,
-} from "./shared-partitions.ts";
+} from "./shared-log-setup.ts";
 import { collectServerMetrics, serveProcessMetrics } from "./sibling-metrics.ts";
 import { type ListenerTls, openTls } from "./tls-settings.ts";
 import { createSpanExporter } from "./tracing-settings.ts";
@@ -160,7 +160,7 @@ type Parts = {
   readonly options: ServerOptions;
   readonly prepared: PreparedServer;
   readonly tls: ListenerTls;
-  readonly directory: MemberDirectory;
+  readonly directory: MemberDataDirectory;
   readonly entries: EntryStore;
   readonly listeners: Listeners;
 };
@@ -173,7 +173,7 @@ class ClusterServer implements ClusterAccess {
   readonly #node: ClusterNode;
   readonly fencingId: string;
   readonly #storage: CheckpointStorage;
-  readonly #bucket: BucketHealth | undefined;
+  readonly #bucket: S3Health | undefined;
   /** Aborts requests to the checkpoint store, which would otherwise be retried for minutes. */
   readonly #closing = new AbortController();
   readonly #checkpoints: SharedCheckpoints;
@@ -206,7 +206,7 @@ class ClusterServer implements ClusterAccess {
     const { prepared, entries, directory } = parts;
     const { values } = prepared.config;
     const { secret, logId } = await agreeOnSecret(entries, directory.path);
-    const agreed = await agreedValues(entries, secret);
+    const agreed = await sharedLogMetadata(entries, secret);
     const { peers, shared } = parts.options.partition ?? {};
     const number = peers?.placement.partition;
     const host = values["cluster.host"] || entries.localAddress;
@@ -218,7 +218,7 @@ class ClusterServer implements ClusterAccess {
       onInternalError,
       number,
     );
-    const calls = receiveCalls(() => holder.server?.handlerFor("ingress"), onInternalError, number);
+    const calls = acceptForwardingLinks(() => holder.server?.handlerFor("ingress"), onInternalError, number);
     const listener = await PeerServer.listen(
       { host, port: values["cluster.port"], secret: peers?.secret ?? secret, name: directory.name },
       routePeerRequests(forwarded, (req, res) =>
@@ -280,8 +280,7 @@ class ClusterServer implements ClusterAccess {
     const { "cluster.checkpoints": location, "backup.endpoint": endpoint, "backup.region": region } = values;
     const s3 = { endpoint, region, environment: process.env, signal: this.#closing.signal };
     const owner = checkpointOwner(values["log.url"]);
-    this.#bucket =
-      location === "" ? undefined : new BucketHealth(systemClock, openCheckpointFiles(location, s3));
+    this.#bucket = location === "" ? undefined : new S3Health(systemClock, openCheckpointFiles(location, s3));
     this.#storage = { backend: entries.files, bucket: this.#bucket && { files: this.#bucket.files, owner } };
     this.#checkpoints = new SharedCheckpoints({
       clock: systemClock,
@@ -315,7 +314,7 @@ class ClusterServer implements ClusterAccess {
       takeOverMs,
       whyIneligible: () => this.#eligibility.whyIneligible(),
       hasSuccessor: () => this.roster.hasSuccessor,
-      askLeader: (leader, epoch) => fetchPendingBytes(client, leader, epoch),
+      askLeader: (leader, epoch) => probeLeaderAppend(client, leader, epoch),
       checkLog: (isUrgent) => this.checkLog(isUrgent),
       onRole: (state) => {
         this.#watch.update(state);
@@ -360,7 +359,7 @@ class ClusterServer implements ClusterAccess {
   }
 
   #requests(forwarded: PeerHandler): PeerHandler {
-    const others = servePendingBytes(this.#member.log, receiveReports(this.roster, forwarded));
+    const others = serveAppendProbe(this.#member.log, receiveFollowerReports(this.roster, forwarded));
     const { partition } = this;
     if (partition === undefined) return others;
     const measure = async (): Promise<readonly MetricSample[]> =>

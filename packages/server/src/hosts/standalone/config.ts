@@ -13,7 +13,7 @@ import {
   errorMessage,
   HoldfastError,
   describeNumberRule,
-  formatInvalid,
+  formatInvalidValue,
   readNumber,
   warnOfUnknownOptions,
   type LimitInfo,
@@ -21,7 +21,7 @@ import {
 } from "@holdfast/protocol";
 
 import { AUTHORITY_PATTERN, jsonLimitReason } from "../../base/index.ts";
-import { readHttpUrl, readReceivers } from "../../monitoring/index.ts";
+import { readHttpUrl, readAlertReceivers } from "../../monitoring/index.ts";
 import { missingUnitWarning } from "../../runtime/index.ts";
 import { readRestateEnvironment } from "./restate-environment.ts";
 import type { Setting } from "./setting-kinds.ts";
@@ -155,7 +155,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
 }
 
 function checkAlertSettings(values: Config, warnings: string[]): void {
-  readReceivers(values["incidents.webhook"], values["incidents.receivers"], (warning) =>
+  readAlertReceivers(values["incidents.webhook"], values["incidents.receivers"], (warning) =>
     warnings.push(warning),
   );
   const consoleUrl = values["incidents.consoleUrl"];
@@ -255,7 +255,7 @@ function unknownVariableWarning(name: string, known: readonly string[]): string 
 function readValue(setting: Setting, key: string, raw: unknown, where: string): unknown {
   const expected = (what: string): HoldfastError =>
     invalid(
-      `${where} sets "${key}" to ${setting.isSecret === true ? "an invalid value" : formatInvalid(raw)}; expected ${what}`,
+      `${where} sets "${key}" to ${setting.isSecret === true ? "an invalid value" : formatInvalidValue(raw)}; expected ${what}`,
     );
   switch (setting.type) {
     case "text":

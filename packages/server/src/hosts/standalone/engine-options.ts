@@ -2,7 +2,7 @@
 
 import { RETENTION_NAMES } from "@holdfast/engine";
 
-import { checkStart } from "../../admin/index.ts";
+import { checkUnstartedCall } from "../../admin/index.ts";
 import { EXIT_SOFTWARE_ERROR, type ServerLog, systemClock } from "../../base/index.ts";
 import {
   createEndpoints,
@@ -15,7 +15,7 @@ import {
   type SpanSink,
 } from "../../runtime/index.ts";
 import type { Config } from "./config.ts";
-import { attemptFailureLogger } from "./log-events.ts";
+import { attemptFailureLogger } from "./lifecycle-logging.ts";
 import type { ServerOptions } from "./running-server.ts";
 
 export type EngineDeps = Pick<EngineOptions, "log" | "store" | "wasCrash" | "completions" | "sharedLogId"> & {
@@ -54,7 +54,7 @@ export function engineOptions(
       ? { identity: loadIdentityKey(values["identity.keyFile"] || identityKeyPath(directory)) }
       : {}),
     ...(spans === undefined ? {} : { spans }),
-    checkStart,
+    checkStart: checkUnstartedCall,
     hadOtherCode: options.hadOtherCode,
     failures: attemptFailureLogger(serverLog),
     onFailed: (reason) => handleEngineFailure(options, serverLog, reason),

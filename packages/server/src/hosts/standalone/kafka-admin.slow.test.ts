@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { handler, raw, service, verifyGitHub } from "@holdfast/sdk";
 import { freePort } from "@holdfast/testkit";
 
-import { parseClusters } from "../../ingress/kafka/configured-clusters.ts";
+import { parseKafkaClusters } from "../../ingress/kafka/configured-clusters.ts";
 import { loadConfig } from "./config.ts";
 import { clusterAt, serveKafka } from "./testing/kafka-server.ts";
 
@@ -16,13 +16,13 @@ it("kafka.clusters accepts JSON and the notation of Restate's environment variab
     '[{name="a",brokers=["SASL_SSL://b:1","c:2"],"sasl.mechanisms"="PLAIN",sasl.username="u","sasl.password"="x=\\"y="}]';
   const environment = { RESTATE_INGRESS__KAFKA_CLUSTERS: text };
   const { values } = loadConfig({ environment, arguments: { "restate.environment": "on" } });
-  assert.deepEqual(parseClusters(values["kafka.clusters"]).get("a"), {
+  assert.deepEqual(parseKafkaClusters(values["kafka.clusters"]).get("a"), {
     "bootstrap.servers": "SASL_SSL://b:1,c:2",
     "sasl.mechanisms": "PLAIN",
     "sasl.username": "u",
     "sasl.password": 'x="y=',
   });
-  assert.deepEqual([...parseClusters('[{"name":"a","brokers":["[::1]:1"]}]').keys()], ["a"]);
+  assert.deepEqual([...parseKafkaClusters('[{"name":"a","brokers":["[::1]:1"]}]').keys()], ["a"]);
   for (const invalid of [
     '[{name="a","sasl.password"="secret"',
     "{}",
@@ -31,7 +31,7 @@ it("kafka.clusters accepts JSON and the notation of Restate's environment variab
     '[{name="a",brokers=["u:secret@b"]}]',
   ])
     assert.throws(
-      () => parseClusters(invalid),
+      () => parseKafkaClusters(invalid),
       (error: Error & { code: string }) =>
         error.code === "config-invalid" && !error.message.includes("secret"),
     );

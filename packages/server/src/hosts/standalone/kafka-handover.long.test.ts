@@ -6,8 +6,8 @@ import { after, before, describe, it } from "node:test";
 import { freePort, makeCertificate, TemporaryDirectory, until } from "@holdfast/testkit";
 import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
-import { HANDOVERS_MAX } from "../../ingress/kafka/offset-handover.ts";
-import { HANDOVERS, storedOffsets } from "../../ingress/kafka/stored-documents.ts";
+import { OFFSET_HANDOVERS_MAX } from "../../ingress/kafka/offset-handover.ts";
+import { OFFSET_HANDOVERS, storedOffsets } from "../../ingress/kafka/stored-documents.ts";
 import { GroupAheadError, SubscriptionReader } from "../../ingress/kafka/subscription-reader.ts";
 import { serveKafka } from "./testing/kafka-server.ts";
 
@@ -387,13 +387,14 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
   it("removes committed positions first, and then the oldest", async (t) => {
     const { server, subscribe, remove, setReachable, begin } = await prepare(t);
     const leave = async (n: number) => remove(await subscribe(`own/t${n}`, "cart/add", {}));
-    const topics = () => new Set(HANDOVERS.names(server.engine.tables).map((name) => name.split("/")[1]));
+    const topics = () =>
+      new Set(OFFSET_HANDOVERS.names(server.engine.tables).map((name) => name.split("/")[1]));
     await leave(0);
     await remove(await begin());
     await setReachable(false);
-    for (const n of range(HANDOVERS_MAX - 1, 1)) await leave(n);
-    assert.deepEqual(topics(), new Set(range(HANDOVERS_MAX).map((n) => `t${n}`)));
-    await leave(HANDOVERS_MAX);
-    assert.deepEqual(topics(), new Set(range(HANDOVERS_MAX, 1).map((n) => `t${n}`)));
+    for (const n of range(OFFSET_HANDOVERS_MAX - 1, 1)) await leave(n);
+    assert.deepEqual(topics(), new Set(range(OFFSET_HANDOVERS_MAX).map((n) => `t${n}`)));
+    await leave(OFFSET_HANDOVERS_MAX);
+    assert.deepEqual(topics(), new Set(range(OFFSET_HANDOVERS_MAX, 1).map((n) => `t${n}`)));
   });
 });

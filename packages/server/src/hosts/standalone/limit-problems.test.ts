@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { DiskWatch, isNearlyFull } from "./disk-watch.ts";
-import { budgetProblem, connectionProblem, waitingCallersProblem } from "./limit-problems.ts";
+import { diskBudgetProblem, connectionLimitProblem, waitingCallersProblem } from "./limit-problems.ts";
 
 const GIB = 1024 ** 3;
 
@@ -29,8 +29,11 @@ test("the disk watcher reports the size of the data and the log's share of it", 
 
 test("connections, waiting callers and the disk budget are reported before they run out, with the setting to change", () => {
   const use = { source: "ingress", connectionsMax: 100 };
-  assert.deepEqual(connectionProblem({ ...use, connections: 89 }), []);
-  assert.match(connectionProblem({ ...use, connections: 90 })[0]?.message ?? "", /ingress\.connectionsMax/);
+  assert.deepEqual(connectionLimitProblem({ ...use, connections: 89 }), []);
+  assert.match(
+    connectionLimitProblem({ ...use, connections: 90 })[0]?.message ?? "",
+    /ingress\.connectionsMax/,
+  );
   assert.deepEqual(waitingCallersProblem(89, 100), []);
   assert.match(waitingCallersProblem(90, 100)[0]?.message ?? "", /ingress\.waitingCallsMax/);
   const usage = (invocations: number, lists = 0) => ({
@@ -41,9 +44,12 @@ test("connections, waiting callers and the disk budget are reported before they 
     eventBytes: 0,
     protectedBytes: lists * GIB,
   });
-  assert.deepEqual(budgetProblem(usage(17), 20 * GIB), []);
-  assert.deepEqual(budgetProblem(usage(17), 0), []);
-  assert.equal(budgetProblem(usage(12, 9), 20 * GIB)[0]?.code, "disk-budget-nearly-used");
-  assert.equal(budgetProblem(usage(10, 11), 20 * GIB)[0]?.code, "disk-budget-exceeded");
-  assert.match(budgetProblem(usage(18), 20 * GIB)[0]?.message ?? "", /18 GiB of the 20 GiB.*diskBudgetBytes/);
+  assert.deepEqual(diskBudgetProblem(usage(17), 20 * GIB), []);
+  assert.deepEqual(diskBudgetProblem(usage(17), 0), []);
+  assert.equal(diskBudgetProblem(usage(12, 9), 20 * GIB)[0]?.code, "disk-budget-nearly-used");
+  assert.equal(diskBudgetProblem(usage(10, 11), 20 * GIB)[0]?.code, "disk-budget-exceeded");
+  assert.match(
+    diskBudgetProblem(usage(18), 20 * GIB)[0]?.message ?? "",
+    /18 GiB of the 20 GiB.*diskBudgetBytes/,
+  );
 });

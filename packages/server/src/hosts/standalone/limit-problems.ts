@@ -13,7 +13,7 @@ export type ConnectionUsage = {
   readonly connectionsMax: number;
 };
 
-export function connectionProblem(usage: ConnectionUsage): readonly ServerProblem[] {
+export function connectionLimitProblem(usage: ConnectionUsage): readonly ServerProblem[] {
   const { source, connections, connectionsMax } = usage;
   if (connections < connectionsMax * NEARLY) return [];
   const message = `${connections} connections to the ${source} port are open. Connections beyond ${connectionsMax} are rejected: increase ${source}.connectionsMax`;
@@ -28,7 +28,7 @@ export function waitingCallersProblem(waiting: number, max: number): readonly Se
   return [{ code: "waiting-callers-nearly-used", message }];
 }
 
-export function budgetProblem(usage: DataUsage, budgetBytes: number): readonly ServerProblem[] {
+export function diskBudgetProblem(usage: DataUsage, budgetBytes: number): readonly ServerProblem[] {
   const { invocationBytes, stateBytes, listBytes, streamBytes, eventBytes, protectedBytes } = usage;
   const total = invocationBytes + stateBytes + listBytes + streamBytes + eventBytes;
   if (budgetBytes === 0 || total < budgetBytes * NEARLY) return [];

@@ -11,7 +11,7 @@ import {
   ReceiveBudget,
   RequestMeter,
   sample,
-  type ServerState,
+  type HealthProbes,
 } from "../../base/index.ts";
 import type { PartitionPeers } from "../../cluster/index.ts";
 import type { EngineHealth } from "../../runtime/index.ts";
@@ -25,7 +25,7 @@ type Source = "ingress" | "admin";
 
 export type Listener = { readonly server: HttpServer; readonly gate: ReadinessGate };
 
-export class Listeners implements ServerState {
+export class Listeners implements HealthProbes {
   /** Set once the data has been loaded. */
   engine: { health(): Pick<EngineHealth, "status" | "reason" | "refusal"> } | undefined;
   readonly budget: ReceiveBudget;

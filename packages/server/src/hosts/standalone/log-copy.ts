@@ -36,7 +36,7 @@ import {
 } from "../../cluster/index.ts";
 import { Engine, identityKeyPath, LOG_MARK_KEY } from "../../runtime/index.ts";
 import { openEntryStore, wrapBackendErrors } from "./shared-log-backend.ts";
-import { IDENTITY_KEY_NAME } from "./shared-partitions.ts";
+import { IDENTITY_KEY_NAME } from "./shared-log-setup.ts";
 
 const FILE_MODE = 0o600;
 /** Contains the position at which this copy tries to store its `moved` entry. It is removed when the copy is complete. */

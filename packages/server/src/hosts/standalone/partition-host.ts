@@ -6,7 +6,7 @@ import {
   type PartitionLeader,
   type PartitionPeers,
   PeerServer,
-  receiveCalls,
+  acceptForwardingLinks,
   receiveForwarded,
   routePeerRequests,
 } from "../../cluster/index.ts";
@@ -59,7 +59,7 @@ export async function servePeers(
 ): Promise<void> {
   const host = "127.0.0.1";
   const { partition } = peers.placement;
-  const upgrades = peers.upgrades(receiveCalls(() => handlers.ingress, onInternalError, partition));
+  const upgrades = peers.upgrades(acceptForwardingLinks(() => handlers.ingress, onInternalError, partition));
   const forwarded = receiveForwarded((source) => handlers[source], onInternalError, partition);
   const server = await PeerServer.listen(
     { host, port: 0, secret: peers.secret },

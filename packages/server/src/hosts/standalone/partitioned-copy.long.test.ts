@@ -10,7 +10,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { copyToShared } from "./partitioned-copy.ts";
-import { COPY_COMPLETE_NAME } from "./shared-partitions.ts";
+import { COPY_COMPLETE_NAME } from "./shared-log-setup.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
 it("completes a copy into a shared log that crashed before or after any request", async (t) => {

@@ -17,7 +17,7 @@ import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/m
 import { copyLogToDirectory } from "./log-copy.ts";
 import { copyToDirectory, copyToShared } from "./partitioned-copy.ts";
 import { openMainLog } from "./shared-log-backend.ts";
-import { SHARED_GENERATION } from "./shared-partitions.ts";
+import { SHARED_GENERATION } from "./shared-log-setup.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
 const counter = object("counter", {

@@ -25,7 +25,7 @@ import {
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
 import {
   type EntryStore,
-  newMarkerId,
+  newPartitionMarkerId,
   type PartitionMarker,
   putPartitionMarker,
   readPartitionMarker,
@@ -46,7 +46,7 @@ import {
   IDENTITY_KEY_NAME,
   requirePartitionLogs,
   SHARED_GENERATION,
-} from "./shared-partitions.ts";
+} from "./shared-log-setup.ts";
 
 export type { Copied, CopyOptions };
 
@@ -105,7 +105,7 @@ async function claimAddress(base: EntryStore, directory: string, layout: Partiti
   };
   const marker =
     (await readPartitionMarker(base)) ??
-    (await putPartitionMarker(base, layout, true, record(newMarkerId()))) ??
+    (await putPartitionMarker(base, layout, true, record(newPartitionMarkerId()))) ??
     (await readPartitionMarker(base));
   if (
     marker?.isCopy !== true ||

@@ -12,9 +12,9 @@ import type { Alerts } from "../../monitoring/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import type { Config } from "./config.ts";
 import { DiskWatch } from "./disk-watch.ts";
-import { budgetProblem, connectionProblem, waitingCallersProblem } from "./limit-problems.ts";
+import { logProblem } from "./lifecycle-logging.ts";
+import { diskBudgetProblem, connectionLimitProblem, waitingCallersProblem } from "./limit-problems.ts";
 import type { Listeners } from "./listeners.ts";
-import { logProblem } from "./log-events.ts";
 import { linkProblems } from "./partition-link-health.ts";
 import { ProblemLog } from "./problem-log.ts";
 import type { ServerBackups } from "./server-backups.ts";
@@ -57,8 +57,8 @@ export async function watchProblems(
     ...linkProblems(engine),
     ...deps.versions.problems(),
     ...disk.problems(),
-    ...budgetProblem(engine.diskBudget.usage, values["retention.diskBudgetBytes"]),
-    ...listeners.all.flatMap(({ server }) => connectionProblem(server.use)),
+    ...diskBudgetProblem(engine.diskBudget.usage, values["retention.diskBudgetBytes"]),
+    ...listeners.all.flatMap(({ server }) => connectionLimitProblem(server.use)),
     ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
     ...deps.backups.problems(),
     ...(deps.outbox?.problems() ?? []),

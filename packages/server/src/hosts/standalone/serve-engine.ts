@@ -9,7 +9,7 @@ import packageJson from "../../../package.json" with { type: "json" };
 import {
   type AdminSettings,
   createAdmin,
-  EngineHistory,
+  MetricsHistory,
   longestQueuesOf,
   measureWebhookQueue,
   readAdminTokens,
@@ -32,7 +32,7 @@ import {
   followOutbox,
   Kafka,
   Outbox,
-  parseClusters,
+  parseKafkaClusters,
   StreamReaders,
   WebhookQueue,
   WebhookQueueWorker,
@@ -42,8 +42,8 @@ import {
   DeadlockWatch,
   type IncidentSources,
   IncidentWatch,
-  PartitionFindings,
-  readReceivers,
+  PartitionDetectors,
+  readAlertReceivers,
 } from "../../monitoring/index.ts";
 import {
   type Engine,
@@ -52,11 +52,11 @@ import {
   serveStreamProcedures,
   warnOfStoredSchedules,
 } from "../../runtime/index.ts";
-import { QueryHost } from "../../sql/index.ts";
+import { QueryPool } from "../../sql/index.ts";
 import { trustedBackends } from "./authentication-settings.ts";
 import { configuredLimits, type Config, type LoadedConfig } from "./config.ts";
+import { logOperator } from "./lifecycle-logging.ts";
 import type { Listeners } from "./listeners.ts";
-import { logOperator } from "./log-events.ts";
 import { serverWideConfig } from "./partition-config.ts";
 import { measureLinks } from "./partition-link-health.ts";
 import { watchProblems } from "./problem-watch.ts";
@@ -107,7 +107,7 @@ export async function serveEngine(
   const outbox = await outboxOf(engine, parts, opened);
   opened.defer(() => outbox?.close());
   const kafka = new Kafka(engine, {
-    clusters: parseClusters(config.values["kafka.clusters"]),
+    clusters: parseKafkaClusters(config.values["kafka.clusters"]),
     limits: ingressSettings(config.values),
     onWarning: log.warn,
   });
@@ -165,7 +165,7 @@ export async function serveAdminApi(
   );
   const consoleUrl = values["incidents.consoleUrl"].trim() || listeners.admin.server.url;
   const receivers = engine.tables.partitions.isCoordinator
-    ? readReceivers(values["incidents.webhook"], values["incidents.receivers"])
+    ? readAlertReceivers(values["incidents.webhook"], values["incidents.receivers"])
     : [];
   const alerts = opened.adopt(
     new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onInternalError: log.defect }),
@@ -173,7 +173,7 @@ export async function serveAdminApi(
   );
   const watch = await watchProblems({ ...parts, engine, backups, alerts, cluster, values }, opened);
   const history = opened.adopt(
-    new EngineHistory(engine, {
+    new MetricsHistory(engine, {
       clock: systemClock,
       disk: watch.disk,
       longestQueues: (most) => longestQueuesOf(engine, most),
@@ -224,7 +224,7 @@ function watchIncidents(
   opened: AsyncDisposableStack,
   sources: IncidentSources,
 ): IncidentWatch | undefined {
-  if (engine.partitions !== undefined) opened.use(new PartitionFindings(engine, sources));
+  if (engine.partitions !== undefined) opened.use(new PartitionDetectors(engine, sources));
   if (!engine.tables.partitions.isCoordinator) return undefined;
   return opened.adopt(new IncidentWatch(engine, sources), (part) => part.close());
 }
@@ -320,8 +320,8 @@ function ingressSettings(values: Config) {
   };
 }
 
-function queryHost(values: Config): QueryHost {
-  return new QueryHost({
+function queryHost(values: Config): QueryPool {
+  return new QueryPool({
     limits: {
       timeMs: values["query.timeLimit"],
       rowsMax: values["query.rowsMax"],

@@ -3,7 +3,7 @@ import { cpSync, createReadStream, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { backUpOffline, readManifest } from "@holdfast/storage/backup";
+import { backUpOffline, readBackupManifest } from "@holdfast/storage/backup";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig, startServer } from "../../index.ts";
@@ -11,7 +11,7 @@ import { Holdfast } from "../embedded/holdfast.ts";
 
 async function installationOf(pending) {
   await using backup = await pending;
-  return (await readManifest(backup.contents)).installation;
+  return (await readBackupManifest(backup.contents)).installation;
 }
 
 test("all manual backups of a directory record one installation, and a copy records another", async (t) => {
@@ -21,7 +21,7 @@ test("all manual backups of a directory record one installation, and a copy reco
   const file = await fetch(`${server.adminUrl}/backup`)
     .then((response) => response.blob())
     .finally(() => server.close());
-  const { installation } = await readManifest(file.stream());
+  const { installation } = await readBackupManifest(file.stream());
   assert.equal(await installationOf(backUpOffline(data, "1")), installation);
   cpSync(data, copy, { recursive: true });
   assert.notEqual(await installationOf(backUpOffline(copy, "1")), installation);
@@ -44,7 +44,7 @@ test("a server recognizes its own backup after a restart, and keeps other backup
     );
   }
   const [first, ...own] = readdirSync(location).toSorted();
-  assert.ok((await readManifest(createReadStream(join(location, own[0])))).installation);
+  assert.ok((await readBackupManifest(createReadStream(join(location, own[0])))).installation);
   assert.equal(first, other);
   assert.match(own.join(), /^holdfast-\d{8}T\d{6}Z\.tar$/);
 });

@@ -11,7 +11,7 @@ import {
   openBackupLocation,
   ownedBackups,
   PartitionBackups,
-  type RecordingEngine,
+  type BackupOwnerEngine,
   ScheduledBackups,
 } from "../../admin/index.ts";
 import { type Clock, type MetricSample, sample, type ServerProblem } from "../../base/index.ts";
@@ -30,7 +30,7 @@ export class ServerBackups {
 
   /** Throws `config-invalid` if the destination for scheduled backups is invalid. */
   constructor(
-    engine: BackedUpPartition & RecordingEngine,
+    engine: BackedUpPartition & BackupOwnerEngine,
     { values, sources }: LoadedConfig,
     clock: Clock,
     fencingId?: string,

@@ -2,7 +2,7 @@
 
 import { type OptionNames, warnOfUnknownOptions } from "@holdfast/protocol";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
-import { probeDisk } from "@holdfast/storage/internals";
+import { measureSyncLatency } from "@holdfast/storage/internals";
 
 import { inProcessFetch, readAdminTokens } from "../../admin/index.ts";
 import {
@@ -16,15 +16,15 @@ import {
   standardError,
   systemClock,
 } from "../../base/index.ts";
-import { checkOutbox, parseClusters, requireKafkaClient } from "../../ingress/index.ts";
+import { checkOutbox, parseKafkaClusters, requireKafkaClient } from "../../ingress/index.ts";
 import { Engine } from "../../runtime/index.ts";
 import { createAuthentication } from "./authentication-settings.ts";
 import { startInCluster } from "./cluster-server.ts";
 import type { Config } from "./config.ts";
 import { capConnections, openFilesMax } from "./connection-limits.ts";
 import { engineOptions } from "./engine-options.ts";
+import { logStarted } from "./lifecycle-logging.ts";
 import { Listeners } from "./listeners.ts";
-import { logStarted } from "./log-events.ts";
 import { requireSafeNode } from "./node-version.ts";
 import { drainWithSiblings, servePeers } from "./partition-host.ts";
 import {
@@ -60,7 +60,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   // Check the outbox address at startup. Otherwise a follower would notice an invalid address only when it becomes the
   // leader.
   if (url !== "") await checkOutbox({ url, table });
-  if (parseClusters(options.config.values["kafka.clusters"]).size > 0) await requireKafkaClient();
+  if (parseKafkaClusters(options.config.values["kafka.clusters"]).size > 0) await requireKafkaClient();
   return await (log === "" ? startStandalone(options) : startInCluster(options, prepareServer(options)));
 }
 
@@ -81,7 +81,7 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
     onWarning: log.warn,
   });
   opened.defer(() => directory.close());
-  for (const warning of probeDisk({ dir: values.data }).warnings) log.warn(warning);
+  for (const warning of measureSyncLatency({ dir: values.data }).warnings) log.warn(warning);
   const { partition } = options;
   const listeners = await Listeners.open(values, tls, log.defect, undefined, partition?.peers);
   const { ingress, admin } = listeners;
@@ -143,7 +143,7 @@ export function prepareServer(options: ServerOptions): PreparedServer {
   readAdminTokens(values["admin.tokens"]);
   // The supervisor of a partition has logged the warnings about the settings.
   const warn = options.partition === undefined ? log.warn : (): void => undefined;
-  checkOpenAdmin(values, warn);
+  requireAdminAuth(values, warn);
   warnOfUnknownOptions(options, SERVER_OPTIONS, "startServer", warn);
   for (const text of config.warnings) warn(text);
   if (warning !== undefined) warn(warning);
@@ -161,7 +161,7 @@ export function createLogSink({ onLog, onWarning, config }: ServerOptions): (lin
 }
 
 /** Rejects an unauthenticated admin API on a network address, because its clients can register code and read every journal. */
-export function checkOpenAdmin(
+export function requireAdminAuth(
   values: Config,
   onWarning: (message: string) => void,
   hint = "Set admin.token (HOLDFAST_ADMIN_TOKEN) or admin.tokens, or bind the admin API to 127.0.0.1.",

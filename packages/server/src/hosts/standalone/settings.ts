@@ -18,7 +18,7 @@ import {
   WEBHOOK_QUEUE_BYTES_MAX,
 } from "../../ingress/index.ts";
 import {
-  defaultCheckpoints as checkpoint,
+  checkpointDefaults as checkpoint,
   defaultEngineLimits as engine,
   PROTOCOL_VERSION_DEFAULT,
   PROTOCOL_VERSION_MAX,

@@ -1,7 +1,7 @@
 /** Connects to the backend that stores the shared log of a cluster. */
 
 import { HoldfastError, describeError } from "@holdfast/protocol";
-import type { EntryStore, InspectLogs } from "@holdfast/storage/shared";
+import type { EntryStore, BeforeLogOpenHook } from "@holdfast/storage/shared";
 
 import { configError } from "../../base/index.ts";
 
@@ -11,7 +11,7 @@ type Backend = {
   readonly name: string;
   /** The npm packages that must be installed in addition to Holdfast. */
   readonly packages: string;
-  readonly open: (address: string, suffix: string, inspect?: InspectLogs) => Promise<EntryStore>;
+  readonly open: (address: string, suffix: string, inspect?: BeforeLogOpenHook) => Promise<EntryStore>;
 };
 
 const BACKENDS: readonly Backend[] = [
@@ -102,7 +102,7 @@ export function backendErrorHint(error: unknown): string {
 }
 
 /** Awaits a backend request during startup and converts any failure to a `LogUnreachableError`. */
-export async function awaitBackend<Result>(request: Promise<Result>): Promise<Result> {
+export async function awaitLogBackend<Result>(request: Promise<Result>): Promise<Result> {
   try {
     return await request;
   } catch (error) {
@@ -117,20 +117,20 @@ export function wrapBackendErrors(entries: EntryStore): EntryStore {
   return {
     localAddress: entries.localAddress,
     location: entries.location,
-    range: () => awaitBackend(entries.range()),
-    hasGaps: () => awaitBackend(entries.hasGaps()),
-    beginAt: (position) => awaitBackend(entries.beginAt(position)),
-    put: (position, bytes) => awaitBackend(entries.put(position, bytes)),
-    read: (from) => awaitBackend(entries.read(from)),
+    range: () => awaitLogBackend(entries.range()),
+    hasGaps: () => awaitLogBackend(entries.hasGaps()),
+    beginAt: (position) => awaitLogBackend(entries.beginAt(position)),
+    put: (position, bytes) => awaitLogBackend(entries.put(position, bytes)),
+    read: (from) => awaitLogBackend(entries.read(from)),
     ...(entries.readElsewhere && { readElsewhere: entries.readElsewhere.bind(entries) }),
-    trim: (upTo) => awaitBackend(entries.trim(upTo)),
-    agree: (name, value) => awaitBackend(entries.agree(name, value)),
-    recall: (name) => awaitBackend(entries.recall(name)),
+    trim: (upTo) => awaitLogBackend(entries.trim(upTo)),
+    agree: (name, value) => awaitLogBackend(entries.agree(name, value)),
+    recall: (name) => awaitLogBackend(entries.recall(name)),
     files: {
-      list: () => awaitBackend(files.list()),
-      write: (...file) => awaitBackend(files.write(...file)),
+      list: () => awaitLogBackend(files.list()),
+      write: (...file) => awaitLogBackend(files.write(...file)),
       read: (name) => files.read(name),
-      remove: (name) => awaitBackend(files.remove(name)),
+      remove: (name) => awaitLogBackend(files.remove(name)),
     },
     close: () => entries.close(),
   };
@@ -186,7 +186,9 @@ export async function openEntryStore(
  * Opens the log at the configured address. Rejects if that log is missing or empty although partitions have logs, because a
  * server would then start a new, empty installation. The logs of partitions are created only after the main log has its entry.
  */
-export async function openMainLog(open: (inspect: InspectLogs) => Promise<EntryStore>): Promise<EntryStore> {
+export async function openMainLog(
+  open: (inspect: BeforeLogOpenHook) => Promise<EntryStore>,
+): Promise<EntryStore> {
   let orphaned: HoldfastError | undefined;
   const entries = await open((suffixes) => {
     const suffix = suffixes.toSorted().find((each) => /^_p\d+$/.test(each));

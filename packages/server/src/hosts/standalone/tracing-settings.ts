@@ -4,7 +4,7 @@ import { validateHeaderName, validateHeaderValue } from "node:http";
 
 import packageJson from "../../../package.json" with { type: "json" };
 import type { Clock } from "../../base/index.ts";
-import { GrpcSender, HttpSender, SpanExporter, type SpanSender } from "../../runtime/index.ts";
+import { OtlpGrpcSender, OtlpHttpSender, SpanExporter, type SpanSender } from "../../runtime/index.ts";
 import { invalidSetting, type Config } from "./config.ts";
 
 const OVER_HTTP = /^otlp\+(?=https?:)/;
@@ -36,10 +36,10 @@ function createSender(endpoint: string, headers: Readonly<Record<string, string>
       "tracing.endpoint",
       "it must not contain credentials, because operators can see it; use tracing.headers instead",
     );
-  if (url.pathname !== "/") return new HttpSender(url, headers);
-  if (!OVER_HTTP.test(endpoint)) return new GrpcSender(url, headers);
+  if (url.pathname !== "/") return new OtlpHttpSender(url, headers);
+  if (!OVER_HTTP.test(endpoint)) return new OtlpGrpcSender(url, headers);
   url.pathname = PATH;
-  return new HttpSender(url, headers);
+  return new OtlpHttpSender(url, headers);
 }
 
 function headersOf(entries: readonly string[]): Readonly<Record<string, string>> {

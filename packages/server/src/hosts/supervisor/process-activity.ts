@@ -11,7 +11,7 @@ const [STATE, USER_TIME, SYSTEM_TIME] = [0, 11, 12];
  * Returns a function that reports whether the process is busy, or has used CPU time since the previous call. The function
  * always returns true on a system without `/proc`.
  */
-export function watchActivity(pid: number | undefined): () => boolean {
+export function watchCpuActivity(pid: number | undefined): () => boolean {
   let lastTime = 0;
   return () => {
     let stat: string;

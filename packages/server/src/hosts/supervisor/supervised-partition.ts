@@ -9,7 +9,7 @@ import type { Recovery } from "../../runtime/index.ts";
 import type { SiblingNotice } from "../standalone/partition-host.ts";
 import { PartitionStartError } from "./partition-start-error.ts";
 import { MISSED_PINGS_MAX, PingWatch } from "./ping-watch.ts";
-import { watchActivity } from "./process-activity.ts";
+import { watchCpuActivity } from "./process-activity.ts";
 import type {
   MessageFromProcess,
   Port,
@@ -161,7 +161,7 @@ export class SupervisedPartition {
     this.#child = child;
     this.#exited = exited.promise;
     this.#isUnresponsive = false;
-    const isActive = watchActivity(child.pid);
+    const isActive = watchCpuActivity(child.pid);
     const ping = (): void => {
       if (!this.isReady && isActive()) this.#pings?.onResponse();
       this.tell({ kind: "ping" });

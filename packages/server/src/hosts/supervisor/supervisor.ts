@@ -10,17 +10,17 @@ import { createForwarder, LeaderWatch, PeerClient } from "../../cluster/index.ts
 import type { Recovery } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "../standalone/config.ts";
 import { handleEngineFailure } from "../standalone/engine-options.ts";
-import { logStarted } from "../standalone/log-events.ts";
+import { logStarted } from "../standalone/lifecycle-logging.ts";
 import { partitionConfig } from "../standalone/partition-config.ts";
 import type { SiblingNotice } from "../standalone/partition-host.ts";
 import { closeServer, type RunningServer, type ServerOptions } from "../standalone/running-server.ts";
 import { accessRules, adminHosts } from "../standalone/serve-engine.ts";
 import { prepareServer, createLogSink } from "../standalone/server.ts";
 import { openEntryStore } from "../standalone/shared-log-backend.ts";
-import { openInstallation } from "./installation.ts";
 import { LeaderHints } from "./leader-hints.ts";
 import type { Port, MessageToProcess } from "./process-messages.ts";
 import { SharedPort } from "./shared-port.ts";
+import { openServerResources } from "./shared-resources.ts";
 import { SupervisedPartition, type PartitionProgram, type SupervisionDeps } from "./supervised-partition.ts";
 
 /** The supervisor logs these events once for the whole server. */
@@ -47,7 +47,7 @@ export async function startSupervisor({
   rejectUnsupported(given.values);
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
-  const { config, layout, generation, secret, name } = await openInstallation(given, log, opened);
+  const { config, layout, generation, secret, name } = await openServerResources(given, log, opened);
   const { values } = config;
   const partitions: SupervisedPartition[] = [];
   opened.defer(() => SupervisedPartition.stopAll(partitions, values["session.drainTimeout"] + MINUTE));

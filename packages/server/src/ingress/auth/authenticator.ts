@@ -5,7 +5,7 @@ import { isIP } from "node:net";
 import { HoldfastError, MINUTE, SECOND } from "@holdfast/protocol";
 
 import type { HttpRequest } from "../../base/index.ts";
-import { AddressSemaphore } from "./address-semaphore.ts";
+import { PerIpSemaphore } from "./per-ip-semaphore.ts";
 import type { TokenVerifier } from "./principal.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 
@@ -24,7 +24,7 @@ export type AuthenticatorOptions = {
  * The maximum number of concurrent verifications for one address. A failure is counted only when its verification ends, so
  * without this cap a burst of requests could bypass the failure limit.
  */
-export const VERIFICATIONS_MAX = 8;
+export const TOKEN_CHECKS_MAX = 8;
 const BEARER = /^bearer +(\S+)$/i;
 
 /** Returns the principal, nearly always synchronously. Throws or rejects with a HoldfastError. */
@@ -40,7 +40,7 @@ export function createAuthenticator(options: AuthenticatorOptions): Authenticate
   const { verifier, now } = options;
   const rates = new RateLimiter(options.principalRateMax, SECOND, now);
   const failures = new RateLimiter(options.failuresMax, MINUTE, now);
-  const slots = new AddressSemaphore(VERIFICATIONS_MAX);
+  const slots = new PerIpSemaphore(TOKEN_CHECKS_MAX);
   /**
    * The verifications that are waiting or in flight, by address and token. Later requests join them, which preserves request
    * order.
@@ -106,7 +106,7 @@ function tooMany(reason: string, name: string, limit: number): HoldfastError {
  * Returns a function that finds the nearest address that is not a trusted proxy. Earlier entries in the header come from an
  * untrusted party, and are ignored.
  */
-export function callerAddress(isProxy: (address: string) => boolean): (req: HttpRequest) => string {
+export function clientIpResolver(isProxy: (address: string) => boolean): (req: HttpRequest) => string {
   return ({ headers, socket, forwarded }) => {
     let address = forwarded?.client ?? socket.remoteAddress ?? "";
     const hops = headers["x-forwarded-for"];

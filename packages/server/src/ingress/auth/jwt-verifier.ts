@@ -6,8 +6,8 @@
 
 import { hash } from "node:crypto";
 
+import type { JwksCache } from "./jwks-cache.ts";
 import { isJwtValid, precheckJwt, TokenRefused, type JwtRules, type UnverifiedJwt } from "./jwt.ts";
-import type { KeySet } from "./key-set.ts";
 import type { TokenVerifier } from "./principal.ts";
 
 /**
@@ -27,7 +27,7 @@ type CachedToken = {
 
 export class JwtVerifier implements TokenVerifier {
   readonly #rules: JwtRules;
-  readonly #keys: KeySet;
+  readonly #keys: JwksCache;
   readonly #now: () => number;
   readonly #onRejected: (reason: string) => void;
   /** The valid tokens by digest, least recently verified first. */
@@ -35,7 +35,7 @@ export class JwtVerifier implements TokenVerifier {
   /** The signature checks in flight, by token digest. */
   readonly #checks = new Map<string, Promise<boolean>>();
 
-  constructor(rules: JwtRules, keys: KeySet, now: () => number, onRejected: (reason: string) => void) {
+  constructor(rules: JwtRules, keys: JwksCache, now: () => number, onRejected: (reason: string) => void) {
     this.#rules = rules;
     this.#keys = keys;
     this.#now = now;

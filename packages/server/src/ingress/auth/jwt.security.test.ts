@@ -15,9 +15,9 @@ import {
   tokenOf,
   type TokenParts,
 } from "../testing/jwt-issuer.ts";
+import { JwksCache } from "./jwks-cache.ts";
 import { JwtVerifier } from "./jwt-verifier.ts";
 import { jwtAlgorithms, type JwtRules } from "./jwt.ts";
-import { KeySet } from "./key-set.ts";
 
 const START = Date.parse("2030-01-01T00:00:00Z");
 const rules: JwtRules = {
@@ -53,7 +53,7 @@ function pass(ms: number): void {
 }
 
 function verifier(input: Partial<JwtRules> = {}): JwtVerifier {
-  const keys = new KeySet({
+  const keys = new JwksCache({
     fetchKeys: () => {
       fetches += 1;
       return fetchKeys();

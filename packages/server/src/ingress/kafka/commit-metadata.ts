@@ -5,10 +5,10 @@
 
 import type { Tables } from "@holdfast/engine";
 
-import { progressDocuments, START_DOCUMENT } from "./stored-documents.ts";
+import { kafkaProgress, START_OFFSETS_KEY } from "./stored-documents.ts";
 import type { OffsetCommit } from "./topic-client.ts";
 
-export type CommitMetadata = {
+export type OffsetMetadata = {
   readonly subscriptionId: string;
   /** The offset at which the subscription started to read the partition, or -1 for the partition's start. */
   readonly origin: bigint;
@@ -17,13 +17,13 @@ export type CommitMetadata = {
 };
 
 /** Returns the commits for the next offset of each partition. */
-export function buildCommits(
+export function buildOffsetCommits(
   tables: Tables,
   { id, readerId }: { readonly id: string; readonly readerId: string },
   topicId: string,
   offsets: readonly bigint[],
 ): OffsetCommit[] {
-  const { origin } = progressDocuments(id).start.tryGet(tables, START_DOCUMENT) ?? {};
+  const { origin } = kafkaProgress(id).start.tryGet(tables, START_OFFSETS_KEY) ?? {};
   const origins = origin?.topicId === topicId ? origin.offsets : [];
   return offsets.map((offset, partition) => ({
     offset,
@@ -32,7 +32,7 @@ export function buildCommits(
 }
 
 /** Returns undefined if another consumer, or a reset of the group, has set the offset. */
-export function readCommitMetadata({ metadata }: OffsetCommit): CommitMetadata | undefined {
+export function readOffsetMetadata({ metadata }: OffsetCommit): OffsetMetadata | undefined {
   const [, subscriptionId, origin, readerId] =
     /^holdfast\/(\w{1,64})\/(-1|\d{1,19})(?:\/(\w{1,64}))?$/.exec(metadata ?? "") ?? [];
   if (subscriptionId === undefined || origin === undefined) return undefined;
@@ -44,6 +44,6 @@ export function readCommitMetadata({ metadata }: OffsetCommit): CommitMetadata |
  * restored from a time before it had a position, so it starts where it started then.
  */
 export function startOffset(commit: OffsetCommit, id: string): bigint {
-  const mark = readCommitMetadata(commit);
+  const mark = readOffsetMetadata(commit);
   return mark?.subscriptionId === id ? mark.origin : commit.offset;
 }

@@ -4,10 +4,10 @@ import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
 import { checkKafkaCluster } from "./properties.ts";
 
-export type ConfiguredClusters = ReadonlyMap<string, KafkaProperties>;
+export type KafkaClusters = ReadonlyMap<string, KafkaProperties>;
 
 /** A cluster's name and brokers. All other fields are client properties, such as `"security.protocol"`. */
-export type ClusterDefinition = {
+export type KafkaClusterConfig = {
   readonly name: string;
   readonly brokers: readonly string[];
   readonly [property: string]: string | readonly string[];
@@ -20,7 +20,7 @@ function invalid(reason: string): HoldfastError {
 }
 
 /** Parses the setting `kafka.clusters`, which is JSON or Restate's notation: `[{name="main",brokers=["broker:9092"]}]`. */
-export function parseClusters(text: string): ConfiguredClusters {
+export function parseKafkaClusters(text: string): KafkaClusters {
   if (text.trim() === "") return new Map();
   // Strings are matched first, so that an equals sign in a value stays unchanged.
   const json = text.replaceAll(/"(?:[^"\\]|\\.)*"|([\w.-]+)\s*=|=/g, (token, name?: string) =>
@@ -33,14 +33,14 @@ export function parseClusters(text: string): ConfiguredClusters {
     // The parser's message is omitted, because it quotes the text.
     throw invalid(EXPECTED);
   }
-  return readClusters(definitions);
+  return readKafkaClusters(definitions);
 }
 
 /** Throws `config-invalid` unless `definitions` is a list of valid cluster definitions. */
-export function readClusters(definitions: unknown): ConfiguredClusters {
+export function readKafkaClusters(definitions: unknown): KafkaClusters {
   if (!Array.isArray(definitions)) throw invalid(EXPECTED);
   const clusters = new Map<string, KafkaProperties>();
-  for (const definition of definitions as Array<Partial<ClusterDefinition> | null>) {
+  for (const definition of definitions as Array<Partial<KafkaClusterConfig> | null>) {
     const { name, brokers, ...rest } = definition ?? {};
     if (typeof name !== "string" || !Array.isArray(brokers)) throw invalid(EXPECTED);
     if (clusters.has(name)) throw invalid(`the cluster "${name}" is defined twice`);

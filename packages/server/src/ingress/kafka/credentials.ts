@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import type { KafkaProperties } from "@holdfast/protocol";
 import type { ConnectionOptions, SASLOptions } from "@platformatic/kafka";
 
-import { connectionConfig } from "./properties.ts";
+import { brokerConfig } from "./properties.ts";
 
 const TOKEN_REQUEST_MS = 10_000;
 
@@ -13,7 +13,7 @@ const TOKEN_REQUEST_MS = 10_000;
 export async function loadKafkaCredentials(
   properties: KafkaProperties,
 ): Promise<Pick<ConnectionOptions, "tls" | "sasl">> {
-  const { protocol, mechanism } = connectionConfig(properties);
+  const { protocol, mechanism } = brokerConfig(properties);
   return {
     ...(protocol.endsWith("SSL") ? { tls: await tlsOf(properties) } : {}),
     ...(protocol.startsWith("SASL_")

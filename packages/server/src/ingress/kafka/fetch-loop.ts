@@ -6,10 +6,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { FetchedPartition } from "./fetch-response.ts";
-import type { PartitionStalls } from "./partition-stalls.ts";
-import { skipGap, type ReaderSession } from "./positions.ts";
+import type { KafkaStalls } from "./partition-stalls.ts";
+import { skipOffsetGap, type KafkaSession } from "./positions.ts";
 import type { KafkaRecord } from "./record-to-call.ts";
-import { describeKafkaError, isOutOfRange } from "./topic-client.ts";
+import { describeKafkaError, isOffsetOutOfRange } from "./topic-client.ts";
 
 /** The number of records after which the loop waits for durability, which also yields to the event loop. */
 const SLICE_RECORDS = 200;
@@ -20,10 +20,10 @@ const IDLE_MS = 250;
 /** How long a record may delay other partitions. The rest of its partition's response is then discarded and fetched again. */
 const YIELD_AFTER_MS = 500;
 
-export class FetchLoop {
-  readonly #session: ReaderSession;
+export class KafkaFetchLoop {
+  readonly #session: KafkaSession;
   readonly #offsets: bigint[];
-  readonly #stalls: PartitionStalls;
+  readonly #stalls: KafkaStalls;
   /** All partitions, in the order in which they are requested. A full response omits the last ones. */
   readonly #order: Set<number>;
   /** The time, as `performance.now()`, until which a partition is suspended. */
@@ -34,7 +34,7 @@ export class FetchLoop {
   #count = 0;
 
   /** The loop advances `offsets`, which has the next offset of each partition. */
-  constructor(session: ReaderSession, offsets: bigint[], stalls: PartitionStalls) {
+  constructor(session: KafkaSession, offsets: bigint[], stalls: KafkaStalls) {
     this.#session = session;
     this.#offsets = offsets;
     this.#stalls = stalls;
@@ -114,7 +114,9 @@ export class FetchLoop {
       this.#offsets[partition] = next;
     }
     if (error === undefined) return;
-    const afterGap = isOutOfRange(error) ? await skipGap(this.#session, partition, from) : undefined;
+    const afterGap = isOffsetOutOfRange(error)
+      ? await skipOffsetGap(this.#session, partition, from)
+      : undefined;
     if (afterGap === undefined) {
       this.#stalls.set(partition, "failing", describeKafkaError(error));
       this.#suspendedUntil.set(partition, performance.now() + SUSPENDED_MS);

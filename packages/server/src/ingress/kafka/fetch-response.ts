@@ -21,7 +21,7 @@ type Client = typeof KafkaClient;
 type AbortedTransaction = { readonly producerId: bigint; readonly firstOffset: bigint };
 
 /** `error` is the broker's error for the partition. `batches` can end with an incomplete batch. */
-export type RawPartition = {
+export type RawKafkaPartition = {
   readonly partition: number;
   readonly error: Error | undefined;
   readonly aborted: readonly AbortedTransaction[];
@@ -34,11 +34,11 @@ const MAGIC = 2;
 /** Bits of a record batch's attributes. */
 const [HAS_APPEND_TIME, IS_TRANSACTIONAL, IS_CONTROL] = [0x08, 0x10, 0x20];
 
-export function parseFetchResponse(client: Client, reader: KafkaClient.Reader): RawPartition[] {
+export function parseFetchResponse(client: Client, reader: KafkaClient.Reader): RawKafkaPartition[] {
   // Skip the throttle time.
   const errorCode = reader.skip(4).readInt16();
   if (errorCode !== 0) throw new client.ProtocolError(errorCode);
-  const readPartition = (): RawPartition => {
+  const readPartition = (): RawKafkaPartition => {
     const [partition, code] = [reader.readInt32(), reader.readInt16()];
     // Skip the high watermark, the last stable offset and the log start offset.
     const aborted = reader
@@ -59,9 +59,9 @@ export function parseFetchResponse(client: Client, reader: KafkaClient.Reader): 
  * Returns the committed records from `from` up to the first unreadable batch. The first batch can start before `from`.
  * `isFirst` is true for the first partition of the response that has data, whose first batch a broker never truncates.
  */
-export function decodePartition(
+export function decodeKafkaRecords(
   client: Client,
-  raw: RawPartition,
+  raw: RawKafkaPartition,
   from: bigint,
   isFirst: boolean,
 ): FetchedPartition {

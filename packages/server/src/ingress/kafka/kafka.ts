@@ -8,7 +8,7 @@ import {
   type DeletedSubscription,
   type KafkaClusterInfo,
   type KafkaProperties,
-  type RecordFailure,
+  type KafkaRecordFailure,
   type SubscriptionDetail,
   type SubscriptionInfo,
   type SubscriptionRequest,
@@ -17,8 +17,8 @@ import {
 
 import type { MetricSample, ServerProblem } from "../../base/index.ts";
 import { type EngineAccess, outcomeError } from "../../runtime/index.ts";
-import type { ConfiguredClusters } from "./configured-clusters.ts";
-import { handOverOffsets, previousGroup, takeOverOffsets } from "./offset-handover.ts";
+import type { KafkaClusters } from "./configured-clusters.ts";
+import { handOverOffsets, previousConsumerGroup, takeOverOffsets } from "./offset-handover.ts";
 import {
   checkKafkaCluster,
   checkKafkaOptions,
@@ -26,27 +26,27 @@ import {
   REDACTED,
   invalidKafka,
 } from "./properties.ts";
-import { findSink, type RecordLimits } from "./record-to-call.ts";
+import { findSinkHandler, type KafkaRecordLimits } from "./record-to-call.ts";
 import * as reports from "./status-reports.ts";
 import {
-  CLUSTERS,
-  progressDocuments,
+  KAFKA_CLUSTERS,
+  kafkaProgress,
   subscriptionRemoval,
   sinkUri,
   sourceUri,
-  START_DOCUMENT,
+  START_OFFSETS_KEY,
   storedOffsets,
   SUBSCRIPTIONS,
   type SubscriptionStart,
-  type StoredCluster,
+  type StoredKafkaCluster,
   type StoredSubscription,
 } from "./stored-documents.ts";
 import { GroupAheadError, SubscriptionReader } from "./subscription-reader.ts";
 import { describeKafkaError, requireKafkaClient } from "./topic-client.ts";
 
 export type KafkaSettings = {
-  readonly clusters: ConfiguredClusters;
-  readonly limits: RecordLimits;
+  readonly clusters: KafkaClusters;
+  readonly limits: KafkaRecordLimits;
   /** Receives a line for each failed record. */
   readonly onWarning: (message: string) => void;
 };
@@ -88,7 +88,7 @@ export class Kafka {
   cluster(name: string): KafkaClusterInfo {
     const cluster = this.#findCluster(name);
     if (cluster === undefined) throw new HoldfastError("kafka-cluster-not-found", { name });
-    return reports.clusterInfo(name, cluster);
+    return reports.kafkaClusterInfo(name, cluster);
   }
 
   createCluster(name: string, properties: KafkaProperties, audit: AuditChange): Promise<KafkaClusterInfo> {
@@ -98,8 +98,8 @@ export class Kafka {
       requireCapacity("clusters", this.#clusterNames().length);
       const cluster = { properties, createdAt: this.#engine.now() };
       const entry = audit({ action: "create Kafka cluster", target: name, detail: namesOf(properties) });
-      await this.#store([CLUSTERS.change(name, cluster), ...entry]);
-      return reports.clusterInfo(name, cluster);
+      await this.#store([KAFKA_CLUSTERS.change(name, cluster), ...entry]);
+      return reports.kafkaClusterInfo(name, cluster);
     });
   }
 
@@ -124,8 +124,8 @@ export class Kafka {
         );
       const cluster = { ...before, properties };
       const entry = audit({ action: "update Kafka cluster", target: name, detail: namesOf(properties) });
-      await this.#store([CLUSTERS.change(name, cluster), ...entry]);
-      return reports.clusterInfo(name, cluster);
+      await this.#store([KAFKA_CLUSTERS.change(name, cluster), ...entry]);
+      return reports.kafkaClusterInfo(name, cluster);
     });
   }
 
@@ -141,7 +141,7 @@ export class Kafka {
         target: name,
         detail: force ? "by force" : "unused",
       });
-      await this.#store([CLUSTERS.change(name, undefined), ...entry]);
+      await this.#store([KAFKA_CLUSTERS.change(name, undefined), ...entry]);
     });
   }
 
@@ -187,7 +187,7 @@ export class Kafka {
       // Restate's tools expect the format of a deployment ID with another prefix.
       const id = this.#engine.deploymentId().replace(/^dp_/, "sub_");
       const entry = audit({ action: "create subscription", target: id, detail: `${source} to ${sink}` });
-      const previous = previousGroup(this.#engine.tables, subscription);
+      const previous = previousConsumerGroup(this.#engine.tables, subscription);
       const start = takeOverOffsets(this.#engine.tables, id, subscription, startsAtEnd);
       await this.#store([SUBSCRIPTIONS.change(id, subscription), ...start, ...entry]);
       this.#startReaders();
@@ -297,7 +297,7 @@ export class Kafka {
     id: string,
     reader: SubscriptionReader,
   ): Promise<{ start: SubscriptionStart | undefined; warnings: string[] }> {
-    let start = progressDocuments(id).start.tryGet(this.#engine.tables, START_DOCUMENT);
+    let start = kafkaProgress(id).start.tryGet(this.#engine.tables, START_OFFSETS_KEY);
     const uncommitted = start?.final?.isCommitted === false ? start.final : undefined;
     const stored = storedOffsets(this.#engine.tables, id) ?? uncommitted;
     const warnings: string[] = [];
@@ -335,19 +335,19 @@ export class Kafka {
 
   #clusterNames(): string[] {
     return [
-      ...new Set([...this.#settings.clusters.keys(), ...CLUSTERS.names(this.#engine.tables)]),
+      ...new Set([...this.#settings.clusters.keys(), ...KAFKA_CLUSTERS.names(this.#engine.tables)]),
     ].toSorted();
   }
 
   /** A configured cluster takes precedence over a stored cluster with the same name. */
-  #findCluster(name: string): StoredCluster | undefined {
+  #findCluster(name: string): StoredKafkaCluster | undefined {
     const properties = this.#settings.clusters.get(name);
     return properties === undefined
-      ? CLUSTERS.get(this.#engine.tables, name)
+      ? KAFKA_CLUSTERS.get(this.#engine.tables, name)
       : { properties, createdAt: this.#openedAt };
   }
 
-  #changeableCluster(name: string): StoredCluster {
+  #changeableCluster(name: string): StoredKafkaCluster {
     if (this.#settings.clusters.has(name))
       throw conflict(`the cluster "${name}" is defined by kafka.clusters, so change it in the configuration`);
     const cluster = this.#findCluster(name);
@@ -371,7 +371,7 @@ export class Kafka {
     if (service === undefined || handler === undefined)
       throw invalidKafka('"sink" must be service://SERVICE/HANDLER');
     try {
-      findSink(this.#engine.tables, service, handler);
+      findSinkHandler(this.#engine.tables, service, handler);
     } catch (error) {
       throw error instanceof HoldfastError ? invalidKafka(error.message) : error;
     }
@@ -420,8 +420,8 @@ export class Kafka {
         const { reader: previous, subscription: before } = this.#running.get(id) ?? {};
         const isCurrent = isDeepStrictEqual([before, previous?.properties], [subscription, properties]);
         if (isCurrent && previous?.isClosed === false) return;
-        const onFailure = (failure: RecordFailure): void =>
-          onWarning(`Subscription ${id} could not deliver a record. ${reports.formatRecordFailure(failure)}`);
+        const onFailure = (failure: KafkaRecordFailure): void =>
+          onWarning(`Subscription ${id} could not deliver a record. ${reports.formatKafkaFailure(failure)}`);
         const parts = { engine, limits, subscription: { ...subscription, id }, onFailure };
         this.#running.set(id, {
           id,

@@ -6,16 +6,16 @@
 import type { DocumentChange, Tables } from "@holdfast/engine";
 
 import {
-  HANDOVERS,
-  progressDocuments,
+  OFFSET_HANDOVERS,
+  kafkaProgress,
   sinkUri,
-  START_DOCUMENT,
+  START_OFFSETS_KEY,
   type SubscriptionStart,
   type StoredSubscription,
 } from "./stored-documents.ts";
 
 /** Beyond this number, the oldest handover is removed. Committed ones are removed first, because the group has their offsets. */
-export const HANDOVERS_MAX = 200;
+export const OFFSET_HANDOVERS_MAX = 200;
 
 /** The group is encoded, because it can contain any character. */
 function nameOf({ cluster, topic }: StoredSubscription, groupId: string): string {
@@ -25,16 +25,16 @@ function nameOf({ cluster, topic }: StoredSubscription, groupId: string): string
 const isCommitted = ({ final }: SubscriptionStart): boolean => final?.isCommitted === true;
 
 function newestFirst(tables: Tables) {
-  return HANDOVERS.names(tables)
+  return OFFSET_HANDOVERS.names(tables)
     .flatMap((name) => {
-      const handover = HANDOVERS.tryGet(tables, name);
+      const handover = OFFSET_HANDOVERS.tryGet(tables, name);
       return handover === undefined ? [] : [{ name, ...handover }];
     })
     .toSorted((a, b) => b.deletedAt - a.deletedAt);
 }
 
 /** Returns the group of the most recently deleted subscription with the same source and sink. */
-export function previousGroup(tables: Tables, subscription: StoredSubscription): string | undefined {
+export function previousConsumerGroup(tables: Tables, subscription: StoredSubscription): string | undefined {
   const prefix = nameOf(subscription, "");
   const previous = newestFirst(tables).find(
     ({ name, sink }) => name.startsWith(prefix) && sink === sinkUri(subscription),
@@ -51,13 +51,15 @@ export function takeOverOffsets(
 ): DocumentChange[] {
   const { groupId, createdAt } = subscription;
   const name = groupId === undefined ? undefined : nameOf(subscription, groupId);
-  const inherited = name === undefined ? undefined : HANDOVERS.get(tables, name)?.start;
+  const inherited = name === undefined ? undefined : OFFSET_HANDOVERS.get(tables, name)?.start;
   const { since, final } = inherited ?? { since: createdAt };
-  const start = progressDocuments(id).start.change(START_DOCUMENT, {
+  const start = kafkaProgress(id).start.change(START_OFFSETS_KEY, {
     since: startsAtEnd ? since : undefined,
     final,
   });
-  return name === undefined || inherited === undefined ? [start] : [start, HANDOVERS.change(name, undefined)];
+  return name === undefined || inherited === undefined
+    ? [start]
+    : [start, OFFSET_HANDOVERS.change(name, undefined)];
 }
 
 /** Returns the changes that keep the start for the successor of a subscription that is being deleted. */
@@ -71,9 +73,9 @@ export function handOverOffsets(
   const evicted = newestFirst(tables)
     .filter(({ name }) => name !== own)
     .toSorted((a, b) => Number(isCommitted(a.start)) - Number(isCommitted(b.start)))
-    .slice(HANDOVERS_MAX - 1);
+    .slice(OFFSET_HANDOVERS_MAX - 1);
   return [
-    HANDOVERS.change(own, { start, deletedAt, sink: sinkUri(subscription) }),
-    ...evicted.map(({ name }) => HANDOVERS.change(name, undefined)),
+    OFFSET_HANDOVERS.change(own, { start, deletedAt, sink: sinkUri(subscription) }),
+    ...evicted.map(({ name }) => OFFSET_HANDOVERS.change(name, undefined)),
   ];
 }

@@ -3,7 +3,7 @@
 import type { EngineAccess } from "../../runtime/index.ts";
 import type { SubscriptionStall } from "./record-delivery.ts";
 
-export class PartitionStalls {
+export class KafkaStalls {
   readonly #engine: EngineAccess;
   readonly #onError: (message: string) => void;
   readonly #stalls = new Map<number, SubscriptionStall>();

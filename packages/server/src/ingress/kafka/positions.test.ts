@@ -3,17 +3,17 @@ import { it } from "node:test";
 
 import { documentKey } from "@holdfast/engine";
 
-import { loadPositions } from "./positions.ts";
+import { loadKafkaOffsets } from "./positions.ts";
 import { consumerConfig } from "./properties.ts";
-import { RecordDelivery } from "./record-delivery.ts";
-import { STORED_FAILURES_MAX, progressDocuments, START_DOCUMENT } from "./stored-documents.ts";
+import { KafkaDelivery } from "./record-delivery.ts";
+import { KAFKA_FAILURES_MAX, kafkaProgress, START_OFFSETS_KEY } from "./stored-documents.ts";
 
 /** The previous subscription stopped at offset 2 of two partitions. The topic now has three. */
 function prepare(topicId, committed, recordsBeforeCrash = -1, metadata = null) {
   const documents = new Map();
   const store = ({ key, text }) => documents.set(documentKey(key), { text });
-  const { start, failures } = progressDocuments("sub_1");
-  store(start.change(START_DOCUMENT, { final: { topicId: "t", offsets: ["2", "2"], isCommitted: true } }));
+  const { start, failures } = kafkaProgress("sub_1");
+  store(start.change(START_OFFSETS_KEY, { final: { topicId: "t", offsets: ["2", "2"], isCommitted: true } }));
   let records = 0;
   const engine = {
     tables: { documents },
@@ -34,13 +34,13 @@ function prepare(topicId, committed, recordsBeforeCrash = -1, metadata = null) {
       availableOffsets: async (_layout, _at, partitions) => new Map(partitions.map((each) => [each, 0n])),
     },
     layout: { id: topicId, leaders: [1, 1, 1] },
-    delivery: new RecordDelivery(parts, consumption),
+    delivery: new KafkaDelivery(parts, consumption),
     signal: new AbortController().signal,
   };
   const stored = () =>
-    Array.from({ length: STORED_FAILURES_MAX }, (_, name) => failures.get(engine.tables, name) ?? []);
+    Array.from({ length: KAFKA_FAILURES_MAX }, (_, name) => failures.get(engine.tables, name) ?? []);
   return {
-    load: () => loadPositions(session, consumption, () => false),
+    load: () => loadKafkaOffsets(session, consumption, () => false),
     failedPartitions: () =>
       new Set(
         stored()

@@ -1,15 +1,15 @@
 /** Determines the offset at which each partition of a subscription continues, and records the gaps that Kafka has caused. */
 
-import { readCommitMetadata, startOffset } from "./commit-metadata.ts";
+import { readOffsetMetadata, startOffset } from "./commit-metadata.ts";
 import type { ConsumerConfig } from "./properties.ts";
-import type { RecordDelivery, DeliveryDeps, TopicPosition } from "./record-delivery.ts";
-import { progressDocuments, START_DOCUMENT, type SubscriptionStart } from "./stored-documents.ts";
+import type { KafkaDelivery, KafkaDeliveryDeps, TopicPosition } from "./record-delivery.ts";
+import { kafkaProgress, START_OFFSETS_KEY, type SubscriptionStart } from "./stored-documents.ts";
 import type { OffsetCommit, TopicClient, TopicLayout } from "./topic-client.ts";
 
-export type ReaderSession = Pick<DeliveryDeps, "engine" | "subscription"> & {
+export type KafkaSession = Pick<KafkaDeliveryDeps, "engine" | "subscription"> & {
   readonly client: TopicClient;
   readonly layout: TopicLayout;
-  readonly delivery: RecordDelivery;
+  readonly delivery: KafkaDelivery;
   readonly signal: AbortSignal;
 };
 
@@ -17,15 +17,15 @@ export type ReaderSession = Pick<DeliveryDeps, "engine" | "subscription"> & {
  * Returns the next offset of each partition, after it has stored the missing ones. `isCreating` returns true while the
  * request that created the subscription is still waiting for its response.
  */
-export async function loadPositions(
-  session: ReaderSession,
+export async function loadKafkaOffsets(
+  session: KafkaSession,
   consumption: ConsumerConfig,
   isCreating: () => boolean,
 ): Promise<bigint[]> {
   const { engine, subscription, client, layout, delivery, signal } = session;
-  const { positions, start } = progressDocuments(subscription.id);
+  const { positions, start } = kafkaProgress(subscription.id);
   if (positions.get(engine.tables, 0) === undefined) {
-    const { since, final } = start.get(engine.tables, START_DOCUMENT) ?? {};
+    const { since, final } = start.get(engine.tables, START_OFFSETS_KEY) ?? {};
     const positions =
       final === undefined
         ? await initialPositions(session, consumption, since, isCreating)
@@ -34,12 +34,12 @@ export async function loadPositions(
       topicId: final?.topicId ?? layout.id,
       offsets: positions.map(({ offset }) => String(offset)),
     };
-    await delivery.moveTo(positions, signal, [start.change(START_DOCUMENT, { since, final, origin })]);
+    await delivery.moveTo(positions, signal, [start.change(START_OFFSETS_KEY, { since, final, origin })]);
   }
   const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
   // Everything in a later partition, or in a recreated topic, is newer than the subscription.
   const unknown = [...stored.keys()].filter((partition) => stored[partition]?.topicId !== layout.id);
-  // An unavailable partition starts at offset 0. If Kafka has deleted that offset, `skipGap` reports it later.
+  // An unavailable partition starts at offset 0. If Kafka has deleted that offset, `skipOffsetGap` reports it later.
   const earliest = await client.availableOffsets(layout, "earliest", unknown);
   const added: TopicPosition[] = [];
   const offsets: bigint[] = [];
@@ -66,7 +66,7 @@ export async function loadPositions(
  * nothing is skipped, and a failure reports it.
  */
 async function initialPositions(
-  session: ReaderSession,
+  session: KafkaSession,
   { groupId, hasOffsetReset }: ConsumerConfig,
   since: number | undefined,
   isCreating: () => boolean,
@@ -74,7 +74,7 @@ async function initialPositions(
   const { client, layout, subscription, delivery, signal } = session;
   const commits = groupId === undefined ? [] : await client.committed(layout);
   const committed = await groupOffsets(session, commits);
-  const isOwnCommit = commits.some((commit) => readCommitMetadata(commit) !== undefined);
+  const isOwnCommit = commits.some((commit) => readOffsetMetadata(commit) !== undefined);
   const startsAtEnd =
     since !== undefined && (!committed.some((offset) => offset >= 0n) || (hasOffsetReset && !isOwnCommit));
   const bounds = await client.offsets(layout, startsAtEnd ? "latest" : "earliest");
@@ -101,12 +101,12 @@ async function initialPositions(
  * a failure reports it.
  */
 async function groupOffsets(
-  { subscription, delivery, signal }: ReaderSession,
+  { subscription, delivery, signal }: KafkaSession,
   commits: readonly OffsetCommit[],
 ): Promise<bigint[]> {
   const offsets: bigint[] = [];
   for (const [partition, commit] of commits.entries()) {
-    const mark = readCommitMetadata(commit);
+    const mark = readOffsetMetadata(commit);
     offsets.push(startOffset(commit, subscription.id));
     if (mark === undefined || mark.subscriptionId === subscription.id || commit.offset === 0n) continue;
     const reason =
@@ -124,7 +124,7 @@ async function groupOffsets(
  * Each difference is stored as a failure before the caller stores the places, so a crash can repeat a failure but not lose it.
  */
 async function inheritedPositions(
-  { client, layout, subscription, delivery, signal }: ReaderSession,
+  { client, layout, subscription, delivery, signal }: KafkaSession,
   { topicId, offsets, isCommitted }: NonNullable<SubscriptionStart["final"]>,
 ): Promise<TopicPosition[]> {
   const committed = topicId === layout.id ? await client.committed(layout) : [];
@@ -149,8 +149,8 @@ async function inheritedPositions(
  * Moves a partition whose offset no longer exists to the nearest offset that does, records the gap, and returns the new offset.
  * Returns undefined if the broker does not confirm the gap.
  */
-export async function skipGap(
-  session: ReaderSession,
+export async function skipOffsetGap(
+  session: KafkaSession,
   partition: number,
   offset: bigint,
 ): Promise<bigint | undefined> {

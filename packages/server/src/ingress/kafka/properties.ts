@@ -97,7 +97,7 @@ export function checkKafkaCluster(name: string, properties: KafkaProperties): vo
   if (!/^[a-z\d][\w.-]{0,252}$/i.test(name))
     throw invalidKafka("a cluster name must consist of letters, digits, dots, hyphens and underscores");
   checkValues(properties);
-  const { brokers, protocol, mechanism } = connectionConfig(properties);
+  const { brokers, protocol, mechanism } = brokerConfig(properties);
   if (brokers.length === 0) throw invalidKafka('the property "bootstrap.servers" is required');
   if (!protocol.startsWith("SASL_")) {
     if (Object.keys(properties).some((each) => each.startsWith("sasl.")))
@@ -121,7 +121,7 @@ export function checkKafkaOptions(options: KafkaProperties): void {
 }
 
 /** Returns the broker addresses, and the protocol and SASL mechanism in upper case. A broker's scheme is the default protocol. */
-export function connectionConfig(properties: KafkaProperties): {
+export function brokerConfig(properties: KafkaProperties): {
   readonly brokers: string[];
   readonly protocol: string;
   readonly mechanism: string | undefined;
@@ -165,7 +165,7 @@ export function redactProperties(properties: KafkaProperties): KafkaProperties {
   );
 }
 
-export function propertyWarnings(properties: KafkaProperties): string[] {
+export function kafkaConfigWarnings(properties: KafkaProperties): string[] {
   const ignored = Object.keys(properties).filter((name) => ruleOf(name) === undefined);
   return ignored.length === 0 ? [] : [`These properties have no effect: ${ignored.join(", ")}`];
 }

@@ -9,7 +9,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { hashBytes, type DocumentChange, type RecordBody } from "@holdfast/engine";
-import { HoldfastError, truncateText, type RecordFailure } from "@holdfast/protocol";
+import { HoldfastError, truncateText, type KafkaRecordFailure } from "@holdfast/protocol";
 
 import { toIso } from "../../base/index.ts";
 import {
@@ -23,29 +23,29 @@ import {
 import { SubscriptionBacklog } from "./backlog.ts";
 import type { ConsumerConfig } from "./properties.ts";
 import {
-  findSink,
+  findSinkHandler,
   type KafkaRecord,
-  prepareRecord,
-  type RecordLimits,
+  toKafkaCall,
+  type KafkaRecordLimits,
   TRANSIENT_ERROR_CODES,
 } from "./record-to-call.ts";
 import {
   conflictsPrefix,
-  STORED_FAILURES_MAX,
+  KAFKA_FAILURES_MAX,
   NEWEST_FAILURE,
-  progressDocuments,
-  START_DOCUMENT,
-  type ProgressDocuments,
-  type StoredFailure,
+  kafkaProgress,
+  START_OFFSETS_KEY,
+  type KafkaProgress,
+  type KafkaFailure,
   type StoredSubscription,
 } from "./stored-documents.ts";
 
-export type DeliveryDeps = {
+export type KafkaDeliveryDeps = {
   readonly engine: EngineAccess;
-  readonly limits: RecordLimits;
+  readonly limits: KafkaRecordLimits;
   readonly subscription: StoredSubscription & { readonly id: string };
   /** Called for each failure once it is durable. */
-  readonly onFailure: (failure: RecordFailure) => void;
+  readonly onFailure: (failure: KafkaRecordFailure) => void;
 };
 
 /** The reason why a subscription is not reading. `since` is in engine time. */
@@ -80,22 +80,22 @@ const LANES = 256;
 const CONFLICTS_MAX = 1_000;
 const KEEP: RecordBody = { kind: "keep-documents" };
 
-export class RecordDelivery {
+export class KafkaDelivery {
   /** Set while the current record has to wait. */
   stall: SubscriptionStall | undefined;
   /** The number of invocations that this object has started. */
   started = 0;
-  readonly #parts: DeliveryDeps;
-  readonly #progress: ProgressDocuments;
+  readonly #parts: KafkaDeliveryDeps;
+  readonly #progress: KafkaProgress;
   readonly #backlog: SubscriptionBacklog;
   readonly #consumption: ConsumerConfig;
   /** The latest invocations of lanes that are known to have completed in other partitions. */
   readonly #completed = new Set<string>();
 
-  constructor(parts: DeliveryDeps, consumption: ConsumerConfig) {
+  constructor(parts: KafkaDeliveryDeps, consumption: ConsumerConfig) {
     this.#parts = parts;
     this.#consumption = consumption;
-    this.#progress = progressDocuments(parts.subscription.id);
+    this.#progress = kafkaProgress(parts.subscription.id);
     this.#backlog = new SubscriptionBacklog(parts.engine, consumption.backlogMax);
   }
 
@@ -161,7 +161,7 @@ export class RecordDelivery {
     const { isOrdered, headerNames } = this.#consumption;
     const { partition, offset, key } = record;
     const isWorkflow =
-      findSink(engine.tables, subscription.service, subscription.handler).handler.kind === "run";
+      findSinkHandler(engine.tables, subscription.service, subscription.handler).handler.kind === "run";
     const lane = (isOrdered || isWorkflow) && key !== null ? (hashBytes(key) >>> 0) % LANES : undefined;
     const earlier = lane === undefined ? undefined : this.#progress.lanes.get(engine.tables, lane)?.id;
     if (
@@ -171,13 +171,7 @@ export class RecordDelivery {
       return partitionBlocker(`The next record must wait until ${earlier} has completed`);
     const after = { topicId, partition, offset: offset + 1n };
     try {
-      const { create, invalidReason } = await prepareRecord(
-        engine,
-        limits,
-        subscription,
-        record,
-        headerNames,
-      );
+      const { create, invalidReason } = await toKafkaCall(engine, limits, subscription, record, headerNames);
       const replyTo = `${conflictsPrefix(subscription.id)}${partition}/${offset}`;
       const position = this.#position(after);
       // Deleting the subscription removes its positions, so a late conflict leaves no document.
@@ -262,9 +256,9 @@ export class RecordDelivery {
   /** Stores that the topic does not exist. Its future records are all newer than the subscription, whatever their timestamps. */
   async recordMissingTopic(signal: AbortSignal): Promise<void> {
     const { start } = this.#progress;
-    const { since, ...rest } = start.get(this.#parts.engine.tables, START_DOCUMENT) ?? {};
+    const { since, ...rest } = start.get(this.#parts.engine.tables, START_OFFSETS_KEY) ?? {};
     if (since === undefined) return;
-    await this.moveTo([], signal, [start.change(START_DOCUMENT, rest)]);
+    await this.moveTo([], signal, [start.change(START_OFFSETS_KEY, rest)]);
     await this.flush();
   }
 
@@ -286,7 +280,7 @@ export class RecordDelivery {
   }
 
   /** Propose the failure in the same tick, because its number depends on the tables. */
-  #failure(partition: number, offset: bigint, reason: string, invocationId?: string): StoredFailure {
+  #failure(partition: number, offset: bigint, reason: string, invocationId?: string): KafkaFailure {
     const { engine, subscription } = this.#parts;
     return {
       number: (this.#progress.failures.get(engine.tables, NEWEST_FAILURE)?.number ?? 0) + 1,
@@ -322,11 +316,11 @@ export class RecordDelivery {
     body: RecordBody,
     changes: readonly DocumentChange[],
     signal: AbortSignal,
-    failure?: StoredFailure,
+    failure?: KafkaFailure,
   ): Promise<HoldfastError | undefined> {
     signal.throwIfAborted();
     const { engine, onFailure } = this.#parts;
-    const names = failure === undefined ? [] : [failure.number % STORED_FAILURES_MAX, NEWEST_FAILURE];
+    const names = failure === undefined ? [] : [failure.number % KAFKA_FAILURES_MAX, NEWEST_FAILURE];
     const documents = [...changes, ...names.map((name) => this.#progress.failures.change(name, failure))];
     const proposal = engine.propose(body, documents);
     proposal.catch(() => undefined);

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 
-import { hasRunStarted, hasReleasedKey, latestWorkflowRun, type Tables } from "@holdfast/engine";
+import { hasWorkflowStarted, isFailureReplaceable, latestWorkflowRun, type Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { PreparedInput } from "../../base/index.ts";
@@ -61,7 +61,7 @@ function recordHeaders({ headers }: KafkaRecord, selected: readonly string[]): A
   return passed;
 }
 
-export type RecordLimits = Pick<IngressSettings, "bodyBytesMax" | "keyBytesMax" | "jsonDepthMax">;
+export type KafkaRecordLimits = Pick<IngressSettings, "bodyBytesMax" | "keyBytesMax" | "jsonDepthMax">;
 
 /** The codes of errors that the record did not cause. The record is retried until they are resolved. */
 export const TRANSIENT_ERROR_CODES: ReadonlySet<string> = new Set([
@@ -78,7 +78,7 @@ const EMPTY = new Uint8Array(0);
 const HEADER_BYTES_MAX = 64 * 1024;
 
 /** Throws if the handler is not registered. A handler with `verify` counts as missing, because records have no signature. */
-export function findSink(
+export function findSinkHandler(
   tables: Tables,
   service: string,
   name: string,
@@ -94,7 +94,7 @@ export function findSink(
   );
 }
 
-export type PreparedRecord = {
+export type KafkaCall = {
   /** Creates the log record. Propose it in the same tick. Throws a `HoldfastError` if the record cannot start an invocation. */
   readonly create: () => InvokeRecord;
   /**
@@ -105,14 +105,14 @@ export type PreparedRecord = {
 };
 
 /** Throws a `HoldfastError` if the record cannot start an invocation. */
-export async function prepareRecord(
+export async function toKafkaCall(
   engine: EngineAccess,
-  limits: RecordLimits,
+  limits: KafkaRecordLimits,
   { id, topic, service, handler: name }: StoredSubscription & { readonly id: string },
   record: KafkaRecord,
   headerNames: readonly string[],
-): Promise<PreparedRecord> {
-  const { row, handler } = findSink(engine.tables, service, name);
+): Promise<KafkaCall> {
+  const { row, handler } = findSinkHandler(engine.tables, service, name);
   const key = handler.kind === "plain" ? "" : keyOf(record, service, limits.keyBytesMax);
   const body = record.value ?? EMPTY;
   if (body.length > limits.bodyBytesMax)
@@ -147,8 +147,8 @@ export async function prepareRecord(
     const run = handler.kind === "run" ? latestWorkflowRun(engine.tables, { service, key }) : undefined;
     if (
       run !== undefined &&
-      !hasReleasedKey(engine.tables, run) &&
-      (run.status !== "completed" || hasRunStarted(engine.tables, run))
+      !isFailureReplaceable(engine.tables, run) &&
+      (run.status !== "completed" || hasWorkflowStarted(engine.tables, run))
     )
       throw new HoldfastError("workflow-already-started", { service, key, invocationId: run.id });
     const source = {
@@ -164,7 +164,7 @@ function headersOf(
   { id, topic }: { readonly id: string; readonly topic: string },
   record: KafkaRecord,
   headerNames: readonly string[],
-  limits: RecordLimits,
+  limits: KafkaRecordLimits,
 ): Array<[string, string]> {
   const headers: Array<[string, string]> = [
     ["restate.subscription.id", id],

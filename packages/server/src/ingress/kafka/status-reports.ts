@@ -5,20 +5,20 @@ import {
   formatDuration,
   HOUR,
   type KafkaClusterInfo,
-  type RecordFailure,
+  type KafkaRecordFailure,
   type SubscriptionDetail,
   type SubscriptionInfo,
 } from "@holdfast/protocol";
 
 import { type MetricSample, sample, type ServerProblem, toIso } from "../../base/index.ts";
-import { redactProperties, propertyWarnings } from "./properties.ts";
+import { redactProperties, kafkaConfigWarnings } from "./properties.ts";
 import type { SubscriptionStall } from "./record-delivery.ts";
 import {
   NEWEST_FAILURE,
-  progressDocuments,
+  kafkaProgress,
   sinkUri,
   sourceUri,
-  type StoredCluster,
+  type StoredKafkaCluster,
   type StoredSubscription,
 } from "./stored-documents.ts";
 import type { SubscriptionReader } from "./subscription-reader.ts";
@@ -34,25 +34,28 @@ const REPORTED_AFTER_MS = { failing: 5_000, throttled: 60_000 } as const;
 /** A failed record is reported as a problem for this long. */
 const FAILURE_REPORTED_MS = HOUR;
 
-export function clusterInfo(name: string, { properties, createdAt }: StoredCluster): KafkaClusterInfo {
-  const info = propertyWarnings(properties).map((message) => ({ message }));
+export function kafkaClusterInfo(
+  name: string,
+  { properties, createdAt }: StoredKafkaCluster,
+): KafkaClusterInfo {
+  const info = kafkaConfigWarnings(properties).map((message) => ({ message }));
   return { name, properties: redactProperties(properties), created_at: toIso(createdAt), info };
 }
 
-export function formatRecordFailure({
+export function formatKafkaFailure({
   topic,
   partition,
   offset,
   message,
   invocationId,
-}: RecordFailure): string {
+}: KafkaRecordFailure): string {
   const kept =
     invocationId === undefined ? "" : ` (kept as invocation ${invocationId}, which can be restarted)`;
   return `Topic ${topic}, partition ${partition}, offset ${offset}: ${message}${kept}`;
 }
 
 function partitionsOf(tables: Tables, { id, reader }: RunningSubscription): SubscriptionDetail["partitions"] {
-  const { positions } = progressDocuments(id);
+  const { positions } = kafkaProgress(id);
   const count = reader.ends?.length ?? positions.names(tables).length;
   return Array.from({ length: count }, (_, partition) => {
     const offset = positions.get(tables, partition)?.next ?? "0";
@@ -69,10 +72,10 @@ export function subscriptionInfo(tables: Tables, running: RunningSubscription): 
   const { id, subscription, reader } = running;
   const { ends } = reader;
   const [stall] = reader.stalls;
-  const failure = progressDocuments(id).failures.get(tables, NEWEST_FAILURE);
+  const failure = kafkaProgress(id).failures.get(tables, NEWEST_FAILURE);
   const resolved = [
     reader.lastError && { at: toIso(reader.lastError.at), message: reader.lastError.message },
-    failure && { at: failure.at, message: formatRecordFailure(failure) },
+    failure && { at: failure.at, message: formatKafkaFailure(failure) },
   ].filter((error) => error !== undefined);
   const lastError =
     stall === undefined
@@ -89,12 +92,12 @@ export function subscriptionInfo(tables: Tables, running: RunningSubscription): 
     ...(lag === undefined ? {} : { lag }),
     ...(lastError === undefined ? {} : { lastError }),
     failureCount: failure?.number ?? 0,
-    warnings: propertyWarnings(subscription.options),
+    warnings: kafkaConfigWarnings(subscription.options),
   };
 }
 
 export function subscriptionDetail(tables: Tables, running: RunningSubscription): SubscriptionDetail {
-  const { failures: stored, skipped, positions } = progressDocuments(running.id);
+  const { failures: stored, skipped, positions } = kafkaProgress(running.id);
   const failures = stored
     .names(tables)
     .flatMap((name) => (name === NEWEST_FAILURE ? [] : (stored.get(tables, name) ?? [])))
@@ -138,9 +141,9 @@ export function subscriptionProblems(
     const message = `${name} shares the group ${reader.groupId}: ${actor} also commits offsets, so every record is delivered twice. Delete one of the two subscriptions`;
     problems.push({ code: "subscription-group-shared", subscription: id, message });
   }
-  const failure = progressDocuments(id).failures.get(tables, NEWEST_FAILURE);
+  const failure = kafkaProgress(id).failures.get(tables, NEWEST_FAILURE);
   if (failure !== undefined && now - Date.parse(failure.at) < FAILURE_REPORTED_MS) {
-    const message = `${name} could not deliver a record. ${formatRecordFailure(failure)}. To list its failures, run: holdfast subscriptions describe ${id}`;
+    const message = `${name} could not deliver a record. ${formatKafkaFailure(failure)}. To list its failures, run: holdfast subscriptions describe ${id}`;
     problems.push({ code: "subscription-records-failed", subscription: id, message });
   }
   return problems;

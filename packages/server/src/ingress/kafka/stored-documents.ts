@@ -5,7 +5,7 @@
  */
 
 import type { DocumentChange, Tables } from "@holdfast/engine";
-import { HoldfastError, type KafkaProperties, type RecordFailure } from "@holdfast/protocol";
+import { HoldfastError, type KafkaProperties, type KafkaRecordFailure } from "@holdfast/protocol";
 
 import { shape, StoredDocument, type ShapeCheck } from "../../base/index.ts";
 import { listDocuments, documentText } from "../../runtime/index.ts";
@@ -47,7 +47,7 @@ function namesUnder(tables: Tables, prefix: string): string[] {
   return listDocuments(tables, prefix, Number.MAX_SAFE_INTEGER).map(({ key }) => key.slice(prefix.length));
 }
 
-export type StoredCluster = { readonly properties: KafkaProperties; readonly createdAt: number };
+export type StoredKafkaCluster = { readonly properties: KafkaProperties; readonly createdAt: number };
 
 export type StoredSubscription = {
   readonly cluster: string;
@@ -89,7 +89,7 @@ type Skipped = {
   readonly lastOffset: string;
 };
 /** `number` counts the failures of the subscription, starting at 1. */
-export type StoredFailure = RecordFailure & { readonly number: number };
+export type KafkaFailure = KafkaRecordFailure & { readonly number: number };
 
 const { string, number, boolean, array, object, optional, record } = shape;
 const OFFSETS = { topicId: string, offsets: array(string) };
@@ -100,7 +100,7 @@ const START_SHAPE = object<SubscriptionStart>({
 });
 const POSITION = object<Position>({ topicId: string, next: string });
 const SKIPPED = object<Skipped>({ topicId: string, count: number, firstOffset: string, lastOffset: string });
-const FAILURE = object<StoredFailure>({
+const FAILURE = object<KafkaFailure>({
   number,
   topic: string,
   partition: number,
@@ -110,10 +110,10 @@ const FAILURE = object<StoredFailure>({
   invocationId: optional(string),
 });
 
-export const CLUSTERS: DocumentSet<StoredCluster> = new DocumentSet(
+export const KAFKA_CLUSTERS: DocumentSet<StoredKafkaCluster> = new DocumentSet(
   "kafka/cluster/",
   "Kafka cluster",
-  object<StoredCluster>({ properties: record(string), createdAt: number }),
+  object<StoredKafkaCluster>({ properties: record(string), createdAt: number }),
 );
 
 export const SUBSCRIPTIONS: DocumentSet<StoredSubscription> = new DocumentSet(
@@ -130,26 +130,26 @@ export const SUBSCRIPTIONS: DocumentSet<StoredSubscription> = new DocumentSet(
   }),
 );
 
-export const HANDOVERS: DocumentSet<Handover> = new DocumentSet(
+export const OFFSET_HANDOVERS: DocumentSet<Handover> = new DocumentSet(
   "kafka/handover/",
   "position of a deleted subscription",
   object<Handover>({ start: START_SHAPE, deletedAt: number, sink: optional(string) }),
 );
 
-/** The name of the only document in `ProgressDocuments.start`. */
-export const START_DOCUMENT = "start";
+/** The name of the only document in `KafkaProgress.start`. */
+export const START_OFFSETS_KEY = "start";
 
-export const STORED_FAILURES_MAX = 100;
-/** The name of the copy of the newest failure. The other names are failure numbers modulo `STORED_FAILURES_MAX`. */
+export const KAFKA_FAILURES_MAX = 100;
+/** The name of the copy of the newest failure. The other names are failure numbers modulo `KAFKA_FAILURES_MAX`. */
 export const NEWEST_FAILURE = "newest";
 
-export type ProgressDocuments = {
+export type KafkaProgress = {
   readonly start: DocumentSet<SubscriptionStart>;
   /** By partition. */
   readonly positions: DocumentSet<Position>;
   /** By partition. */
   readonly skipped: DocumentSet<Skipped>;
-  readonly failures: DocumentSet<StoredFailure>;
+  readonly failures: DocumentSet<KafkaFailure>;
   /** For each group of keys, the invocation that the next record must wait for. */
   readonly lanes: DocumentSet<{ readonly id: string }>;
 };
@@ -159,7 +159,7 @@ const progressPrefix = (id: string): string => `kafka/progress/${id}/`;
 /** The prefix of the documents in which other partitions report a record whose workflow had already started. */
 export const conflictsPrefix = (id: string): string => `${progressPrefix(id)}conflict/`;
 
-export function progressDocuments(id: string): ProgressDocuments {
+export function kafkaProgress(id: string): KafkaProgress {
   const prefix = progressPrefix(id);
   return {
     start: new DocumentSet(prefix, "Kafka start", START_SHAPE),
@@ -172,7 +172,7 @@ export function progressDocuments(id: string): ProgressDocuments {
 
 /** Returns the next offset of each partition of the current topic. Unreadable positions end the list. */
 export function storedOffsets(tables: Tables, id: string): TopicOffsets | undefined {
-  const { positions } = progressDocuments(id);
+  const { positions } = kafkaProgress(id);
   const offsets: string[] = [];
   const first = positions.tryGet(tables, 0);
   for (

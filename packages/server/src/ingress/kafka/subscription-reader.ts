@@ -9,14 +9,14 @@ import { isDeepStrictEqual } from "node:util";
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
-import { buildCommits, readCommitMetadata } from "./commit-metadata.ts";
+import { buildOffsetCommits, readOffsetMetadata } from "./commit-metadata.ts";
 import { ConsumerGroupWatch } from "./consumer-group-watch.ts";
-import { FetchLoop } from "./fetch-loop.ts";
-import { PartitionStalls } from "./partition-stalls.ts";
-import { loadPositions, type ReaderSession } from "./positions.ts";
+import { KafkaFetchLoop } from "./fetch-loop.ts";
+import { KafkaStalls } from "./partition-stalls.ts";
+import { loadKafkaOffsets, type KafkaSession } from "./positions.ts";
 import { consumerConfig, type ConsumerConfig } from "./properties.ts";
-import { RecordDelivery, type DeliveryDeps, type SubscriptionStall } from "./record-delivery.ts";
-import { findSink } from "./record-to-call.ts";
+import { KafkaDelivery, type KafkaDeliveryDeps, type SubscriptionStall } from "./record-delivery.ts";
+import { findSinkHandler } from "./record-to-call.ts";
 import { storedOffsets, type TopicOffsets } from "./stored-documents.ts";
 import { describeKafkaError, TopicClient, UnknownTopicError, type TopicLayout } from "./topic-client.ts";
 
@@ -41,7 +41,7 @@ export class SubscriptionReader {
   readonly properties: KafkaProperties | undefined;
   /** The consumer group. It defaults to the subscription's ID. */
   readonly groupId: string;
-  readonly delivery: RecordDelivery;
+  readonly delivery: KafkaDelivery;
   readonly groupWatch: ConsumerGroupWatch = new ConsumerGroupWatch();
   /** The end offset of each partition when it was last available. */
   ends: ReadonlyArray<bigint | undefined> | undefined;
@@ -49,18 +49,18 @@ export class SubscriptionReader {
   lastError: { readonly at: number; readonly message: string } | undefined;
   /** Set while commits are failing. Reading continues, because it does not depend on committed offsets. */
   commitStall: SubscriptionStall | undefined;
-  readonly #parts: DeliveryDeps;
+  readonly #parts: KafkaDeliveryDeps;
   readonly #consumption: ConsumerConfig;
   readonly #closing = new AbortController();
   readonly #positioned = Promise.withResolvers<void>();
   readonly #running: Promise<void>;
-  readonly #partitionStalls: PartitionStalls;
+  readonly #partitionStalls: KafkaStalls;
   #failing: SubscriptionStall | undefined;
   #isCreating = false;
 
   /** Closes `previous`, and starts reading once that reader has no proposal left that the engine could still apply. */
   constructor(
-    parts: DeliveryDeps,
+    parts: KafkaDeliveryDeps,
     properties: KafkaProperties | undefined,
     previous: SubscriptionReader | undefined,
   ) {
@@ -69,8 +69,8 @@ export class SubscriptionReader {
     const { id, groupId, options } = parts.subscription;
     this.groupId = (properties === undefined ? groupId : properties["group.id"]) ?? id;
     this.#consumption = consumerConfig(properties ?? options);
-    this.delivery = new RecordDelivery(parts, this.#consumption);
-    this.#partitionStalls = new PartitionStalls(parts.engine, (message) => {
+    this.delivery = new KafkaDelivery(parts, this.#consumption);
+    this.#partitionStalls = new KafkaStalls(parts.engine, (message) => {
       this.lastError = { at: parts.engine.now(), message };
     });
     if (previous !== undefined) previous.#closing.abort();
@@ -126,7 +126,7 @@ export class SubscriptionReader {
       if (layout.id !== topicId) throw new Error("The topic was recreated");
       const own = offsets.map(BigInt);
       for (const [partition, known] of (await client.committed(layout)).entries()) {
-        const { subscriptionId = id } = readCommitMetadata(known) ?? {};
+        const { subscriptionId = id } = readOffsetMetadata(known) ?? {};
         if (subscriptionId !== id && known.offset > (own[partition] ?? 0n))
           throw new GroupAheadError(subscriptionId);
       }
@@ -143,7 +143,7 @@ export class SubscriptionReader {
   #commit(client: TopicClient, layout: TopicLayout, offsets: readonly bigint[]): Promise<void> {
     const { engine, subscription } = this.#parts;
     const committer = { id: subscription.id, readerId: this.groupWatch.readerId };
-    return client.commit(buildCommits(engine.tables, committer, layout.id, offsets));
+    return client.commit(buildOffsetCommits(engine.tables, committer, layout.id, offsets));
   }
 
   async #connect(): Promise<TopicClient> {
@@ -189,12 +189,14 @@ export class SubscriptionReader {
         throw error;
       });
       const session = { engine, subscription, client, layout, delivery: this.delivery, signal };
-      const offsets = await loadPositions(session, this.#consumption, () => this.#isCreating);
+      const offsets = await loadKafkaOffsets(session, this.#consumption, () => this.#isCreating);
       await this.#measureEnds(session);
       this.#requireSink();
       this.#positioned.resolve();
       this.#partitionStalls.keepBelow(layout.leaders.length);
-      reading = new FetchLoop(session, offsets, this.#partitionStalls).run(() => (this.#failing = undefined));
+      reading = new KafkaFetchLoop(session, offsets, this.#partitionStalls).run(
+        () => (this.#failing = undefined),
+      );
       await Promise.race([reading, this.#review(session, offsets)]);
     } finally {
       end();
@@ -206,16 +208,16 @@ export class SubscriptionReader {
   /** Ends the session if the handler is missing, so that the problem is visible even while the topic is idle. */
   #requireSink(): void {
     const { engine, subscription } = this.#parts;
-    findSink(engine.tables, subscription.service, subscription.handler);
+    findSinkHandler(engine.tables, subscription.service, subscription.handler);
   }
 
-  async #measureEnds({ client, layout }: ReaderSession): Promise<void> {
+  async #measureEnds({ client, layout }: KafkaSession): Promise<void> {
     const found = await client.availableOffsets(layout, "latest", [...layout.leaders.keys()]);
     this.ends = layout.leaders.map((_, partition) => found.get(partition) ?? this.ends?.[partition]);
   }
 
   /** Returns when the layout has changed. */
-  async #review(session: ReaderSession, applied: readonly bigint[]): Promise<void> {
+  async #review(session: KafkaSession, applied: readonly bigint[]): Promise<void> {
     const { client, layout, signal } = session;
     let committed: readonly bigint[] = [];
     for (let count = 1; ; count++) {

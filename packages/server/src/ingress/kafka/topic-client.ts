@@ -11,12 +11,12 @@ import type * as KafkaClient from "@platformatic/kafka";
 
 import { loadKafkaCredentials } from "./credentials.ts";
 import {
-  decodePartition,
+  decodeKafkaRecords,
   type FetchedPartition,
   parseFetchResponse,
-  type RawPartition,
+  type RawKafkaPartition,
 } from "./fetch-response.ts";
-import { connectionConfig } from "./properties.ts";
+import { brokerConfig } from "./properties.ts";
 
 /** `id` changes if the topic is recreated. `leaders` has the node ID of each partition's leader, or -1 if it has none. */
 export type TopicLayout = { readonly id: string; readonly leaders: readonly number[] };
@@ -87,7 +87,7 @@ export class TopicClient {
     this.#topic = topic;
     this.#groupId = groupId;
     this.#isolationLevel = properties["isolation.level"]?.toLowerCase() === "read_uncommitted" ? 0 : 1;
-    this.#addresses = connectionConfig(properties).brokers.map((address) => kafka.parseBroker(address));
+    this.#addresses = brokerConfig(properties).brokers.map((address) => kafka.parseBroker(address));
   }
 
   /** Does not contact a broker. Call `layout` before any other method. */
@@ -205,7 +205,7 @@ export class TopicClient {
     const { api, createRequest } = kafka.fetchV13;
     const topics = [{ topicId: id, partitions }];
     // The session ID 0 and the epoch -1 request no fetch session.
-    const fetch = kafka.createAPI<[], RawPartition[]>(
+    const fetch = kafka.createAPI<[], RawKafkaPartition[]>(
       api.key,
       api.version,
       () => createRequest(FETCH_WAIT_MS, 1, FETCH_BYTES_MAX, this.#isolationLevel, 0, -1, topics, [], ""),
@@ -216,7 +216,7 @@ export class TopicClient {
       const first = response.find(({ batches }) => batches.length > 0);
       return response.flatMap((raw) => {
         const from = offsets.get(raw.partition);
-        return from === undefined ? [] : [decodePartition(kafka, raw, from, raw === first)];
+        return from === undefined ? [] : [decodeKafkaRecords(kafka, raw, from, raw === first)];
       });
     } catch (cause) {
       const error = new Error(describeKafkaError(cause));
@@ -268,7 +268,7 @@ function distinct(addresses: readonly KafkaClient.Broker[]): KafkaClient.Broker[
   return [...new Map(addresses.map((each) => [`${each.host}:${each.port}`, each])).values()];
 }
 
-export function isOutOfRange(error: Error): boolean {
+export function isOffsetOutOfRange(error: Error): boolean {
   return causesOf(error).some(({ apiId }) => apiId === "OFFSET_OUT_OF_RANGE");
 }
 

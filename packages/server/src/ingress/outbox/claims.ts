@@ -14,7 +14,7 @@ import { documentText, type EngineAccess } from "../../runtime/index.ts";
  * Describes which claims belong to this engine: those that start with `engine`, except for a claim whose number is higher
  * than its run's entry in `copies`. Such a claim was made by an engine that runs on a copy of the log.
  */
-export type Claimant = { readonly engine: string; readonly copies: ReadonlyMap<string, string> };
+export type OutboxClaimant = { readonly engine: string; readonly copies: ReadonlyMap<string, string> };
 
 const ENGINE_ID = "outbox/engine";
 const RUNS = "outbox/run/";
@@ -36,7 +36,7 @@ export class OutboxClaims {
     this.#engine = engine;
   }
 
-  get claimant(): Claimant {
+  get claimant(): OutboxClaimant {
     return { engine: documentText(this.#engine.tables, ENGINE_ID) ?? "", copies: this.#copies };
   }
 

@@ -10,10 +10,10 @@ import type { OutboxAddress, OutboxConnection, SqlDialect } from "./outbox-conne
 import {
   idInSql,
   isMissingTable,
-  toListedRow,
+  toOutboxRowHead,
   claimLiteral,
-  qualifiedName,
-  ROWS_PER_ROUND,
+  outboxTableName,
+  OUTBOX_BATCH_ROWS,
   DIALECT_SQL,
   columnText,
   TEXT_COLUMNS,
@@ -33,13 +33,13 @@ const ID_COLUMN: Readonly<Record<SqlDialect, string>> = {
   sqlite: "integer PRIMARY KEY AUTOINCREMENT",
 };
 
-export type HistoryEntry = OutboxRowId & {
+export type OutboxHistoryRow = OutboxRowId & {
   readonly historyId: string;
   readonly batch: number;
   readonly inputBytes: number;
 };
 
-export class HistoryTable {
+export class OutboxHistoryTable {
   readonly #connection: OutboxConnection;
   readonly #dialect: SqlDialect;
   readonly #outbox: string;
@@ -48,8 +48,8 @@ export class HistoryTable {
   constructor(connection: OutboxConnection, address: OutboxAddress) {
     this.#connection = connection;
     this.#dialect = address.dialect;
-    this.#outbox = qualifiedName(address);
-    this.#table = qualifiedName({ ...address, table: `${address.table}_history` });
+    this.#outbox = outboxTableName(address);
+    this.#table = outboxTableName({ ...address, table: `${address.table}_history` });
   }
 
   async ensure(): Promise<void> {
@@ -67,7 +67,7 @@ export class HistoryTable {
     }
   }
 
-  /** Copies at most `ROWS_PER_ROUND` rows that have the same claim. A row that already has a copy is skipped. */
+  /** Copies at most `OUTBOX_BATCH_ROWS` rows that have the same claim. A row that already has a copy is skipped. */
   async add(rows: readonly OutboxRowId[], claim: string, batchClaim: string, now: number): Promise<void> {
     const ids = rows.map(({ id }) => id);
     const [engine = "", run = "", batch] = batchClaim.split(":");
@@ -104,11 +104,11 @@ export class HistoryTable {
   }
 
   /** Lists the rows of the next complete batches of a run. */
-  async listAfter(engine: string, run: string, batch: number): Promise<HistoryEntry[]> {
+  async listAfter(engine: string, run: string, batch: number): Promise<OutboxHistoryRow[]> {
     const { text, inputBytes } = DIALECT_SQL[this.#dialect];
     const rows = await this.#connection.query(
       `SELECT CAST(id AS ${text}) AS id_text, CAST(row_id AS ${text}), claim, batch, ${inputBytes} FROM ${this.#table} ` +
-        `WHERE engine_id = ${claimLiteral(engine)} AND run_id = ${claimLiteral(run)} AND batch > ${batch} ORDER BY batch, id LIMIT ${ROWS_PER_ROUND + 1}`,
+        `WHERE engine_id = ${claimLiteral(engine)} AND run_id = ${claimLiteral(run)} AND batch > ${batch} ORDER BY batch, id LIMIT ${OUTBOX_BATCH_ROWS + 1}`,
     );
     const entries = rows.map(([historyId, id, claim, number, bytes]) => ({
       historyId: String(historyId),
@@ -117,7 +117,7 @@ export class HistoryTable {
       batch: Number(number),
       inputBytes: Number(bytes),
     }));
-    return entries.filter((entry) => entry.batch !== entries[ROWS_PER_ROUND]?.batch);
+    return entries.filter((entry) => entry.batch !== entries[OUTBOX_BATCH_ROWS]?.batch);
   }
 
   /** Reads rows as they were in the outbox, in the order in which they were started. */
@@ -132,7 +132,7 @@ export class HistoryTable {
         `created_ms, CAST(id AS ${text}) AS id_text FROM ${this.#table} WHERE ${idInSql(historyIds)} ORDER BY id`,
     );
     return rows.map((values) => {
-      const row = toListedRow(values);
+      const row = toOutboxRowHead(values);
       const [delay, limitKey, queue, input, createdMs, historyId = ""] = values.slice(-6).map(nonBlankText);
       const ageMs = Math.max(0, now - Number(createdMs));
       return { ...row, claim: row.claim ?? "", delay, limitKey, queue, input, ageMs, historyId };
@@ -146,13 +146,13 @@ export class HistoryTable {
   async deleteBefore(engine: string, time: number): Promise<boolean> {
     const rows = await this.#connection.query(
       `SELECT CAST(id AS ${DIALECT_SQL[this.#dialect].text}) AS id_text, handler FROM ${this.#table} ` +
-        `WHERE engine_id = ${claimLiteral(engine)} AND started_ms < ${Math.round(time)} ORDER BY started_ms, id LIMIT ${ROWS_PER_ROUND + 1}`,
+        `WHERE engine_id = ${claimLiteral(engine)} AND started_ms < ${Math.round(time)} ORDER BY started_ms, id LIMIT ${OUTBOX_BATCH_ROWS + 1}`,
     );
     const ids = rows.map(([id]) => String(id));
     if (columnText(rows.at(-1)?.[1]) !== undefined)
       await this.#connection.query(`UPDATE ${this.#table} SET ${CLEARED} WHERE ${idInSql(ids.slice(-1))}`);
     if (ids.length > 1)
       await this.#connection.query(`DELETE FROM ${this.#table} WHERE ${idInSql(ids.slice(0, -1))}`);
-    return ids.length > ROWS_PER_ROUND;
+    return ids.length > OUTBOX_BATCH_ROWS;
   }
 }

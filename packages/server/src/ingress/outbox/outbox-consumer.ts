@@ -22,33 +22,33 @@
 
 import { documentText, type EngineAccess, listDocuments } from "../../runtime/index.ts";
 import { OutboxClaims } from "./claims.ts";
-import { OutboxHistory, type HistoryOptions } from "./outbox-history.ts";
+import { keyOwnersOf, awaitOutboxReplies } from "./cross-partition-rows.ts";
+import { OutboxHistory, type OutboxHistoryOptions } from "./outbox-history.ts";
 import {
-  LOWEST_ID,
-  ROWS_PER_ROUND,
-  storedError,
+  OUTBOX_ID_MIN,
+  OUTBOX_BATCH_ROWS,
+  outboxErrorText,
   FULL_ID_RANGE,
-  type IdRange,
-  type ListedRow,
+  type OutboxRange,
+  type OutboxRowHead,
   type OutboxRow,
   type OutboxTable,
   type OutboxRowId,
 } from "./outbox-table.ts";
-import { keyOwnersOf, settleReplies } from "./remote-rows.ts";
-import { toErrorColumn, missingHandler, type RowRejection } from "./row-rejection.ts";
-import { startInOrder, startRow, limitRowsByBytes, type RowLimits } from "./row-start.ts";
+import { toErrorColumn, missingHandler, type OutboxRejection } from "./row-rejection.ts";
+import { startOutboxRows, startOutboxRow, limitRowsByBytes, type OutboxLimits } from "./row-to-invocation.ts";
 
 /** Key prefixes of receipts. `STARTED` means that the row must be deleted, and `RELEASED` that its claim must be released. */
 const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
 /**
- * The maximum number of receipts to read, which is effectively no limit. A round leaves at most `ROWS_PER_ROUND` receipts,
+ * The maximum number of receipts to read, which is effectively no limit. A round leaves at most `OUTBOX_BATCH_ROWS` receipts,
  * and they outlive the next round only if the outbox address changes.
  */
 const RECEIPTS_MAX = 2 ** 30;
 /** How long another engine has to take a row before this engine reports that it lacks the handler. */
 const FOREIGN_MS = 1_000;
 
-type Rejected = { readonly row: ListedRow; readonly rejection: RowRejection };
+type Rejected = { readonly row: OutboxRowHead; readonly rejection: OutboxRejection };
 
 export class OutboxConsumer {
   /** The number of rows that have been started. */
@@ -57,11 +57,11 @@ export class OutboxConsumer {
   readonly history: OutboxHistory | undefined;
   readonly #engine: EngineAccess;
   readonly #table: OutboxTable;
-  readonly #limits: RowLimits;
+  readonly #limits: OutboxLimits;
   /** When this engine first saw each waiting row whose handler it lacks, by row id. */
   #foreignSince = new Map<string, number>();
   /** The floor ID. Polls find rows at or below it only through the index. */
-  #floor = LOWEST_ID;
+  #floor = OUTBOX_ID_MIN;
   /** The set of handlers that was registered when the rows up to the floor were read. */
   #floorHandlers = "";
   /** The start of the last poll that handled all waiting rows, in engine time. */
@@ -69,11 +69,16 @@ export class OutboxConsumer {
   /** The start of the last complete pass over the retryable rows. Undefined while polls find every row. */
   #retryableCheckedAt: number | undefined = 0;
   /** The current pass over the retryable rows, if any. */
-  #pass: { readonly startedAt: number; readonly rest: IdRange } | undefined;
+  #pass: { readonly startedAt: number; readonly rest: OutboxRange } | undefined;
   /** The number of rows retried since the last pause. */
   #retried = 0;
 
-  constructor(engine: EngineAccess, table: OutboxTable, limits: RowLimits, history?: HistoryOptions) {
+  constructor(
+    engine: EngineAccess,
+    table: OutboxTable,
+    limits: OutboxLimits,
+    history?: OutboxHistoryOptions,
+  ) {
     this.#engine = engine;
     this.claims = new OutboxClaims(engine);
     this.#table = table;
@@ -97,17 +102,17 @@ export class OutboxConsumer {
     const { tables } = this.#engine;
     await this.#table.ensure();
     await this.claims.ensureEngineId();
-    if (tables.partitions.placement !== undefined) await settleReplies(this.#engine);
+    if (tables.partitions.placement !== undefined) await awaitOutboxReplies(this.#engine);
     await this.#durable();
     await this.history?.recover((row) => documentText(tables, receiptOf(STARTED, row)) !== undefined);
     for (const prefix of [STARTED, RELEASED]) {
       const receipts = listDocuments(tables, prefix, RECEIPTS_MAX);
-      for (let at = 0; at < receipts.length; at += ROWS_PER_ROUND) {
+      for (let at = 0; at < receipts.length; at += OUTBOX_BATCH_ROWS) {
         // Keep receipts that were written for another address or table, because their rows may still exist there. Still
         // apply them to this table, because the table may have been moved here. Receipts from earlier versions have no
         // address.
         const { here = [], elsewhere = [] } = Object.groupBy(
-          receipts.slice(at, at + ROWS_PER_ROUND),
+          receipts.slice(at, at + OUTBOX_BATCH_ROWS),
           ({ text }) => (text === "" || text === this.#table.fingerprint ? "here" : "elsewhere"),
         );
         const rowOf = ({ key }: { readonly key: string }): OutboxRowId =>
@@ -125,9 +130,9 @@ export class OutboxConsumer {
     if (handlers.join() !== this.#floorHandlers) this.#resetFloor();
     this.#floorHandlers = handlers.join();
     const floor = this.#floor;
-    const { pageEnd, belowRecent, highest = LOWEST_ID } = await this.#table.bounds(floor);
+    const { pageEnd, belowRecent, highest = OUTBOX_ID_MIN } = await this.#table.bounds(floor);
     // Rows were deleted, so reset the floor. SQLite reuses the IDs of deleted rows.
-    if (floor > LOWEST_ID && (belowRecent === undefined || highest <= floor)) {
+    if (floor > OUTBOX_ID_MIN && (belowRecent === undefined || highest <= floor)) {
       this.#resetFloor();
       return true;
     }
@@ -136,10 +141,10 @@ export class OutboxConsumer {
       until: pageEnd,
     });
     // Read this second, so that it includes every row that committed before any row of `above`.
-    const indexed = floor === LOWEST_ID ? [] : await this.#table.listIndexed(this.claims.claimant);
-    const listed = [...indexed.filter(({ id }) => BigInt(id) <= floor), ...above].slice(0, ROWS_PER_ROUND);
+    const indexed = floor === OUTBOX_ID_MIN ? [] : await this.#table.listIndexed(this.claims.claimant);
+    const listed = [...indexed.filter(({ id }) => BigInt(id) <= floor), ...above].slice(0, OUTBOX_BATCH_ROWS);
     const rows = limitRowsByBytes(listed, this.#limits);
-    const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
+    const isAll = rows.length === listed.length && listed.length < OUTBOX_BATCH_ROWS;
     const { own, foreign } = await this.#split(rows);
     this.#foreignSince = new Map(foreign.map(({ row: { id } }) => [id, this.#foreignSince.get(id) ?? now]));
     // If the page is full, write the errors immediately. Otherwise rows that are meant for other engines would fill every
@@ -160,7 +165,7 @@ export class OutboxConsumer {
 
   /**
    * Retries the next page of rows that were rejected for a temporary cause. Resolves with "started" if any row was started.
-   * Otherwise resolves with "pause" at the end of a pass and after every `ROWS_PER_ROUND` rows, and with "continue" in all
+   * Otherwise resolves with "pause" at the end of a pass and after every `OUTBOX_BATCH_ROWS` rows, and with "continue" in all
    * other cases.
    */
   async retryRejected(): Promise<"started" | "continue" | "pause"> {
@@ -173,15 +178,15 @@ export class OutboxConsumer {
     const { own, foreign } = await this.#split(rows);
     await this.#start(own);
     await this.#leaveUnclaimed(foreign);
-    const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
+    const isAll = rows.length === listed.length && listed.length < OUTBOX_BATCH_ROWS;
     const after = isAll ? until : BigInt(rows.at(-1)?.id ?? until);
     this.#pass = after === end ? undefined : { startedAt, rest: { after, until: end } };
     if (after === end) {
-      const isNeedless = rest === FULL_ID_RANGE && rows.length === 0 && this.#floor === LOWEST_ID;
+      const isNeedless = rest === FULL_ID_RANGE && rows.length === 0 && this.#floor === OUTBOX_ID_MIN;
       this.#retryableCheckedAt = isNeedless ? undefined : startedAt;
     }
     this.#retried += rows.length;
-    const pauses = after === end || !isAll || this.#retried >= ROWS_PER_ROUND;
+    const pauses = after === end || !isAll || this.#retried >= OUTBOX_BATCH_ROWS;
     if (pauses) this.#retried = 0;
     if (this.started > before) return "started";
     return pauses ? "pause" : "continue";
@@ -193,7 +198,7 @@ export class OutboxConsumer {
    */
   #resetFloor(): void {
     this.#waitingCheckedAt = this.checkedUntil;
-    this.#floor = LOWEST_ID;
+    this.#floor = OUTBOX_ID_MIN;
   }
 
   #handlers(): string[] {
@@ -208,11 +213,11 @@ export class OutboxConsumer {
    * invocations stays with this engine even if the handler is missing, because no other engine could recognize the
    * duplicate.
    */
-  async #split(rows: readonly ListedRow[]): Promise<{ own: ListedRow[]; foreign: Rejected[] }> {
+  async #split(rows: readonly OutboxRowHead[]): Promise<{ own: OutboxRowHead[]; foreign: Rejected[] }> {
     const { tables } = this.#engine;
     const unknown = tables.partitions.placement && rows.filter((row) => missingHandler(tables, row));
     const ownerOf = await keyOwnersOf(this.#engine, unknown ?? []);
-    const own: ListedRow[] = [];
+    const own: OutboxRowHead[] = [];
     const foreign: Rejected[] = [];
     for (const row of rows) {
       if (row.claim !== undefined && !this.claims.isOwn(row.claim)) continue;
@@ -223,7 +228,7 @@ export class OutboxConsumer {
     return { own, foreign };
   }
 
-  async #start(listed: readonly ListedRow[]): Promise<void> {
+  async #start(listed: readonly OutboxRowHead[]): Promise<void> {
     if (listed.length === 0) return;
     // Update only unclaimed rows. MySQL would wait for the lock on any listed row, such as one that an operator is
     // repairing.
@@ -234,14 +239,14 @@ export class OutboxConsumer {
     // A copy of this engine may have claimed some of them first.
     const rows = claimed.filter(({ claim }) => this.claims.isOwn(claim));
     // A row can still have a receipt if its table was unavailable during the last recovery, for example after a rename.
-    const starts = await startInOrder(this.#engine, rows, (row) =>
+    const starts = await startOutboxRows(this.#engine, rows, (row) =>
       documentText(this.#engine.tables, receiptOf(STARTED, row)) === undefined
-        ? startRow(this.#engine, this.#limits, row, this.#receipt(STARTED, row))
+        ? startOutboxRow(this.#engine, this.#limits, row, this.#receipt(STARTED, row))
         : Promise.resolve(undefined),
     );
     // Wait for all of them, so that no receipt is still in flight when `recover` looks for receipts.
     const outcomes = await Promise.allSettled(starts);
-    const remote = this.#engine.tables.partitions.placement && (await settleReplies(this.#engine));
+    const remote = this.#engine.tables.partitions.placement && (await awaitOutboxReplies(this.#engine));
     const accepted = outcomes.filter((one) => one.status === "fulfilled" && one.value === undefined).length;
     this.started += accepted - (remote?.size ?? 0);
     const rejections = await Promise.all(starts);
@@ -277,7 +282,7 @@ export class OutboxConsumer {
       rejected.map(({ row }) => row),
     );
     const byError = Map.groupBy(rejected, ({ row, rejection }) =>
-      storedError(toErrorColumn(ownerOf(row), rejection)),
+      outboxErrorText(toErrorColumn(ownerOf(row), rejection)),
     );
     // A final error names an invocation, so that invocation must be durable first.
     await this.#durable();

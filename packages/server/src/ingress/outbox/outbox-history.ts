@@ -13,11 +13,11 @@ import type { DocumentChange } from "@holdfast/engine";
 import { documentText, type EngineAccess, listDocuments } from "../../runtime/index.ts";
 import { rejectionError } from "../outcome-response.ts";
 import type { OutboxClaims } from "./claims.ts";
-import type { HistoryTable } from "./history-table.ts";
-import { ROWS_PER_ROUND, storedError, type OutboxTable, type OutboxRowId } from "./outbox-table.ts";
-import { settleReplies } from "./remote-rows.ts";
-import type { RowRejection } from "./row-rejection.ts";
-import { startInOrder, startRow, limitRowsByBytes, type RowLimits } from "./row-start.ts";
+import { awaitOutboxReplies } from "./cross-partition-rows.ts";
+import type { OutboxHistoryTable } from "./history-table.ts";
+import { OUTBOX_BATCH_ROWS, outboxErrorText, type OutboxTable, type OutboxRowId } from "./outbox-table.ts";
+import type { OutboxRejection } from "./row-rejection.ts";
+import { startOutboxRows, startOutboxRow, limitRowsByBytes, type OutboxLimits } from "./row-to-invocation.ts";
 
 /** By run: the last batch whose missing rows have been recorded. */
 const SCANNED = "outbox/history/scanned/";
@@ -28,29 +28,33 @@ const RECOVERED = "outbox/history/recovered/";
 /** IDs in keys have a fixed width, so that they sort as numbers. */
 const ID_DIGITS = 19;
 /** The rejection of the history's marker. A log lacks the marker only if the history does not cover that log. */
-const NOT_COVERED: RowRejection = {
+const NOT_COVERED: OutboxRejection = {
   message:
     "the backup is older than the history, so rows that started between the backup and this row's started_ms are lost. " +
     "Restore a newer backup, or insert those rows again and delete this row",
 };
 
-export type HistoryOptions = { readonly table: HistoryTable; readonly retentionMs: number };
+export type OutboxHistoryOptions = { readonly table: OutboxHistoryTable; readonly retentionMs: number };
 
-export type RejectedHistory = { readonly count: number; readonly firstId: string; readonly reason: string };
+export type RejectedOutboxRows = {
+  readonly count: number;
+  readonly firstId: string;
+  readonly reason: string;
+};
 
-type Parts = HistoryOptions & {
+type Parts = OutboxHistoryOptions & {
   readonly engine: EngineAccess;
   readonly claims: OutboxClaims;
   readonly outbox: OutboxTable;
-  readonly limits: RowLimits;
+  readonly limits: OutboxLimits;
 };
 
 export class OutboxHistory {
   /** The missing rows that the last complete pass could not start. */
-  rejected: RejectedHistory | undefined;
+  rejected: RejectedOutboxRows | undefined;
   readonly #parts: Parts;
   /** The last key that the current pass has read, and its rejections so far. */
-  #pass: { readonly after: string; readonly rejected: RejectedHistory | undefined } | undefined;
+  #pass: { readonly after: string; readonly rejected: RejectedOutboxRows | undefined } | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -106,7 +110,7 @@ export class OutboxHistory {
   /** Resolves with true if any row is no longer missing. That includes a row that an operator has deleted from the history. */
   async #startPage(): Promise<boolean> {
     const { engine, table, limits } = this.#parts;
-    const listed = listDocuments(engine.tables, MISSING, ROWS_PER_ROUND, this.#pass?.after);
+    const listed = listDocuments(engine.tables, MISSING, OUTBOX_BATCH_ROWS, this.#pass?.after);
     const page = limitRowsByBytes(
       listed.map(({ key, text }) => ({ key, inputBytes: Number(text) })),
       limits,
@@ -115,21 +119,21 @@ export class OutboxHistory {
     const rows = (ids.size === 0 ? [] : await table.read([...ids], limits.bodyBytesMax, engine.now())).filter(
       ({ historyId }) => documentText(engine.tables, keyOf(RECOVERED, historyId)) === undefined,
     );
-    const starts = await startInOrder(engine, rows, (row) =>
+    const starts = await startOutboxRows(engine, rows, (row) =>
       row.handler === ""
         ? Promise.resolve(NOT_COVERED)
-        : startRow(engine, limits, row, { key: keyOf(RECOVERED, row.historyId), text: "" }),
+        : startOutboxRow(engine, limits, row, { key: keyOf(RECOVERED, row.historyId), text: "" }),
     );
     // No receipt may be in flight when a failed round is repeated.
     await Promise.allSettled(starts);
-    const remote = engine.tables.partitions.placement && (await settleReplies(engine));
+    const remote = engine.tables.partitions.placement && (await awaitOutboxReplies(engine));
     const rejections = await Promise.all(starts);
     let rejected = this.#pass?.rejected;
     for (const [at, { historyId }] of rows.entries()) {
       const rejection = rejections[at] ?? remote?.get(keyOf(RECOVERED, historyId));
       if (rejection === undefined) continue;
       ids.delete(historyId);
-      rejected ??= { count: 0, firstId: historyId, reason: storedError(rejection.message) };
+      rejected ??= { count: 0, firstId: historyId, reason: outboxErrorText(rejection.message) };
       rejected = { ...rejected, count: rejected.count + 1 };
     }
     const keys = [...ids].flatMap((id) => [keyOf(MISSING, id), keyOf(RECOVERED, id)]);

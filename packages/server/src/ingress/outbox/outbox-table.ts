@@ -6,22 +6,22 @@
 
 import { hash } from "node:crypto";
 
-import type { Claimant } from "./claims.ts";
+import type { OutboxClaimant } from "./claims.ts";
 import type { OutboxAddress, OutboxConnection, SqlDialect } from "./outbox-connection.ts";
-import { FINAL_ERROR_CODES, type RowTarget } from "./row-rejection.ts";
+import { FINAL_ERROR_CODES, type OutboxTarget } from "./row-rejection.ts";
 
 /** Permanently identifies a row. An id can be reused after a TRUNCATE, but never with the same claim. */
 export type OutboxRowId = { readonly id: string; readonly claim: string };
 
 /** The columns that are read before a row is claimed. They are enough to decide which engine takes the row. */
-export type ListedRow = RowTarget & {
+export type OutboxRowHead = OutboxTarget & {
   readonly id: string;
   readonly claim: string | undefined;
   readonly inputBytes: number;
   readonly error: string | undefined;
 };
 
-export type OutboxRow = ListedRow &
+export type OutboxRow = OutboxRowHead &
   OutboxRowId & {
     /** Undefined if the input is blank or too large to read. */
     readonly input: string | undefined;
@@ -44,10 +44,10 @@ export type OutboxCounts = {
 };
 
 /** The ids above `after`, up to and including `until`. */
-export type IdRange = { readonly after: bigint; readonly until: bigint | undefined };
+export type OutboxRange = { readonly after: bigint; readonly until: bigint | undefined };
 
 /** Each id is undefined if the table has too few rows for it. */
-export type IdBounds = {
+export type OutboxWatermarks = {
   /** The last id of a full page. */
   readonly pageEnd: bigint | undefined;
   /** The highest id below the `RECENT_ROWS` newest rows. */
@@ -55,9 +55,9 @@ export type IdBounds = {
   readonly highest: bigint | undefined;
 };
 
-export const LOWEST_ID = -9223372036854775807n;
-export const FULL_ID_RANGE: IdRange = { after: LOWEST_ID, until: undefined };
-export const ROWS_PER_ROUND = 500;
+export const OUTBOX_ID_MIN = -9223372036854775807n;
+export const FULL_ID_RANGE: OutboxRange = { after: OUTBOX_ID_MIN, until: undefined };
+export const OUTBOX_BATCH_ROWS = 500;
 /**
  * The maximum number of rows that one statement reads, however many rejected rows the table has. The limit matters because
  * SQLite runs on the engine's thread.
@@ -138,7 +138,7 @@ export class OutboxTable {
   readonly #address: OutboxAddress;
   readonly #sql: Sql;
   readonly #table: string;
-  /** The columns of a `ListedRow`. */
+  /** The columns of a `OutboxRowHead`. */
   readonly #listed: string;
 
   constructor(connection: OutboxConnection, address: OutboxAddress) {
@@ -146,7 +146,7 @@ export class OutboxTable {
     this.#address = address;
     this.#sql = DIALECT_SQL[address.dialect];
     const { text } = this.#sql;
-    this.#table = qualifiedName(address);
+    this.#table = outboxTableName(address);
     // Read the id as text, because a JavaScript number cannot represent every id.
     this.#listed = `CAST(id AS ${text}) AS id_text, ${this.#sql.inputBytes}, claim, error, handler, object_key, scope, idempotency_key`;
   }
@@ -165,7 +165,7 @@ export class OutboxTable {
   }
 
   /** Returns the bounds of the table and of the page that starts after the given id. */
-  async bounds(after: bigint): Promise<IdBounds> {
+  async bounds(after: bigint): Promise<OutboxWatermarks> {
     const ids = [
       `WHERE id > ${after} ORDER BY id LIMIT 1 OFFSET ${ROWS_PER_PAGE - 1}`,
       `ORDER BY id DESC LIMIT 1 OFFSET ${RECENT_ROWS}`,
@@ -182,19 +182,23 @@ export class OutboxTable {
    * Returns the end of a range's first page and the end of the range. An open range ends at the table's current highest id,
    * so that a pass finishes even while the table grows.
    */
-  async firstPage({ after, until }: IdRange): Promise<{ readonly until: bigint; readonly end: bigint }> {
-    const { pageEnd, highest = LOWEST_ID } = await this.bounds(after);
+  async firstPage({ after, until }: OutboxRange): Promise<{ readonly until: bigint; readonly end: bigint }> {
+    const { pageEnd, highest = OUTBOX_ID_MIN } = await this.bounds(after);
     const end = until ?? highest;
     return { until: pageEnd !== undefined && pageEnd < end ? pageEnd : end, end };
   }
 
   /** Lists the oldest rows whose `error` is NULL. Uses an index, so the number of rejected rows does not matter. */
-  listIndexed(claimant: Claimant): Promise<ListedRow[]> {
+  listIndexed(claimant: OutboxClaimant): Promise<OutboxRowHead[]> {
     return this.#list(claimant, "error IS NULL");
   }
 
   /** Lists the oldest waiting rows of a page. */
-  listWaiting(claimant: Claimant, handlers: readonly string[], page: IdRange): Promise<ListedRow[]> {
+  listWaiting(
+    claimant: OutboxClaimant,
+    handlers: readonly string[],
+    page: OutboxRange,
+  ): Promise<OutboxRowHead[]> {
     return this.#list(claimant, `${idRangeSql(page)} AND ${this.#isWaiting(handlers)}`);
   }
 
@@ -203,11 +207,11 @@ export class OutboxTable {
    * `listIndexed` returns, and the rows above `floor` that `listWaiting` returns.
    */
   listRetryable(
-    claimant: Claimant,
+    claimant: OutboxClaimant,
     handlers: readonly string[],
-    page: IdRange,
+    page: OutboxRange,
     floor: bigint,
-  ): Promise<ListedRow[]> {
+  ): Promise<OutboxRowHead[]> {
     const isMissed = `(id <= ${floor} OR NOT ${this.#isWaiting(handlers)})`;
     return this.#list(
       claimant,
@@ -227,12 +231,12 @@ export class OutboxTable {
   }
 
   /** Lists matching rows, excluding those that another engine has claimed. */
-  async #list(claimant: Claimant, condition: string): Promise<ListedRow[]> {
+  async #list(claimant: OutboxClaimant, condition: string): Promise<OutboxRowHead[]> {
     const rows = await this.#connection.query(
       `SELECT ${this.#listed} FROM ${this.#table} WHERE ${condition} AND (${NO_CLAIM} OR ${claimedBy(claimant)}) ` +
-        `ORDER BY id LIMIT ${ROWS_PER_ROUND}`,
+        `ORDER BY id LIMIT ${OUTBOX_BATCH_ROWS}`,
     );
-    return rows.map(toListedRow);
+    return rows.map(toOutboxRowHead);
   }
 
   /** Claims the given rows if they are still unclaimed. */
@@ -243,14 +247,14 @@ export class OutboxTable {
   }
 
   /** Reads the given rows, except those that `claimant` has not claimed or that have a final error. */
-  async read(ids: readonly string[], claimant: Claimant, bytesMax: number): Promise<OutboxRow[]> {
+  async read(ids: readonly string[], claimant: OutboxClaimant, bytesMax: number): Promise<OutboxRow[]> {
     const { inputBytes, ageMs, text } = this.#sql;
     const rows = await this.#connection.query(
       `SELECT ${this.#listed}, delay, limit_key, queue, CASE WHEN ${inputBytes} <= ${bytesMax} THEN CAST(input AS ${text}) END, ${ageMs} ` +
         `FROM ${this.#table} WHERE ${idInSql(ids)} AND ${claimedBy(claimant)} AND NOT ${IS_FINAL} ORDER BY id`,
     );
     return rows.map((values) => {
-      const row = toListedRow(values);
+      const row = toOutboxRowHead(values);
       const [delay, limitKey, queue, input] = values.slice(-5, -1).map(nonBlankText);
       const age = Math.max(0, Math.floor(Number(values.at(-1))));
       return { ...row, claim: row.claim ?? "", delay, limitKey, queue, input, ageMs: age };
@@ -280,11 +284,11 @@ export class OutboxTable {
   }
 
   /** Stores why these rows cannot be started, unless their claims have changed. A late write never overwrites a final error. */
-  async reject(rows: ReadonlyArray<Pick<ListedRow, "id" | "claim">>, reason: string): Promise<void> {
+  async reject(rows: ReadonlyArray<Pick<OutboxRowHead, "id" | "claim">>, reason: string): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
       const hasClaim = claim === undefined ? NO_CLAIM : `claim = ${claimLiteral(claim)}`;
       const which = `${idInSql(same.map(({ id }) => id))} AND ${hasClaim} AND NOT ${IS_FINAL}`;
-      const hex = Buffer.from(storedError(reason)).toString("hex");
+      const hex = Buffer.from(outboxErrorText(reason)).toString("hex");
       const error =
         this.#address.dialect === "postgres"
           ? `convert_from(decode('${hex}', 'hex'), 'UTF8')`
@@ -294,14 +298,14 @@ export class OutboxTable {
   }
 
   /** Returns a sample of the claims on the waiting rows of a page. */
-  async waitingClaims(page: IdRange): Promise<string[]> {
+  async waitingClaims(page: OutboxRange): Promise<string[]> {
     const rows = await this.#connection.query(
       `SELECT DISTINCT claim FROM ${this.#table} WHERE ${idRangeSql(page)} AND ${NO_ERROR} AND NOT ${NO_CLAIM} ORDER BY claim LIMIT 10`,
     );
     return rows.map(([claim]) => columnText(claim) ?? "");
   }
 
-  async count(page: IdRange): Promise<OutboxCounts> {
+  async count(page: OutboxRange): Promise<OutboxCounts> {
     const isUnclaimed = `${NO_CLAIM} AND NOT ${NO_ERROR} AND NOT ${IS_FINAL}`;
     const counts = [NO_ERROR, IS_FINAL, isUnclaimed].map((is) => `count(CASE WHEN ${is} THEN 1 END)`);
     const [row = []] = await this.#connection.query(
@@ -313,7 +317,7 @@ export class OutboxTable {
   }
 }
 
-export function qualifiedName({ dialect, schema, table }: OutboxAddress): string {
+export function outboxTableName({ dialect, schema, table }: OutboxAddress): string {
   const { quote } = DIALECT_SQL[dialect];
   return (schema === undefined ? [table] : [schema, table]).map((name) => quote + name + quote).join(".");
 }
@@ -328,14 +332,14 @@ export function isMissingTable(error: unknown): boolean {
  * Formats a reason for the `error` column. A reason can quote the row, so it is truncated to fit and restricted to printable
  * ASCII, which every database encoding supports.
  */
-export function storedError(reason: string): string {
+export function outboxErrorText(reason: string): string {
   return reason
     .replaceAll("…", "...")
     .slice(0, ERROR_LENGTH)
     .replaceAll(/[^ -~]/g, "?");
 }
 
-export function toListedRow(values: readonly unknown[]): ListedRow {
+export function toOutboxRowHead(values: readonly unknown[]): OutboxRowHead {
   const [id, bytes, claim, error, handler, key, scope, idempotencyKey] = values;
   return {
     id: String(id),
@@ -368,7 +372,7 @@ function isBlank(column: string): string {
   return `(${column} IS NULL OR (substr(${column}, 1, 1) IN ('', ' ', '\t', '\r', '\n') AND trim(${stripped}) = ''))`;
 }
 
-function idRangeSql({ after, until }: IdRange): string {
+function idRangeSql({ after, until }: OutboxRange): string {
   return until === undefined ? `id > ${after}` : `id > ${after} AND id <= ${until}`;
 }
 
@@ -376,7 +380,7 @@ export function idInSql(ids: readonly string[]): string {
   return `id IN (${ids.map(requireInteger).join(", ")})`;
 }
 
-function claimedBy({ engine, copies }: Claimant): string {
+function claimedBy({ engine, copies }: OutboxClaimant): string {
   const beginsWith = (prefix: string): string =>
     `substr(claim, 1, ${prefix.length}) = ${claimLiteral(prefix)}`;
   const notCopies = [...copies].map(

@@ -17,7 +17,7 @@ import { outboxConnection, readOutboxAddress } from "./outbox-connection.ts";
 import { OutboxConsumer } from "./outbox-consumer.ts";
 import { OutboxTable } from "./outbox-table.ts";
 import { checkOutbox, Outbox, outboxProblems } from "./outbox.ts";
-import { RowCounter } from "./row-counter.ts";
+import { OutboxRowCounter } from "./row-counter.ts";
 
 it("a row that was started but not deleted does not start again a year later, but a new row with its id does", async (t) => {
   const path = join(temporaryDirectory(t), "shop.db");
@@ -146,7 +146,7 @@ it("reads many final rows once, a page at a time, and then only the newest ones"
     });
   await drain(taker);
   while ((await taker.retryRejected()) !== "pause");
-  const counter = new RowCounter(table);
+  const counter = new OutboxRowCounter(table);
   while (!(await counter.step()));
   assert.deepEqual(counter.counts, { waiting: 0, refused: 12_000, final: 12_000, unclaimed: 0, oldestMs: 0 });
   assert.equal(Math.max(...rowsRead()), 5_000);
@@ -200,7 +200,7 @@ it("starts rows in order after another engine has rejected some, among many reje
   fill(510, "handler, input", "'mail/send', n");
   await drain(otherTaker);
 
-  const counter = new RowCounter(table);
+  const counter = new OutboxRowCounter(table);
   await counter.step();
   const [{ message }] = outboxProblems({ table: "jobs", counts: counter.counts, heldMs: 0 });
   assert.match(message, /lacks the handler for 500 of them: .* another engine .* delete the other rows/);

@@ -4,14 +4,14 @@ import { describeError, formatDuration, type HealthInfo, redactAddresses } from 
 
 import { type Clock, type MetricSample, sample } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import { HistoryTable } from "./history-table.ts";
+import { OUTBOX_CHECK_AGE } from "./cross-partition-rows.ts";
+import { OutboxHistoryTable } from "./history-table.ts";
 import { outboxConnection, type OutboxConnection, readOutboxAddress } from "./outbox-connection.ts";
 import { OutboxConsumer } from "./outbox-consumer.ts";
-import type { RejectedHistory } from "./outbox-history.ts";
-import { type OutboxCounts, OutboxTable, storedError } from "./outbox-table.ts";
-import { OUTBOX_CHECK_AGE } from "./remote-rows.ts";
-import { RowCounter } from "./row-counter.ts";
-import type { RowLimits } from "./row-start.ts";
+import type { RejectedOutboxRows } from "./outbox-history.ts";
+import { type OutboxCounts, OutboxTable, outboxErrorText } from "./outbox-table.ts";
+import { OutboxRowCounter } from "./row-counter.ts";
+import type { OutboxLimits } from "./row-to-invocation.ts";
 
 export type OutboxSettings = {
   readonly url: string;
@@ -20,7 +20,7 @@ export type OutboxSettings = {
   readonly intervalMs: number;
   /** How long started rows stay in the history table. With the default of 0, that table is not used. */
   readonly retentionMs?: number;
-  readonly limits: RowLimits;
+  readonly limits: OutboxLimits;
   readonly onWarning?: (message: string) => void;
   /** Called after every round. */
   readonly onProblems?: (problems: HealthInfo["problems"]) => void;
@@ -45,7 +45,7 @@ export class Outbox {
   readonly #clock: Clock;
   readonly #settings: OutboxSettings;
   readonly #connection: OutboxConnection;
-  readonly #counter: RowCounter;
+  readonly #counter: OutboxRowCounter;
   readonly #consumer: OutboxConsumer;
   readonly #running: Promise<void>;
   /** The time at which the outbox was opened, in engine time. */
@@ -67,9 +67,9 @@ export class Outbox {
     const table = new OutboxTable(connection, address);
     const { retentionMs = 0 } = settings;
     const history =
-      retentionMs > 0 ? { table: new HistoryTable(connection, address), retentionMs } : undefined;
+      retentionMs > 0 ? { table: new OutboxHistoryTable(connection, address), retentionMs } : undefined;
     this.#consumer = new OutboxConsumer(engine, table, settings.limits, history);
-    this.#counter = new RowCounter(table);
+    this.#counter = new OutboxRowCounter(table);
     this.#openedAt = engine.now();
     engine.partitions?.serve(OUTBOX_CHECK_AGE, () => engine.now() - this.#consumer.checkedUntil);
     this.#running = this.#run();
@@ -178,7 +178,7 @@ type OutboxState = {
   readonly table: string;
   readonly failing: { readonly forMs: number; readonly reason: string } | undefined;
   readonly counts: OutboxCounts | undefined;
-  readonly rejectedHistory: RejectedHistory | undefined;
+  readonly rejectedHistory: RejectedOutboxRows | undefined;
   /** Another engine's claim whose rows have been waiting for a long time. */
   readonly abandonedClaim: string | undefined;
   /** How long idempotency keys have been kept beyond their retention, excluding the wait between polls. */
@@ -209,7 +209,7 @@ export function outboxProblems(state: OutboxState): HealthInfo["problems"] {
   if (counts !== undefined && counts.refused > 0)
     problems.push({ code: "outbox-rows-refused", message: rejectedMessage(table, counts) });
   if (abandonedClaim !== undefined) {
-    const claim = storedError(abandonedClaim).replaceAll(/['\\]/g, "?");
+    const claim = outboxErrorText(abandonedClaim).replaceAll(/['\\]/g, "?");
     const message = `Rows of the outbox are claimed by another engine, which has not finished them for a minute. If that engine is gone, or its data was replaced or restored, release them. Rows that it had already started then start again: UPDATE ${table} SET claim = NULL WHERE claim = '${claim}'`;
     problems.push({ code: "outbox-rows-claimed", message });
   }

@@ -4,7 +4,7 @@ import { FULL_ID_RANGE, type OutboxCounts, type OutboxTable } from "./outbox-tab
 
 const NONE: OutboxCounts = { waiting: 0, refused: 0, final: 0, unclaimed: 0, oldestMs: 0 };
 
-export class RowCounter {
+export class OutboxRowCounter {
   /** The result of the last complete pass. */
   counts: OutboxCounts | undefined;
   /** Claims on waiting rows in the last complete pass, each with the number of consecutive passes that found it. */

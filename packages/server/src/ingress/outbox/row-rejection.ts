@@ -6,14 +6,14 @@
  * safe to start it once the deployment, the settings, the queue or the row itself has changed.
  */
 
-import { isKeyFree, latestWorkflowRun, type Invocation, type Tables } from "@holdfast/engine";
+import { isCallKeyReusable, latestWorkflowRun, type Invocation, type Tables } from "@holdfast/engine";
 import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../runtime/index.ts";
 import { findHandler, findService } from "../addressing.ts";
 
 /** The columns that determine which invocation a row corresponds to. */
-export type RowTarget = {
+export type OutboxTarget = {
   readonly handler: string;
   readonly key: string | undefined;
   readonly scope: string | undefined;
@@ -22,7 +22,7 @@ export type RowTarget = {
 
 export type KeyOwner = Pick<Invocation, "id" | "target">;
 
-export type RowRejection = { readonly code?: ErrorCode; readonly message: string };
+export type OutboxRejection = { readonly code?: ErrorCode; readonly message: string };
 
 /**
  * A row is final if its `error` column starts with one of these codes and a colon. This is a stored format, because users'
@@ -34,18 +34,18 @@ export const FINAL_ERROR_CODES = [
 ] as const satisfies ErrorCode[];
 
 /** Parses the `handler` column. Both names are empty unless it has the form SERVICE/HANDLER. */
-export function parseHandler(row: RowTarget): { readonly service: string; readonly handler: string } {
+export function parseHandler(row: OutboxTarget): { readonly service: string; readonly handler: string } {
   const [, service = "", handler = ""] = /^([^/]+)\/([^/]+)$/.exec(row.handler) ?? [];
   return { service, handler };
 }
 
 /** Returns the name of the row's event, or undefined if the row calls a handler. A service name cannot contain a colon. */
-export function eventNameOf(row: RowTarget): string | undefined {
+export function eventNameOf(row: OutboxTarget): string | undefined {
   return /^event:(.*)$/s.exec(row.handler)?.[1];
 }
 
 /** Returns a rejection if the row's handler is not registered with this engine. An event needs no handler. */
-export function missingHandler(tables: Tables, row: RowTarget): RowRejection | undefined {
+export function missingHandler(tables: Tables, row: OutboxTarget): OutboxRejection | undefined {
   if (eventNameOf(row) !== undefined) return undefined;
   const { service, handler } = parseHandler(row);
   if (service === "")
@@ -62,7 +62,7 @@ export function missingHandler(tables: Tables, row: RowTarget): RowRejection | u
 }
 
 /** Returns the invocation that holds the row's workflow key or idempotency key, even if its handler is no longer registered. */
-export function keyOwner(engine: EngineAccess, row: RowTarget): KeyOwner | undefined {
+export function keyOwner(engine: EngineAccess, row: OutboxTarget): KeyOwner | undefined {
   if (eventNameOf(row) !== undefined) return undefined;
   const { tables } = engine;
   const { service, handler } = parseHandler(row);
@@ -77,12 +77,12 @@ export function keyOwner(engine: EngineAccess, row: RowTarget): KeyOwner | undef
   // A plain service takes no key, so a row that has one by mistake is still a duplicate of the keyless invocation.
   const owner = run?.target.handler === handler ? run : (byIdempotencyKey(key) ?? byIdempotencyKey(""));
   // An invocation that completed before its handler started has released its key.
-  if (owner === undefined || isKeyFree(tables, owner)) return undefined;
+  if (owner === undefined || isCallKeyReusable(tables, owner)) return undefined;
   return { id: owner.id, target: owner.target };
 }
 
 /** Returns the value for the `error` column. The instructions come first, because the value is truncated to 500 characters. */
-export function toErrorColumn(owner: KeyOwner | undefined, { code, message }: RowRejection): string {
+export function toErrorColumn(owner: KeyOwner | undefined, { code, message }: OutboxRejection): string {
   const cause = code === undefined ? message : `${code}: ${message}`;
   const advice = "This row is not retried. Delete it, or change its key and set error to NULL.";
   if (code === "idempotency-conflict") return `${code}: ${advice} ${message}`;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 
 import type { ErrorSource, ProblemJson } from "@holdfast/protocol";
 
-import type { HttpHandler } from "../../base/http/exchange.ts";
+import type { HttpHandler } from "../../base/http/http-messages.ts";
 import { HttpServer, type HttpServerOptions } from "../../base/http/http-server.ts";
 import { ReceiveBudget } from "../../base/http/receive-budget.ts";
 import { FakeEngine, manifestOf, value } from "../../runtime/engine/testing/fake-engine.ts";

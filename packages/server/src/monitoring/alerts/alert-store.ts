@@ -91,15 +91,15 @@ const legacyAlertsDocument: StoredDocument<LegacyAlertState> = new StoredDocumen
 /** A receiver has a few hundred threads at most. */
 const THREADS_READ_MAX = 20_000;
 
-export type AlertEngine = Pick<EngineAccess, "tables" | "submit" | "whenDurable">;
+export type AlertStoreEngine = Pick<EngineAccess, "tables" | "submit" | "whenDurable">;
 
 export class AlertStore {
-  readonly #engine: AlertEngine;
+  readonly #engine: AlertStoreEngine;
   readonly #unwritten = new Map<string, string | undefined>();
   /** The errors of unreadable documents, by document key. These documents are never overwritten. */
   readonly unreadable: Map<string, HoldfastError> = new Map();
 
-  constructor(engine: AlertEngine) {
+  constructor(engine: AlertStoreEngine) {
     this.#engine = engine;
   }
 

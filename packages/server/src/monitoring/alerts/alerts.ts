@@ -14,7 +14,7 @@ import { HoldfastError, type AlertTestReport, type HealthInfo } from "@holdfast/
 import { toIso } from "../../base/index.ts";
 import type { AlertQueue } from "./alert-queue.ts";
 import { AlertSender, type AlertSenderOptions } from "./alert-sender.ts";
-import { type AlertEngine, AlertStore, type LegacyAlertState } from "./alert-store.ts";
+import { type AlertStoreEngine, AlertStore, type LegacyAlertState } from "./alert-store.ts";
 import type { Alert } from "./alert.ts";
 import { openAlertQueues, type RemovedReceiver } from "./open-queues.ts";
 import { DEFAULT_RECEIVER, type AlertReceiver } from "./receivers.ts";
@@ -40,7 +40,7 @@ export class Alerts {
   readonly #removed: readonly RemovedReceiver[];
   #legacy: LegacyAlertState;
 
-  constructor(engine: AlertEngine, options: AlertsOptions) {
+  constructor(engine: AlertStoreEngine, options: AlertsOptions) {
     this.#options = options;
     this.#store = new AlertStore(engine);
     const { configured, removed } = openAlertQueues(this.#store, options.receivers, options.clock.now());

@@ -56,14 +56,14 @@ const RULES: readonly Rule[] = [
   },
 ];
 
-export function detectFormat(url: URL): AlertFormat {
+export function detectAlertFormat(url: URL): AlertFormat {
   const rule = ruleForHost(url);
   if (rule !== undefined) return rule.path.test(url.pathname) ? rule.format : "webhook";
   return RULES.find(({ proxiedPath }) => proxiedPath.test(url.pathname))?.format ?? "webhook";
 }
 
 /** Returns the product that owns the URL's host, regardless of the path. */
-export function productOfHost(url: URL): AlertFormat | undefined {
+export function alertFormatOfHost(url: URL): AlertFormat | undefined {
   return ruleForHost(url)?.format;
 }
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { loadConfig } from "../../hosts/standalone/config.ts";
-import { detectFormat } from "./detect-format.ts";
-import { readReceivers } from "./receivers.ts";
+import { detectAlertFormat } from "./detect-format.ts";
+import { readAlertReceivers } from "./receivers.ts";
 import { receiversOf } from "./testing/alerts-harness.ts";
 import { ROUTING_KEY } from "./testing/mock-receiver.ts";
 
@@ -46,7 +46,7 @@ test("the format is detected from the host, or from a product's path behind a pr
     ],
   };
   for (const [format, list] of Object.entries(urls))
-    for (const url of list) assert.equal(detectFormat(new URL(`https://${url}`)), format, url);
+    for (const url of list) assert.equal(detectAlertFormat(new URL(`https://${url}`)), format, url);
 });
 
 test("receivers are parsed from a comma-separated list, lines or JSON, together with incidents.webhook", () => {
@@ -63,7 +63,7 @@ test("receivers are parsed from a comma-separated list, lines or JSON, together 
     };
     const { values } = loadConfig({ environment });
     assert.deepEqual(
-      readReceivers(values["incidents.webhook"], values["incidents.receivers"]).map((one) => [
+      readAlertReceivers(values["incidents.webhook"], values["incidents.receivers"]).map((one) => [
         one.name,
         one.format,
         one.severity,
@@ -78,7 +78,7 @@ test("receivers are parsed from a comma-separated list, lines or JSON, together 
 });
 
 test("the URL of incidents.webhook may contain spaces, and may be followed by options", () => {
-  const [{ url, severity }] = readReceivers("https://a.test/?to=night shift severity=page", []);
+  const [{ url, severity }] = readAlertReceivers("https://a.test/?to=night shift severity=page", []);
   assert.deepEqual([url.href, severity], ["https://a.test/?to=night%20shift", "page"]);
 });
 
@@ -139,12 +139,12 @@ test("every value of incidents.webhook that release 0.1.0 accepted still starts 
   ];
   for (const [text, expected, warning = /^$/] of cases) {
     const { values, warnings } = loadConfig({ arguments: { "incidents.webhook": text } });
-    const [{ url, format }] = readReceivers(values["incidents.webhook"], []);
+    const [{ url, format }] = readAlertReceivers(values["incidents.webhook"], []);
     assert.deepEqual([url.href, format], [expected, "webhook"]);
     assert.match(warnings.join(), warning);
     assert.doesNotMatch(warnings.join(), /hunter2/);
   }
-  assert.equal(readReceivers("https://ada:100%+%23@a.test/", [])[0].credentials, "ada:100%+#");
+  assert.equal(readAlertReceivers("https://ada:100%+%23@a.test/", [])[0].credentials, "ada:100%+#");
 });
 
 test("a PagerDuty URL that is not the Events API gets a warning", () => {

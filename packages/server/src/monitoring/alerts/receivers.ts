@@ -9,7 +9,7 @@ import { unescape } from "node:querystring";
 import { ALERT_FORMATS, type AlertFormat } from "@holdfast/protocol";
 
 import { configError } from "../../base/index.ts";
-import { detectFormat, productOfHost } from "./detect-format.ts";
+import { detectAlertFormat, alertFormatOfHost } from "./detect-format.ts";
 
 /** Name of the receiver that `incidents.webhook` configures. */
 export const DEFAULT_RECEIVER = "webhook";
@@ -38,7 +38,7 @@ export type AlertReceiver = {
 };
 
 /** Parses the values of `incidents.webhook` and `incidents.receivers`. Throws `config-invalid`. */
-export function readReceivers(
+export function readAlertReceivers(
   single: string,
   list: readonly string[],
   warn: (text: string) => void = () => {},
@@ -104,7 +104,7 @@ function readWebhook(text: string, warn: (text: string) => void): AlertReceiver 
     url.password = encodeURIComponent(unescape(password));
     url.hash = "";
   }
-  if (detectFormat(url) !== "pagerduty") return readReceiver(DEFAULT_RECEIVER, url.href, where, warn);
+  if (detectAlertFormat(url) !== "pagerduty") return readReceiver(DEFAULT_RECEIVER, url.href, where, warn);
   warn(
     `${where} has the path of PagerDuty's Events API but no integration key, so it gets generic JSON, which PagerDuty rejects. ` +
       "Add key=KEY after the URL, or format=webhook for another receiver",
@@ -123,7 +123,7 @@ function readReceiver(
   const credentials = takeCredentials(url, where);
   const options = readOptions(words, where);
   const routingKey = options.one("key");
-  const format = options.choice("format", ALERT_FORMATS) ?? detectFormat(url);
+  const format = options.choice("format", ALERT_FORMATS) ?? detectAlertFormat(url);
   const signingKeys = options.all("secret").map((secret) => readSigningKey(secret, where));
   if (format === "pagerduty" && !/^[a-z\d]{32}$/i.test(routingKey ?? ""))
     throw configError(
@@ -140,7 +140,7 @@ function readReceiver(
       `${where} sets the "secret" option, but the format ${format} is not signed`,
       "Remove the option, or add format=webhook.",
     );
-  if (productOfHost(url) === "pagerduty" && format === "webhook" && options.one("format") === undefined)
+  if (alertFormatOfHost(url) === "pagerduty" && format === "webhook" && options.one("format") === undefined)
     warn(
       `${where} gets generic JSON, which PagerDuty only understands with a custom event transformer. ` +
         "For the Events API v2, use the path /v2/enqueue and add key=KEY",

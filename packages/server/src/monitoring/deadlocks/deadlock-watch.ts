@@ -22,11 +22,11 @@ import {
   type CycleMember,
 } from "./cycles.ts";
 import {
-  collectWaits,
+  collectWaitGraph,
   disjointCycles,
   ownerPartition,
   readLocalWaits,
-  WaitSample,
+  WaitGraphSampler,
   type WaitsJob,
 } from "./wait-graph.ts";
 
@@ -40,7 +40,7 @@ const POLLS_PER_SAMPLE = 10;
 
 class DeadlockCandidates {
   readonly #engine: EngineAccess;
-  readonly #sample = new WaitSample();
+  readonly #sample = new WaitGraphSampler();
   /** Indexed by age. */
   #generations: Array<Set<string>> = [new Set()];
   #polls = 0;
@@ -129,7 +129,7 @@ export class DeadlockWatch {
   /** Returns true if it has broken a cycle. */
   async #search(suspects: readonly string[]): Promise<boolean> {
     const engine = this.#engine;
-    const members = await collectWaits(engine, MEMBERS, suspects, ROUNDS_MAX);
+    const members = await collectWaitGraph(engine, MEMBERS, suspects, ROUNDS_MAX);
     // As with one partition, a cycle of only Restate SDK handlers is left to the operator.
     const cycles = await disjointCycles(engine, members, (cycle) =>
       cycle.some(({ usesHoldfastSdk }) => usesHoldfastSdk),

@@ -11,7 +11,7 @@ import { type EngineAccess, type PartitionJob, tryJob } from "../../runtime/inde
 /** Limits for one check: the starting points and the rows in each partition, the rounds of requests, and the cycles. */
 const OLDEST_QUEUED = 100;
 const CALLERS = 200;
-export const WAIT_ROWS_MAX = 2_000;
+export const WAIT_GRAPH_ROWS_MAX = 2_000;
 const ROUNDS_MAX = 64;
 const CYCLES_MAX = 20;
 /** The number of open operations that are read for one invocation. */
@@ -23,7 +23,7 @@ type WaitsRequest = { readonly ids: readonly string[]; readonly limit: number };
 export type WaitsJob<Wait> = PartitionJob<WaitsRequest, readonly Wait[]>;
 
 /** Chooses the starting points in one partition. */
-export class WaitSample {
+export class WaitGraphSampler {
   #after: InvocationCursor | undefined;
 
   /**
@@ -72,7 +72,7 @@ export function ownerPartition({ tables: { partitions } }: EngineAccess, id: str
 }
 
 /** Reads the invocations that `seeds` wait for, directly or indirectly. Earlier seeds have priority. */
-export async function collectWaits<Wait extends WaitNode>(
+export async function collectWaitGraph<Wait extends WaitNode>(
   engine: EngineAccess,
   job: WaitsJob<Wait>,
   seeds: readonly string[],
@@ -87,11 +87,11 @@ export async function collectWaits<Wait extends WaitNode>(
     // One round uses at most half of the remaining rows, so that a wide call tree leaves some for a long cycle.
     const reads = Array.from(byOwner, async ([partition, ids]) => {
       const before = used.get(partition) ?? 0;
-      const limit = Math.floor((WAIT_ROWS_MAX - before) / 2);
+      const limit = Math.floor((WAIT_GRAPH_ROWS_MAX - before) / 2);
       const own =
         limit === 0 ? [] : await tryJob(engine, partition, job, { ids: ids.slice(0, limit), limit });
       // Each further round would wait for an unavailable partition again.
-      used.set(partition, own === undefined ? WAIT_ROWS_MAX : before + own.length);
+      used.set(partition, own === undefined ? WAIT_GRAPH_ROWS_MAX : before + own.length);
       return own ?? [];
     });
     wanted = [];

@@ -4,8 +4,8 @@ import { test, type TestContext } from "node:test";
 import { MINUTE } from "@holdfast/protocol";
 import { handler, service } from "@holdfast/sdk";
 
+import { findStoppedCalls } from "./failing-calls.ts";
 import { InvocationScan } from "./invocation-scan.ts";
-import { findStoppedCalls } from "./stopped-calls.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";
 
 /** Sends one call whose step takes `minutes` in each of ten attempts, and then fails. */

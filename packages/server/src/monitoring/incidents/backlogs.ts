@@ -2,7 +2,7 @@
 
 import {
   isInBacklog,
-  estimateLimitWait,
+  estimateQueueWait,
   toObjectKey,
   findPauseRules,
   heldSlotBuckets,
@@ -19,7 +19,7 @@ import {
 
 import { limitWaitText } from "../../runtime/index.ts";
 import { QUEUE_BLOCKED_MS } from "./blocked-queues.ts";
-import { addTags } from "./failed-undos.ts";
+import { addTagCounts } from "./failed-undos.ts";
 import { mostCommon, consolePath, shortenText, worstSeverity, type Finding } from "./finding.ts";
 import {
   affectedTags,
@@ -29,7 +29,7 @@ import {
   type InvocationScan,
 } from "./invocation-scan.ts";
 import { INTERRUPT_ADVICE, URGENT_HUNG_CALLS, SLOW_STEP_MS_MIN } from "./slow-steps.ts";
-import { describeAction, openPageAction, RULES_ACTION } from "./suggested-actions.ts";
+import { suggestDescribe, suggestPage, LIST_RULES_ACTION } from "./suggested-actions.ts";
 import type { WaitingCall } from "./waiting-calls.ts";
 
 const NOTABLE_MS = 5 * MINUTE;
@@ -90,7 +90,7 @@ type Holder = { readonly id: string; readonly step: string; readonly since: numb
 async function stalledHolders(scan: InvocationScan, call: WaitingCall): Promise<Holder[]> {
   const { engine, now } = scan;
   const waiter = engine.tables.invocations.get(call.id);
-  const wait = waiter?.status === "ready" ? estimateLimitWait(engine.tables, waiter, now) : undefined;
+  const wait = waiter?.status === "ready" ? estimateQueueWait(engine.tables, waiter, now) : undefined;
   if (wait === undefined || (!wait.isFull && wait.shared === undefined)) return [];
   const { service, scope = "" } = call.target;
   const among = wait.scope === undefined ? { service } : { containing: [scope] };
@@ -116,7 +116,7 @@ function withBacklog(hung: Finding, backlog: Finding): Finding {
     severity: worstSeverity(hung.severity, backlog.severity, calls >= URGENT_HUNG_CALLS ? "page" : "note"),
     calls,
     callIds: [...(hung.callIds ?? []), ...(backlog.callIds ?? [])],
-    tags: addTags(hung.tags, backlog.tags),
+    tags: addTagCounts(hung.tags, backlog.tags),
     impact: `${hung.impact}; ${countNoun(backlog.calls, "call")}${from} ${backlog.calls === 1 ? "is" : "are"} waiting for a concurrency slot`,
   };
 }
@@ -127,7 +127,7 @@ function withStalledHolder({ now }: InvocationScan, backlog: Finding, { id, step
     ...backlog,
     cause: `${backlog.cause}. Every running call that holds a slot is in a long step. Step "${shortenText(step)}" has been running for ${formatDuration(now - since, 2)}`,
     outlook: `If these steps are hung, a higher limit only starts more calls that hang. ${INTERRUPT_ADVICE}. If the duration is normal: ${backlog.outlook}`,
-    actions: [describeAction("Inspect the call that has held a slot longest", id), ...backlog.actions],
+    actions: [suggestDescribe("Inspect the call that has held a slot longest", id), ...backlog.actions],
   };
 }
 
@@ -176,7 +176,7 @@ async function findStarvation(
   const size = Math.max(dominant.length, byTenant.get(tenant)?.length ?? 0);
   const waitOf = ({ id }: WaitingCall) => {
     const row = engine.tables.invocations.get(id);
-    return row?.status === "ready" ? estimateLimitWait(engine.tables, row, now) : undefined;
+    return row?.status === "ready" ? estimateQueueWait(engine.tables, row, now) : undefined;
   };
   const sharesQueue = (call: WaitingCall): boolean => {
     if (call.status === "queued") return toObjectKey(call.target) === toObjectKey(lead.target);
@@ -249,8 +249,8 @@ function findingOf(
     tags,
     page: consolePath(["invocations"], list),
     actions: [
-      describeAction("Inspect the longest-delayed call", example.id),
-      ...(example.status === "queued" ? [] : [RULES_ACTION]),
+      suggestDescribe("Inspect the longest-delayed call", example.id),
+      ...(example.status === "queued" ? [] : [LIST_RULES_ACTION]),
     ],
     state: { waitedMs: now - example.since },
   };
@@ -288,11 +288,7 @@ function findAttemptLimit({ engine, now }: InvocationScan): Finding[] {
       calls: waitingAttempts,
       tags: [],
       actions: [
-        openPageAction(
-          "Count the running calls",
-          consolePath(["invocations"], { status: "running" }),
-          ...count,
-        ),
+        suggestPage("Count the running calls", consolePath(["invocations"], { status: "running" }), ...count),
       ],
     },
   ];

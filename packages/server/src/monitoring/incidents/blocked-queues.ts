@@ -17,7 +17,7 @@ import {
 import { blockedByHolder, firstInQueue, storedQueues } from "../../admin/index.ts";
 import { consolePath, shortenText, type Finding } from "./finding.ts";
 import { affectedTags, tenantPhrase, type InvocationScan } from "./invocation-scan.ts";
-import { cancelAction, describeAction, openPageAction, toCliArguments } from "./suggested-actions.ts";
+import { suggestCancel, suggestDescribe, suggestPage, toCliArguments } from "./suggested-actions.ts";
 
 /** A queue is blocked when its first call has waited this long for the same holder. */
 export const QUEUE_BLOCKED_MS: number = 15 * MINUTE;
@@ -131,7 +131,7 @@ async function deadlock(scan: InvocationScan, queue: Queue, blocked: BlockedBy):
     ...(await queueFields(scan, queue, blocked)),
     title: `Deadlock: ${shortenText(who)} ${names.length === 1 ? "is waiting for itself" : "are waiting for each other"}`,
     outlook: "These calls and all new calls to their keys wait until one of them is cancelled",
-    actions: victim === undefined ? [] : [cancelAction("Cancel one of the calls", victim.id)],
+    actions: victim === undefined ? [] : [suggestCancel("Cancel one of the calls", victim.id)],
   };
 }
 
@@ -171,13 +171,13 @@ async function blockedFinding(
       // Do not suggest cancelling if the holder's wait will end anyway, because cancelling discards the holder's work.
       ...(endsAnyway || until !== undefined
         ? []
-        : [cancelAction("Cancel the lock holder and undo its steps", queue.holder)]),
+        : [suggestCancel("Cancel the lock holder and undo its steps", queue.holder)]),
     ],
   };
 }
 
 function actionsFor({ id, service, key, scope, waitingFor = [] }: InvocationSummary): IncidentAction[] {
-  const inspect = describeAction("Inspect the blocking call", id);
+  const inspect = suggestDescribe("Inspect the blocking call", id);
   const wait = waitingFor.find(({ kind }) => kind === "awakeable" || kind === "promise");
   if (wait === undefined) return [inspect];
   const { awakeableId, name = "" } = wait;
@@ -188,5 +188,5 @@ function actionsFor({ id, service, key, scope, waitingFor = [] }: InvocationSumm
     name,
   ];
   const args = ["promises", "resolve", ...(awakeableId === undefined ? promise : [awakeableId]), "VALUE"];
-  return [inspect, openPageAction("Resolve the promise", consolePath(["invocations", id]), ...args)];
+  return [inspect, suggestPage("Resolve the promise", consolePath(["invocations", id]), ...args)];
 }

@@ -4,7 +4,7 @@ import { MINUTE, formatDuration } from "@holdfast/protocol";
 
 import { formatHandler, consolePath, type Finding, type HandlerName } from "./finding.ts";
 import type { ScannedCall, InvocationScan } from "./invocation-scan.ts";
-import { describeAction, openPageAction } from "./suggested-actions.ts";
+import { suggestDescribe, suggestPage } from "./suggested-actions.ts";
 
 const LONG_MS = 10 * MINUTE;
 const STATUSES = ["running", "suspended"] as const;
@@ -52,9 +52,9 @@ async function findingOf(
     ...hit,
     ...(all.length === 1 && { page }),
     actions: [
-      describeAction("Inspect the callee", callee),
+      suggestDescribe("Inspect the callee", callee),
       {
-        ...openPageAction(
+        ...suggestPage(
           runsUndo ? "Stop waiting and run the undo steps" : "Stop waiting",
           page,
           "invocations",

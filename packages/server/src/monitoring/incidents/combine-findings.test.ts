@@ -5,7 +5,7 @@ import { HOUR } from "@holdfast/protocol";
 
 import { combineFindings, withoutPropagated, withRemoteCauses } from "./combine-findings.ts";
 import { pastImpact } from "./finding.ts";
-import { bulkAction, cancelAction } from "./suggested-actions.ts";
+import { suggestBulk, suggestCancel } from "./suggested-actions.ts";
 
 const BANK = { service: "bank", handler: "charge" };
 
@@ -52,8 +52,8 @@ it("describes the combined impact of an ended incident in the past tense", () =>
 });
 
 it("suggests an action with a filter only if every affected partition considers it safe", () => {
-  const retry = bulkAction("retry", "Retry now", { ...BANK, failureGroup: "g" });
-  const byId = bulkAction("retry", "Retry now", { ids: ["one"] });
+  const retry = suggestBulk("retry", "Retry now", { ...BANK, failureGroup: "g" });
+  const byId = suggestBulk("retry", "Retry now", { ids: ["one"] });
   const actionsOf = (...actions) =>
     combineFindings(actions.map((own) => [finding("failing", { actions: own })]))[0].actions;
   assert.deepEqual(actionsOf([byId], [retry]), [retry]);
@@ -75,7 +75,7 @@ it("reports only the callee if a caller in another partition propagates its fail
 });
 
 it("attributes a blocked queue to what its holder's remote callee is waiting for", () => {
-  const actions = [cancelAction("Cancel", "holder")];
+  const actions = [suggestCancel("Cancel", "holder")];
   const queue = finding("queue", {
     service: "shop",
     severity: "ticket",

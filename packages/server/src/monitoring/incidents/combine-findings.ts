@@ -3,17 +3,17 @@
 import { countNoun, formatIncidentTime, type IncidentAction } from "@holdfast/protocol";
 
 import { FAILED_UNDOS_MAX } from "../../base/index.ts";
-import { addTags } from "./failed-undos.ts";
+import { addTagCounts } from "./failed-undos.ts";
+import { PERSISTENT_FAILURE_MS } from "./failing-call-reader.ts";
 import {
-  failingIdentity,
+  failingIncidentKey,
   type Finding,
   mergeFindings,
   reportsCompletedWork,
   worstFirst,
   worstSeverity,
 } from "./finding.ts";
-import { PERSISTENT_FAILURE_MS } from "./stopped-rows.ts";
-import { bulkAction } from "./suggested-actions.ts";
+import { suggestBulk } from "./suggested-actions.ts";
 import { awaitedBy, type WaitsById } from "./wait-cycles.ts";
 
 /** The maximum number of calls that a combined action selects by ID. */
@@ -35,7 +35,7 @@ export function combineFindings(all: ReadonlyArray<readonly Finding[]>): Finding
   const identityOf = ({
     finding: { identity, kind, service = "", handler = "", since },
   }: PartitionFinding): string => {
-    const failing = failingIdentity({ service, handler });
+    const failing = failingIncidentKey({ service, handler });
     const isPart = outages
       .get(failing)
       ?.some(({ finding }) => since >= finding.since - PERSISTENT_FAILURE_MS);
@@ -79,7 +79,7 @@ function combine(identity: string, parts: readonly PartitionFinding[]): Finding 
     graceMs,
     callIds,
     causes: [...new Map(causes.map((cause) => [cause.id, cause])).values()],
-    tags: addTags(
+    tags: addTagCounts(
       [],
       findings.flatMap(({ tags }) => tags),
     ),
@@ -139,7 +139,7 @@ function combineActions(findings: readonly Finding[]): IncidentAction[] {
     const byFilter = isAgreed ? same.find((action) => idsOf(action) === undefined) : undefined;
     if (byFilter !== undefined) return [byFilter];
     const ids = same.flatMap((action) => idsOf(action) ?? []).slice(0, IDS_MAX);
-    return ids.length === 0 ? [] : [{ ...first, ...bulkAction(first.kind, first.label, { ids }) }];
+    return ids.length === 0 ? [] : [{ ...first, ...suggestBulk(first.kind, first.label, { ids }) }];
   });
 }
 

@@ -2,13 +2,14 @@
 
 import type { DocumentChange } from "@holdfast/engine";
 
-import { type EngineHistory, refreshStore } from "../../admin/index.ts";
+import { type MetricsHistory, refreshStore } from "../../admin/index.ts";
 import type { ServerProblem } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import { findBacklogs } from "./backlogs.ts";
 import { findBlockedQueues } from "./blocked-queues.ts";
 import { findCalleeWaits } from "./callee-waits.ts";
 import { FailedUndoWatch } from "./failed-undos.ts";
+import { findStoppedCalls } from "./failing-calls.ts";
 import type { Finding } from "./finding.ts";
 import { HistoryBaselines } from "./history-baselines.ts";
 import { InvocationScan } from "./invocation-scan.ts";
@@ -16,18 +17,17 @@ import type { IncidentLedger } from "./ledger.ts";
 import { findMissedEvents } from "./missed-events.ts";
 import { findPauses } from "./pauses.ts";
 import { findPermanentFailures } from "./permanent-failures.ts";
-import { RejectionWatch } from "./rejections.ts";
+import { RejectionWatch } from "./rejected-requests.ts";
 import { findFillingDisk, findServerProblems } from "./server-findings.ts";
 import { findSlowSteps } from "./slow-steps.ts";
 import { SlowdownDetector } from "./slowdowns.ts";
-import { findStoppedCalls } from "./stopped-calls.ts";
 import { StoppedSchedules } from "./stopped-schedules.ts";
 import { UnhandledFailures } from "./unhandled-failures.ts";
 import { UnservedCalls, type UnservedReport } from "./unserved-calls.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
 
 export type DetectorSources = {
-  readonly history: Pick<EngineHistory, "read" | "latestDurations">;
+  readonly history: Pick<MetricsHistory, "read" | "latestDurations">;
   readonly problems: () => readonly ServerProblem[];
   readonly unserved: () => UnservedReport;
 };

@@ -9,12 +9,12 @@
  */
 
 import type { DocumentChange } from "@holdfast/engine";
-import { countNoun, HoldfastError, SKIPPED_UNDO_KEY, type AffectedTag } from "@holdfast/protocol";
+import { countNoun, HoldfastError, SKIPPED_UNDO_KEY, type IncidentTagValues } from "@holdfast/protocol";
 
 import {
   FAILED_UNDOS_KEY,
   FAILED_UNDOS_MAX,
-  type HandlerUndos,
+  type HandlerFailedUndos,
   shape,
   StoredDocument,
   type UndoProblem,
@@ -23,7 +23,7 @@ import { documentText, type Engine } from "../../runtime/index.ts";
 import { formatHandler, consolePath, shortenText, type Finding } from "./finding.ts";
 import { affectedTags, type InvocationScan } from "./invocation-scan.ts";
 import { skippedUndoFields, SkippedUndoReview } from "./skipped-undos.ts";
-import { describeAction } from "./suggested-actions.ts";
+import { suggestDescribe } from "./suggested-actions.ts";
 
 const CURSOR_KEY = "incident-cursors/failed-undos";
 /** The number of invocations at which the incident becomes urgent. */
@@ -104,7 +104,7 @@ export class FailedUndoWatch {
     return at > this.#cursor.at || (at === this.#cursor.at && !this.#cursor.ids.includes(id));
   }
 
-  #advance(added: readonly HandlerUndos[]): DocumentChange[] {
+  #advance(added: readonly HandlerFailedUndos[]): DocumentChange[] {
     if (added.length === 0) return [];
     const at = Math.max(...added.map(({ lastAt }) => lastAt));
     const ids = added.flatMap(({ listed }) => listed.flatMap((one) => (one.at === at ? [one.id] : [])));
@@ -116,7 +116,7 @@ export class FailedUndoWatch {
 function findingOf(
   engine: Engine,
   identity: string,
-  undos: HandlerUndos,
+  undos: HandlerFailedUndos,
   before: Finding | undefined,
 ): Finding {
   const { service, handler, unlisted, lastAt } = undos;
@@ -143,12 +143,12 @@ function findingOf(
       "The undo step or cleanup is not retried. For each call, check whether the step is still in effect. If it is, reverse it manually and record it as undone. Then acknowledge this incident",
     calls,
     invocations,
-    tags: addTags(before?.tags ?? [], affectedTags(listed, failures)),
+    tags: addTagCounts(before?.tags ?? [], affectedTags(listed, failures)),
     ...(calls === 1 && first !== undefined ? { page: consolePath(["invocations", first]) } : {}),
     actions:
       first === undefined
         ? []
-        : [describeAction(calls === 1 ? "Inspect the call" : "Inspect the first call", first)],
+        : [suggestDescribe(calls === 1 ? "Inspect the call" : "Inspect the first call", first)],
     ...(undos.problem === "skipped-undo" && skippedUndoFields(engine, undos, calls, invocations)),
   };
 }
@@ -157,7 +157,10 @@ function findingOf(
  * Merges tag counts. Only the `TAG_VALUES_MAX` most frequent values are kept, so `distinct` is a lower bound for a tag with
  * more values.
  */
-export function addTags(before: readonly AffectedTag[], added: readonly AffectedTag[]): AffectedTag[] {
+export function addTagCounts(
+  before: readonly IncidentTagValues[],
+  added: readonly IncidentTagValues[],
+): IncidentTagValues[] {
   return Array.from(
     Map.groupBy([...before, ...added], ({ name }) => name),
     ([name, tags]) => {

@@ -18,7 +18,7 @@ import { FINE_STEP_MS } from "../../admin/index.ts";
 const TEXT_LENGTH_MAX = 400;
 
 /** Consecutive occurrences of a schedule that were missed. `first` and `last` are their due times. */
-export type MissedRange = {
+export type MissedRuns = {
   readonly schedule: string;
   readonly first: number;
   readonly last: number;
@@ -33,7 +33,7 @@ export type DetectorState = {
   readonly baselineMs?: number;
   /** The longest wait in a backlog, in ms. It replaces `calls` as the measure of how bad the backlog is. */
   readonly waitedMs?: number;
-  readonly missed?: readonly MissedRange[];
+  readonly missed?: readonly MissedRuns[];
   /** The completion time of the newest failure that the finding includes. */
   readonly newestFailureAt?: number;
   /** True if the finding is only about completed invocations. */
@@ -143,11 +143,11 @@ export function formatHandler({ service, handler }: HandlerName): string {
   return `${service}/${handler}`;
 }
 
-export function failingIdentity(handler: HandlerName): string {
+export function failingIncidentKey(handler: HandlerName): string {
   return `failing ${formatHandler(handler)}`;
 }
 
-export function stuckUndoIdentity(handler: HandlerName): string {
+export function undoIncidentKey(handler: HandlerName): string {
   return `stuck-undo ${formatHandler(handler)}`;
 }
 

@@ -4,36 +4,36 @@ import {
   DAY,
   HOUR,
   MINUTE,
-  type HistoryPoint,
-  type HistorySeries,
-  type SeriesKind,
+  type MetricPoint,
+  type MetricSeries,
+  type MetricSeriesKind,
 } from "@holdfast/protocol";
 
-import type { EngineHistory } from "../../admin/index.ts";
+import type { MetricsHistory } from "../../admin/index.ts";
 
 export const RECENT_MS = 6 * HOUR;
 
-type CachedSeries = { readonly until: number; readonly series: readonly HistorySeries[] };
+type CachedSeries = { readonly until: number; readonly series: readonly MetricSeries[] };
 
 export class HistoryBaselines {
-  readonly #history: Pick<EngineHistory, "read">;
+  readonly #history: Pick<MetricsHistory, "read">;
   readonly #cache = new Map<number, CachedSeries>();
 
-  constructor(history: Pick<EngineHistory, "read">) {
+  constructor(history: Pick<MetricsHistory, "read">) {
     this.#history = history;
   }
 
   /** Returns the last week, at hourly resolution. */
-  week(now: number): Promise<readonly HistorySeries[]> {
+  week(now: number): Promise<readonly MetricSeries[]> {
     return this.#read(now, 7 * DAY, ["failed", "duration", "step", "disk-free"], 30 * MINUTE);
   }
 
   /** Returns the last `RECENT_MS`, at five-minute resolution. */
-  recent(now: number): Promise<readonly HistorySeries[]> {
+  recent(now: number): Promise<readonly MetricSeries[]> {
     return this.#read(now, RECENT_MS, ["failed", "duration", "step"], MINUTE / 2);
   }
 
-  async #read(now: number, lastMs: number, kinds: readonly SeriesKind[], keptMs: number) {
+  async #read(now: number, lastMs: number, kinds: readonly MetricSeriesKind[], keptMs: number) {
     const kept = this.#cache.get(lastMs);
     if (kept !== undefined && now < kept.until) return kept.series;
     const { series } = await this.#history.read({ lastMs, kinds });
@@ -43,11 +43,11 @@ export class HistoryBaselines {
 }
 
 export function findSeries(
-  all: readonly HistorySeries[],
-  kind: SeriesKind,
+  all: readonly MetricSeries[],
+  kind: MetricSeriesKind,
   { service, handler, step }: { readonly service: string; readonly handler: string; readonly step?: string },
-): readonly HistoryPoint[] {
-  const isMeant = (one: HistorySeries): boolean =>
+): readonly MetricPoint[] {
+  const isMeant = (one: MetricSeries): boolean =>
     one.kind === kind && one.service === service && one.handler === handler && one.step === step;
   return all.find(isMeant)?.points ?? [];
 }

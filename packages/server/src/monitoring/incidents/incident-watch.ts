@@ -11,15 +11,15 @@ import {
   type IncidentReport,
 } from "@holdfast/protocol";
 
-import type { RecordedEvent } from "../../admin/index.ts";
+import type { TimelineEvent } from "../../admin/index.ts";
 import { type Clock, type MetricSample, sample, toIso } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import { incidentUrl, toAlert, currentAlertsOf } from "./alert-message.ts";
 import { Detectors, type DetectorSources, type FindingSource, type TakeFindings } from "./detectors.ts";
 import { MERGED_INCIDENT_PREFIX } from "./ledger-entry.ts";
-import { IncidentLedger, type LedgerUpdate } from "./ledger.ts";
-import { MergedFindings } from "./partition-findings.ts";
+import { IncidentLedger, type IncidentUpdate } from "./ledger.ts";
+import { MergedFindings } from "./partition-detectors.ts";
 import { alertEvent } from "./timeline.ts";
 
 /**
@@ -41,7 +41,7 @@ export type IncidentSources = DetectorSources & {
   readonly onInternalError: (error: unknown) => void;
 };
 
-/** With several partitions, it runs only in partition 0, and each partition runs `PartitionFindings`. */
+/** With several partitions, it runs only in partition 0, and each partition runs `PartitionDetectors`. */
 export class IncidentWatch {
   readonly #engine: Engine;
   readonly #sources: IncidentSources;
@@ -82,7 +82,7 @@ export class IncidentWatch {
   /** Returns a current incident and its events, in no particular order. Rejects with `incident-not-found`. */
   async detail(
     id: string,
-  ): Promise<{ readonly incident: Incident; readonly events: readonly RecordedEvent[] }> {
+  ): Promise<{ readonly incident: Incident; readonly events: readonly TimelineEvent[] }> {
     await this.#refresh();
     return { incident: this.#ledger.get(id), events: this.#ledger.events(id) };
   }
@@ -145,7 +145,7 @@ export class IncidentWatch {
   }
 
   /** The event is queued, so that it does not overwrite an acknowledgement that is being stored. A crash can lose it. */
-  #record(id: string, event: RecordedEvent): void {
+  #record(id: string, event: TimelineEvent): void {
     this.#enqueue(async () => {
       if (this.#isClosed) return;
       const update = this.#ledger.record(id, event, this.#engine.now());
@@ -198,7 +198,7 @@ export class IncidentWatch {
     if (update.changes.length > 0) this.#store(update);
   }
 
-  #store({ news, changes }: LedgerUpdate): void {
+  #store({ news, changes }: IncidentUpdate): void {
     const { alerts, consoleUrl } = this.#sources;
     alerts.update({
       events: news.map((one) => toAlert(one, consoleUrl)),

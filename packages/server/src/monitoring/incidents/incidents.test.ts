@@ -5,8 +5,8 @@ import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { sample } from "../../base/metrics/metric-families.ts";
+import { findStoppedCalls } from "./failing-calls.ts";
 import { InvocationScan } from "./invocation-scan.ts";
-import { findStoppedCalls } from "./stopped-calls.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";
 
 const tags = (customer: string) => ({ customer });

@@ -11,7 +11,7 @@ import {
   countNoun,
   pluralize,
   formatTagFilter,
-  type AffectedTag,
+  type IncidentTagValues,
   type Tags,
 } from "@holdfast/protocol";
 import type { InvocationCount, SearchQuery } from "@holdfast/storage";
@@ -223,7 +223,7 @@ export function tenantTag(tags: Tags | undefined): string | undefined {
 }
 
 /** Returns a phrase such as " from 20 customers" or " from customer ada", or "". */
-export function tenantPhrase([tag]: readonly AffectedTag[], isPart: boolean): string {
+export function tenantPhrase([tag]: readonly IncidentTagValues[], isPart: boolean): string {
   if (tag === undefined) return "";
   if (tag.distinct === 1 && !isPart) return ` from ${tag.name} ${tag.values[0]?.value}`;
   return ` from ${isPart ? "at least " : ""}${countNoun(tag.distinct, tag.name, pluralize(tag.name))}`;
@@ -232,7 +232,7 @@ export function tenantPhrase([tag]: readonly AffectedTag[], isPart: boolean): st
 export function affectedTags(
   all: ReadonlyArray<Pick<ScannedCall, "tags">>,
   list: Readonly<Record<string, string>>,
-): AffectedTag[] {
+): IncidentTagValues[] {
   const tally = new TagCounter();
   for (const { tags } of all) tally.add(tags);
   return tally

@@ -8,9 +8,9 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-import { FINE_STEP_MS, type RecordedEvent } from "../../admin/index.ts";
+import { FINE_STEP_MS, type TimelineEvent } from "../../admin/index.ts";
 import { shape, StoredDocument } from "../../base/index.ts";
-import type { DetectorState, Finding, MissedRange } from "./finding.ts";
+import type { DetectorState, Finding, MissedRuns } from "./finding.ts";
 
 export const INCIDENT_PREFIX = "incidents/";
 /** The prefix of the incidents that partition 0 keeps for all partitions. Growth depends on both prefixes. */
@@ -27,7 +27,7 @@ export type Acknowledgement = {
 
 type StoredFinding = Omit<Finding, "callIds" | "causes" | "firstFailureAt">;
 
-export type LedgerEntry = {
+export type IncidentEntry = {
   readonly id: string;
   readonly seenAt: number;
   since: number;
@@ -60,7 +60,7 @@ export type LedgerEntry = {
   /** Number of events so far. */
   events?: number;
   /** The events that the other fields do not preserve, oldest first. Absent in entries of earlier versions. */
-  timeline?: readonly RecordedEvent[];
+  timeline?: readonly TimelineEvent[];
 };
 
 const { array, boolean, number, object, oneOf, opaque, optional, string } = shape;
@@ -72,7 +72,7 @@ const state = object<DetectorState>({
   waitedMs: optional(number),
   missed: optional(
     array(
-      object<MissedRange>({ schedule: string, first: number, last: number, count: number, isMore: boolean }),
+      object<MissedRuns>({ schedule: string, first: number, last: number, count: number, isMore: boolean }),
     ),
   ),
   newestFailureAt: optional(number),
@@ -107,9 +107,9 @@ const finding = object<StoredFinding>({
   state: optional(state),
 });
 
-export const INCIDENT_DOCUMENT: StoredDocument<LedgerEntry> = new StoredDocument({
+export const INCIDENT_DOCUMENT: StoredDocument<IncidentEntry> = new StoredDocument({
   name: "incident",
-  shape: object<LedgerEntry>({
+  shape: object<IncidentEntry>({
     id: string,
     seenAt: number,
     since: number,
@@ -134,17 +134,17 @@ export const INCIDENT_DOCUMENT: StoredDocument<LedgerEntry> = new StoredDocument
     events: optional(number),
     timeline: optional(
       array(
-        object<RecordedEvent>({ at: number, kind: oneOf(...INCIDENT_EVENT_KINDS), text: string, by: text }),
+        object<TimelineEvent>({ at: number, kind: oneOf(...INCIDENT_EVENT_KINDS), text: string, by: text }),
       ),
     ),
   }),
 });
 
-export function entryChange(entry: LedgerEntry, prefix: string): DocumentChange {
+export function incidentChange(entry: IncidentEntry, prefix: string): DocumentChange {
   return { key: prefix + entry.id, text: INCIDENT_DOCUMENT.write(entry) };
 }
 
-export function entryRemoval({ id }: LedgerEntry, prefix: string): DocumentChange {
+export function incidentRemoval({ id }: IncidentEntry, prefix: string): DocumentChange {
   return { key: prefix + id, text: undefined };
 }
 
@@ -152,7 +152,7 @@ export function entryRemoval({ id }: LedgerEntry, prefix: string): DocumentChang
 export function firstFailureOf({
   since,
   firstFailureAt,
-}: Pick<LedgerEntry, "since" | "firstFailureAt">): number | undefined {
+}: Pick<IncidentEntry, "since" | "firstFailureAt">): number | undefined {
   return firstFailureAt !== undefined && firstFailureAt < since + FINE_STEP_MS
     ? Math.max(since, firstFailureAt)
     : undefined;

@@ -23,9 +23,10 @@ import {
   type IncidentKind,
 } from "@holdfast/protocol";
 
-import type { RecordedEvent } from "../../admin/index.ts";
+import type { TimelineEvent } from "../../admin/index.ts";
 import { toIso } from "../../base/index.ts";
 import { listDocuments } from "../../runtime/index.ts";
+import { markCausesAlerted, takeNewCauses } from "./cause-alerts.ts";
 import {
   exactFailureStart,
   type Finding,
@@ -39,12 +40,11 @@ import {
   firstFailureOf,
   INCIDENT_DOCUMENT,
   INCIDENT_PREFIX,
-  entryChange,
-  entryRemoval,
-  type LedgerEntry,
+  incidentChange,
+  incidentRemoval,
+  type IncidentEntry,
 } from "./ledger-entry.ts";
-import { markAnnounced, takeNewCauses } from "./new-causes.ts";
-import { acknowledgedEvent, timelineEvents, recordEvent, severityEvent } from "./timeline.ts";
+import { acknowledgedEvent, timelineEvents, addTimelineEvent, severityEvent } from "./timeline.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
 const NOTE_COUNTS_AFTER_MS = 5 * MINUTE;
@@ -76,25 +76,25 @@ export type IncidentNotice = {
 };
 type Event = Pick<IncidentNotice, "event" | "newCauses">;
 /** The caller stores `changes` in the same record as the alerts for `news`. */
-export type LedgerUpdate = { readonly news: IncidentNotice[]; readonly changes: DocumentChange[] };
+export type IncidentUpdate = { readonly news: IncidentNotice[]; readonly changes: DocumentChange[] };
 /**
  * A change that has been prepared but not applied. Call `apply` once `change` is durable, and do not call `update` in
  * between.
  */
-export type PendingChange = { readonly change: DocumentChange; readonly apply: () => void };
+export type PendingIncidentChange = { readonly change: DocumentChange; readonly apply: () => void };
 
 export class IncidentLedger {
   /** Errors of the documents that could not be read. Those documents are left unchanged. */
   readonly unreadable: HoldfastError[] = [];
   /** The incidents that are not closed, by identity. */
-  readonly #ongoing = new Map<string, LedgerEntry>();
+  readonly #ongoing = new Map<string, IncidentEntry>();
   /** The findings of the last check, by identity. */
   #found = new Map<string, Finding>();
   /** The id of the worst incident that affects an invocation, as of the last check. */
   readonly #incidentOfCall = new Map<string, string>();
   /** Closed incidents, most recently resolved first. */
-  #over: LedgerEntry[] = [];
-  readonly #grown = new WeakSet<LedgerEntry>();
+  #over: IncidentEntry[] = [];
+  readonly #grown = new WeakSet<IncidentEntry>();
   readonly #tables: Tables;
   readonly #startedAt: number;
   readonly #prefix: string;
@@ -153,8 +153,8 @@ export class IncidentLedger {
     )?.worst;
   }
 
-  update(all: readonly Finding[], now: number): LedgerUpdate {
-    const update: LedgerUpdate = { news: [], changes: [] };
+  update(all: readonly Finding[], now: number): IncidentUpdate {
+    const update: IncidentUpdate = { news: [], changes: [] };
     const findings = mergeFindings(all);
     this.#found = new Map(findings.map((finding) => [finding.identity, finding]));
     this.#incidentOfCall.clear();
@@ -168,7 +168,7 @@ export class IncidentLedger {
         entry.counted ??= "note";
       if (!isFound && (entry.counted === undefined || this.#hasBecomeFailing(entry))) {
         this.#ongoing.delete(identity);
-        if (entry.storedAt !== undefined) update.changes.push(entryRemoval(entry, this.#prefix));
+        if (entry.storedAt !== undefined) update.changes.push(incidentRemoval(entry, this.#prefix));
         continue;
       }
       const event = isFound ? this.#continue(entry, now) : this.#resolve(entry, now);
@@ -189,8 +189,8 @@ export class IncidentLedger {
    * Announces changed acknowledgements, and closes acknowledged incidents that have `requiresAcknowledgement`. This method
    * also runs before every check, because the process can crash after storing an acknowledgement and before calling it.
    */
-  followAcknowledgements(now: number): LedgerUpdate {
-    const update: LedgerUpdate = { news: [], changes: [] };
+  followAcknowledgements(now: number): IncidentUpdate {
+    const update: IncidentUpdate = { news: [], changes: [] };
     for (const entry of this.#ongoing.values()) {
       const { acknowledgement, isAcknowledgementSent = false, counted = "note", worst } = entry;
       const isAcknowledged = acknowledgement !== undefined;
@@ -216,7 +216,7 @@ export class IncidentLedger {
     request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
     now: number,
     removedBy?: string,
-  ): PendingChange | undefined {
+  ): PendingIncidentChange | undefined {
     const entry = this.#entry(id);
     const { severity, calls, healedAt, requiresAcknowledgement: isClosedByIt } = this.#incidentOf(entry);
     const changed = (reason: string): HoldfastError => new HoldfastError("incident-changed", { id, reason });
@@ -227,7 +227,7 @@ export class IncidentLedger {
     if (newer !== undefined) throw changed(`cannot be reopened while the newer incident ${newer.id} is open`);
     const { calls: seen = calls, ...given } = request ?? {};
     if (isClosedByIt && calls > seen) throw changed(`has grown from ${seen} to ${calls} calls`);
-    const next: LedgerEntry = {
+    const next: IncidentEntry = {
       ...entry,
       acknowledgement: request && { ...given, at: now, severity, calls },
       storedAt: now,
@@ -235,13 +235,16 @@ export class IncidentLedger {
     };
     const by = removedBy === undefined ? {} : { by: removedBy };
     const removal = { at: now, kind: "unacknowledged", text: "Acknowledgement removed", ...by } as const;
-    recordEvent(next, next.acknowledgement === undefined ? removal : acknowledgedEvent(next.acknowledgement));
+    addTimelineEvent(
+      next,
+      next.acknowledgement === undefined ? removal : acknowledgedEvent(next.acknowledgement),
+    );
     const apply = (): void => {
       if (entry.isOver === true) this.#found.delete(entry.worst.identity);
       this.#over = this.#over.filter((one) => one !== entry);
       this.#ongoing.set(next.worst.identity, next);
     };
-    return { change: entryChange(next, this.#prefix), apply };
+    return { change: incidentChange(next, this.#prefix), apply };
   }
 
   /** Returns the incident with this ID. Throws `incident-not-found`. */
@@ -250,17 +253,17 @@ export class IncidentLedger {
   }
 
   /** Returns the events of an incident, in no particular order. Throws `incident-not-found`. */
-  events(id: string): readonly RecordedEvent[] {
+  events(id: string): readonly TimelineEvent[] {
     const entry = this.#entry(id);
     return timelineEvents(entry, this.#incidentOf(entry));
   }
 
   /** Adds an event to the timeline of an incident, unless the incident is no longer retained. */
-  record(id: string, event: RecordedEvent, now: number): LedgerUpdate {
-    const update: LedgerUpdate = { news: [], changes: [] };
+  record(id: string, event: TimelineEvent, now: number): IncidentUpdate {
+    const update: IncidentUpdate = { news: [], changes: [] };
     const entry = this.#find(id);
     if (entry === undefined) return update;
-    recordEvent(entry, event);
+    addTimelineEvent(entry, event);
     this.#store(update, entry, now);
     return update;
   }
@@ -291,11 +294,11 @@ export class IncidentLedger {
     return this.counting().filter(({ id, severity }) => severity !== "note" && !unsent.has(id));
   }
 
-  #find(id: string): LedgerEntry | undefined {
+  #find(id: string): IncidentEntry | undefined {
     return [...this.#ongoing.values(), ...this.#over].find((one) => one.id === id);
   }
 
-  #entry(id: string): LedgerEntry {
+  #entry(id: string): IncidentEntry {
     const entry = this.#find(id);
     if (entry === undefined) throw new HoldfastError("incident-not-found", { id });
     return entry;
@@ -324,16 +327,20 @@ export class IncidentLedger {
     if (now - entry.seenAt >= graceMs && severityRank(finding.severity) < severityRank(entry.severity)) {
       if (entry.severity === (entry.counted ?? "note")) entry.risenAt = now;
       entry.severity = finding.severity;
-      recordEvent(entry, severityEvent(finding.severity, now));
+      addTimelineEvent(entry, severityEvent(finding.severity, now));
     }
   }
 
-  #continue(entry: LedgerEntry, now: number): Event | undefined {
+  #continue(entry: IncidentEntry, now: number): Event | undefined {
     // A severity is announced only once it has lasted without interruption.
     if (entry.healedAt !== undefined) {
       entry.risenAt = now;
-      recordEvent(entry, { at: entry.healedAt, kind: "resolved", text: "The problem stopped temporarily" });
-      recordEvent(entry, { at: now, kind: "detected", text: "The problem returned" });
+      addTimelineEvent(entry, {
+        at: entry.healedAt,
+        kind: "resolved",
+        text: "The problem stopped temporarily",
+      });
+      addTimelineEvent(entry, { at: now, kind: "detected", text: "The problem returned" });
     }
     entry.healedAt = undefined;
     entry.continuedIn = undefined;
@@ -347,7 +354,7 @@ export class IncidentLedger {
     ];
     const hasWorsened = newCauses.length > 0 || isWorseThanAcknowledged(entry, finding);
     if (hasWorsened && entry.acknowledgement !== undefined)
-      recordEvent(entry, {
+      addTimelineEvent(entry, {
         at: now,
         kind: "unacknowledged",
         text: "Acknowledgement removed, because the incident got worse",
@@ -356,13 +363,13 @@ export class IncidentLedger {
     if (counted === severity) return hasWorsened ? { event: "worsened", newCauses } : undefined;
     if (now - risenAt < announcedAfterMs(entry)) return undefined;
     entry.counted = severity;
-    markAnnounced(entry, causes);
+    markCausesAlerted(entry, causes);
     // This event notifies responders again, so an acknowledgement that still applies must be sent again after it.
     entry.isAcknowledgementSent = false;
     return { event: counted === "ticket" ? "worsened" : "began" };
   }
 
-  #resolve(entry: LedgerEntry, now: number): Event | undefined {
+  #resolve(entry: IncidentEntry, now: number): Event | undefined {
     entry.healedAt ??= now;
     entry.pendingCause = undefined;
     entry.continuedIn = entry.callIds?.map((id) => this.#incidentOfCall.get(id)).find(Boolean);
@@ -378,7 +385,7 @@ export class IncidentLedger {
    * Returns true if the incident's calls were cancelled or killed. `callIds` also includes blocked callers, whose outcome is
    * ignored.
    */
-  #wereCallsCancelled({ worst: { kind, service, handler }, callIds = [] }: LedgerEntry): boolean {
+  #wereCallsCancelled({ worst: { kind, service, handler }, callIds = [] }: IncidentEntry): boolean {
     if (!CAUSE_OUTSIDE_CALLS.has(kind)) return false;
     let isCancelled = false;
     for (const id of callIds) {
@@ -395,29 +402,29 @@ export class IncidentLedger {
     return isCancelled;
   }
 
-  #close(entry: LedgerEntry): void {
+  #close(entry: IncidentEntry): void {
     entry.isOver = true;
     this.#ongoing.delete(entry.worst.identity);
     this.#over.unshift(entry);
   }
 
-  #announce({ news }: LedgerUpdate, event: Event, entry: LedgerEntry): void {
+  #announce({ news }: IncidentUpdate, event: Event, entry: IncidentEntry): void {
     if ((entry.counted ?? "note") === "note" || entry.worst.isUnsent === true) return;
     entry.events = (entry.events ?? 0) + 1;
     news.push({ ...event, sequence: entry.events, incident: this.#incidentOf(entry) });
   }
 
-  #store({ changes }: LedgerUpdate, entry: LedgerEntry, now: number): void {
+  #store({ changes }: IncidentUpdate, entry: IncidentEntry, now: number): void {
     entry.storedAt = now;
     this.#grown.delete(entry);
-    changes.push(entryChange(entry, this.#prefix));
+    changes.push(incidentChange(entry, this.#prefix));
   }
 
   /**
    * Returns true if a "poisoned" note has been superseded by a "failing" finding. The first failures of an outage look like
    * a few poisoned calls. Once all calls fail, the note is replaced instead of being reported as resolved.
    */
-  #hasBecomeFailing({ worst: { kind, service, handler }, counted }: LedgerEntry): boolean {
+  #hasBecomeFailing({ worst: { kind, service, handler }, counted }: IncidentEntry): boolean {
     if (kind !== "poisoned" || counted !== "note") return false;
     return [...this.#found.values()].some(
       (one) => one.kind === "failing" && one.service === service && one.handler === handler,
@@ -430,17 +437,17 @@ export class IncidentLedger {
    */
   #forgetOld(now: number): DocumentChange[] {
     const young = this.#over.filter(({ healedAt = now }) => now - healedAt < CLOSED_RETENTION_MS);
-    const order = ({ counted, worst, acknowledgement }: LedgerEntry): number =>
+    const order = ({ counted, worst, acknowledgement }: IncidentEntry): number =>
       worst.requiresAcknowledgement === true && (worst.kind !== "failed" || acknowledgement !== undefined)
         ? -1
         : Number(counted === "note");
     const kept = new Set(young.toSorted((a, b) => order(a) - order(b)).slice(0, CLOSED_MAX));
     const old = this.#over.filter((entry) => !kept.has(entry));
     this.#over = this.#over.filter((entry) => kept.has(entry));
-    return old.map((entry) => entryRemoval(entry, this.#prefix));
+    return old.map((entry) => incidentRemoval(entry, this.#prefix));
   }
 
-  #incidentOf(entry: LedgerEntry): Incident {
+  #incidentOf(entry: IncidentEntry): Incident {
     const { id, since, severity, worst, healedAt, continuedIn, wasCancelled, acknowledgement } = entry;
     const finding: Finding = healedAt === undefined ? (this.#found.get(worst.identity) ?? worst) : worst;
     const {
@@ -475,14 +482,14 @@ function extentOf({ state, calls }: Finding): number {
   return state?.waitedMs ?? calls;
 }
 
-function announcedAfterMs({ severity, worst }: LedgerEntry): number {
+function announcedAfterMs({ severity, worst }: IncidentEntry): number {
   if (worst.requiresAcknowledgement === true) return 0;
   if (severity !== "note") return COUNTS_AFTER_MS;
   return worst.kind === "pause" ? 0 : NOTE_COUNTS_AFTER_MS;
 }
 
 function isWorseThanAcknowledged(
-  { acknowledgement: then, severity }: LedgerEntry,
+  { acknowledgement: then, severity }: IncidentEntry,
   { calls }: Finding,
 ): boolean {
   if (then === undefined) return false;
@@ -490,6 +497,6 @@ function isWorseThanAcknowledged(
   return calls >= Math.max(WORSE_FACTOR * then.calls, then.calls + WORSE_CALLS_MIN);
 }
 
-function lastResolvedFirst(a: LedgerEntry, b: LedgerEntry): number {
+function lastResolvedFirst(a: IncidentEntry, b: IncidentEntry): number {
   return (b.healedAt ?? 0) - (a.healedAt ?? 0);
 }

@@ -4,7 +4,7 @@ import type { LostSubscription, Tables } from "@holdfast/engine";
 import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
 import { consolePath, shortenText, type Finding } from "./finding.ts";
-import { openPageAction } from "./suggested-actions.ts";
+import { suggestPage } from "./suggested-actions.ts";
 
 const SUBSCRIBERS_MAX = 3;
 
@@ -18,7 +18,7 @@ function findingOf(tables: Tables, { name, subscribers, missed, since }: LostSub
   const current = (tables.subscribers.get(name) ?? []).map(({ service, handler }) => `${service}/${handler}`);
   const page = consolePath(["events"], { name, missed: "true" });
   const redeliveries = current.slice(0, SUBSCRIBERS_MAX).map((subscriber) => ({
-    ...openPageAction(
+    ...suggestPage(
       `Deliver the events to ${subscriber}`,
       page,
       "events",
@@ -49,6 +49,6 @@ function findingOf(tables: Tables, { name, subscribers, missed, since }: LostSub
     calls: missed,
     tags: [],
     page,
-    actions: [...redeliveries, openPageAction("List the events", page, "events", "list", name, "--missed")],
+    actions: [...redeliveries, suggestPage("List the events", page, "events", "list", name, "--missed")],
   };
 }

@@ -3,17 +3,17 @@
  * acknowledges it.
  */
 
-import { SCHEDULE_RUNS_MAX, scheduleSettings, type ScheduleEntryRow, type Tables } from "@holdfast/engine";
+import { SCHEDULE_RUNS_MAX, scheduleSettings, type ScheduleHistoryRow, type Tables } from "@holdfast/engine";
 import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
 import { toIso } from "../../base/index.ts";
-import { formatHandler, consolePath, type Finding, type HandlerName, type MissedRange } from "./finding.ts";
-import { INFREQUENT_MS, scheduleAction, type Schedule } from "./schedule-problems.ts";
+import { formatHandler, consolePath, type Finding, type HandlerName, type MissedRuns } from "./finding.ts";
+import { RARE_SCHEDULE_MS, scheduleAction, type Schedule } from "./schedule-problems.ts";
 
 const RANGES_MAX = 50;
 export const LISTED_SCHEDULES_MAX = 20;
 
-export function missedIdentity(handler: HandlerName): string {
+export function missedIncidentKey(handler: HandlerName): string {
   return `schedule missed ${formatHandler(handler)}`;
 }
 
@@ -21,14 +21,14 @@ export function missedIdentity(handler: HandlerName): string {
  * Returns the missed ranges that were recorded after `after`. A short gap in a frequent schedule, such as after a restart,
  * is normal and is ignored.
  */
-export function missedRanges({ row, history }: Schedule, after: number): MissedRange[] {
+export function findMissedRuns({ row, history }: Schedule, after: number): MissedRuns[] {
   const { catchUp } = scheduleSettings(row);
-  const matters = ({ why, due, at }: Readonly<ScheduleEntryRow>, place: number): boolean => {
+  const matters = ({ why, due, at }: Readonly<ScheduleHistoryRow>, place: number): boolean => {
     const nextDue = history[place - 1]?.due ?? at;
     return (
       why === "backlog" ||
       (why === "late" && catchUp !== undefined) ||
-      Math.max(at, nextDue) - due >= INFREQUENT_MS
+      Math.max(at, nextDue) - due >= RARE_SCHEDULE_MS
     );
   };
   return history
@@ -49,10 +49,10 @@ export function missedRanges({ row, history }: Schedule, after: number): MissedR
  * Builds the finding for missed ranges. Returns undefined if all ranges have been backfilled or their schedules deleted. A
  * later range replaces an earlier one with the same start.
  */
-export function missedFinding(
+export function missedRunsFinding(
   tables: Tables,
   of: HandlerName,
-  ranges: readonly MissedRange[],
+  ranges: readonly MissedRuns[],
   now: number,
 ): Finding | undefined {
   const distinct = new Map(ranges.map((range) => [`${range.schedule} ${range.first}`, range]));
@@ -74,7 +74,7 @@ export function missedFinding(
   const backfill = ["--from", toIso(first), "--to", toIso(last), "--dry-run"];
   const since = Math.min(now, ...missed.map((one) => one.first));
   return {
-    identity: missedIdentity(of),
+    identity: missedIncidentKey(of),
     kind: "schedule",
     severity: "ticket",
     requiresAcknowledgement: true,
@@ -98,7 +98,7 @@ export function missedFinding(
   };
 }
 
-function isOpen({ schedules }: Tables, { schedule, first, last }: MissedRange): boolean {
+function isOpen({ schedules }: Tables, { schedule, first, last }: MissedRuns): boolean {
   const row = schedules.get(schedule);
   const isBackfilled = row?.covered?.some(
     ({ from, until, calendar }) => calendar !== undefined && from <= first && last < until,

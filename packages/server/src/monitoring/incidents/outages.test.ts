@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { handler, object, RetryableError, service, TerminalError } from "@holdfast/sdk";
 
 import { findUnserved } from "../../admin/operations/versions/unserved-invocations.ts";
+import { findStoppedCalls } from "./failing-calls.ts";
 import { InvocationScan } from "./invocation-scan.ts";
-import { findStoppedCalls } from "./stopped-calls.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 import { UnservedCalls } from "./unserved-calls.ts";
 

@@ -8,7 +8,7 @@ import { countNoun, DAY, HOUR, formatIncidentTime, formatPattern } from "@holdfa
 
 import { consolePath, shortenText, worstFirst, type Finding } from "./finding.ts";
 import { affectedTags, type InvocationScan } from "./invocation-scan.ts";
-import { openPageAction, toCliArguments } from "./suggested-actions.ts";
+import { suggestPage, toCliArguments } from "./suggested-actions.ts";
 import type { WaitingCall } from "./waiting-calls.ts";
 
 const PAUSES_MAX = 20;
@@ -78,7 +78,7 @@ async function findingOf(
     tags: affectedTags(held, { status: "ready,queued" }),
     actions: [
       {
-        ...openPageAction(
+        ...suggestPage(
           "End the pause",
           consolePath(["limits"]),
           "services",

@@ -9,7 +9,7 @@ import {
   MINUTE,
   countNoun,
   formatIncidentTime,
-  type HistorySeries,
+  type MetricSeries,
   type IncidentAction,
   type IncidentSeverity,
 } from "@holdfast/protocol";
@@ -25,26 +25,26 @@ import {
   type FailureSurge,
 } from "./failure-surges.ts";
 import {
-  failingIdentity,
+  failingIncidentKey,
   mostCommon,
   formatHandler,
   consolePath,
   shortenText,
-  stuckUndoIdentity,
+  undoIncidentKey,
   worstSeverity,
   type Finding,
   type HandlerName,
 } from "./finding.ts";
 import { RECENT_MS, findSeries, type HistoryBaselines } from "./history-baselines.ts";
 import { affectedTags, tenantPhrase, type ScannedRow, type InvocationScan } from "./invocation-scan.ts";
-import { findFailureOnset, failedChangeOf, isFailingNow, pastRollbackOf } from "./release-attribution.ts";
+import { findFailureOnset, failedReleaseCause, isFailingNow, pastRollbackOf } from "./release-attribution.ts";
 import {
   isLostInPause,
   isPaused,
-  openPageAction,
-  pauseAction,
-  RULES_ACTION,
-  sharesKeys,
+  suggestPage,
+  suggestPause,
+  LIST_RULES_ACTION,
+  pauseBlocksKey,
 } from "./suggested-actions.ts";
 
 /** Below this failure rate, a pause would stop too many calls that succeed. */
@@ -82,7 +82,7 @@ export async function findPermanentFailures(
     if (kind !== "failed" || engine.tables.service(service) === undefined) continue;
     await engine.pause();
     const of = { service, handler };
-    const known = scan.known.get(failingIdentity(of))?.since;
+    const known = scan.known.get(failingIncidentKey(of))?.since;
     const before = Math.min(now - RECENT_MS, known ?? Infinity) - HOUR;
     const older = intervalCounts(await usual.week(now), of).filter(({ at }) => at <= before);
     // A handler that rejects most calls may be working as designed, but expiring calls always indicate a problem.
@@ -129,7 +129,7 @@ function withoutPropagated(causes: ReadonlyMap<string, Cause>): Finding[] {
  */
 function unresolved(
   scan: InvocationScan,
-  recent: readonly HistorySeries[],
+  recent: readonly MetricSeries[],
   found: readonly Finding[],
 ): Finding[] {
   return [...scan.known.values()].flatMap(({ finding, acknowledgedAt }) => {
@@ -145,7 +145,7 @@ function unresolved(
   });
 }
 
-function intervalCounts(series: readonly HistorySeries[], of: HandlerName): IntervalCounts[] {
+function intervalCounts(series: readonly MetricSeries[], of: HandlerName): IntervalCounts[] {
   const failed = new Map(findSeries(series, "failed", of).map(([at, count]) => [at, count]));
   return findSeries(series, "duration", of).map(([at, ended]) => ({
     at,
@@ -232,7 +232,7 @@ async function causeOf(
   if (read === undefined) return undefined;
   const usual = mostCommon(read, ({ group }) => group);
   // If calls keep failing after a release or a rollback, report the error of those later calls instead of the earlier error.
-  const change = failedChangeOf(scan.engine, of);
+  const change = failedReleaseCause(scan.engine, of);
   const later = read.filter(({ at }) => at >= (change?.at ?? Infinity));
   const [newest] = later.length > 0 ? mostCommon(later, ({ group }) => group) : usual;
   const first = Math.min(scan.now, ...usual.map(({ at }) => at));
@@ -258,17 +258,17 @@ async function causeOf(
     !isAfterUndo &&
     surge.share >= PAUSE_SHARE_MIN &&
     isFailingNow(scan.engine, of) &&
-    !sharesKeys(tables, of) &&
+    !pauseBlocksKey(tables, of) &&
     !read.some((one) => one.forbidsPause);
   const remedies = isExpiring
-    ? [RULES_ACTION]
-    : [...(rollBack === undefined ? [] : [rollBack]), ...(mayPause ? [pauseAction(tables, of)] : [])];
+    ? [LIST_RULES_ACTION]
+    : [...(rollBack === undefined ? [] : [rollBack]), ...(mayPause ? [suggestPause(tables, of)] : [])];
   const after = afterRollback(scan, of, deployments);
   const cause =
     newest && shortenText(`${paused}${newest.where === "" ? "" : `${newest.where}: `}${newest.message}`);
   const error = newest && { id: `final ${newest.group}`, text: `Calls now fail permanently: ${cause}` };
   const finding: Finding = {
-    identity: failingIdentity(of),
+    identity: failingIncidentKey(of),
     kind: "failing",
     severity,
     ...of,
@@ -286,7 +286,7 @@ async function causeOf(
     page: consolePath(["invocations"], list),
     actions: [
       ...(after?.remedies ?? remedies),
-      openPageAction("List the failures", failures, "invocations", "failures", formatHandler(of)),
+      suggestPage("List the failures", failures, "invocations", "failures", formatHandler(of)),
     ],
     state: { isFinal: true },
   };
@@ -302,7 +302,7 @@ function mayBeDelayed(
   of: HandlerName,
   read: ReadonlyArray<{ readonly isDelayedByUndo: boolean }>,
 ): boolean {
-  if (read.length === 0) return known.has(stuckUndoIdentity(of));
+  if (read.length === 0) return known.has(undoIncidentKey(of));
   return read.filter((one) => one.isDelayedByUndo).length >= read.length / 3;
 }
 

@@ -22,13 +22,13 @@ import {
   type ServiceReleases,
   serviceRollback,
   totalOutcomes,
-  verifyServed,
+  verifyReleaseServed,
 } from "../../admin/index.ts";
 import { checkInput, type RejectedBody } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import { cliCommand, consolePath, type AlertCause, type HandlerName } from "./finding.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
-import { openPageAction } from "./suggested-actions.ts";
+import { suggestPage } from "./suggested-actions.ts";
 
 /** If failures start within this time after a release, the incident mentions that release even if its first calls succeeded. */
 const SOON_MS = 15 * MINUTE;
@@ -190,7 +190,7 @@ export function contractChangeOf(
 
 function dryRunAction(label: string, service: string, target: RatedRelease): IncidentAction {
   const args = ["services", "rollback", service, "--to", target.reference, "--dry-run"];
-  return openPageAction(label, consolePath(["services", service]), ...args);
+  return suggestPage(label, consolePath(["services", service]), ...args);
 }
 
 /** Returns false if the current release may be failing, because a moved call could fail permanently there. */
@@ -228,7 +228,7 @@ export function isFailingNow(engine: Engine, of: HandlerName): boolean {
 }
 
 /** Returns the latest release or rollback as an alert cause, if the handler keeps failing after it. */
-export function failedChangeOf(engine: Engine, of: HandlerName): AlertCause | undefined {
+export function failedReleaseCause(engine: Engine, of: HandlerName): AlertCause | undefined {
   const found = failureSinceChange(engine, of);
   if (found === undefined) return undefined;
   const { history, health, at } = found;
@@ -428,7 +428,7 @@ function isServed(engine: Engine, history: ServiceReleases, target: RatedRelease
     // Cache a response that arrives after the timeout, so that the next check can use it.
     probe.result = Promise.resolve(isThere);
   };
-  verifyServed(engine, history, target).then(
+  verifyReleaseServed(engine, history, target).then(
     () => settle(true),
     () => settle(false),
   );

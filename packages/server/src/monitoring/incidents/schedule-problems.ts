@@ -3,7 +3,7 @@
 import {
   findPauseRules,
   scheduleSettings,
-  type ScheduleEntryRow,
+  type ScheduleHistoryRow,
   type ScheduleRow,
   type Tables,
 } from "@holdfast/engine";
@@ -18,13 +18,13 @@ import {
 } from "@holdfast/protocol";
 
 import { formatHandler, consolePath } from "./finding.ts";
-import { describeAction, openPageAction } from "./suggested-actions.ts";
+import { suggestDescribe, suggestPage } from "./suggested-actions.ts";
 
 /**
  * If a schedule's interval is at least this long, one failed run is an incident. More frequent schedules need `REPEATED`
  * consecutive failures.
  */
-export const INFREQUENT_MS = 15 * MINUTE;
+export const RARE_SCHEDULE_MS = 15 * MINUTE;
 const REPEATED = 3;
 /**
  * A run counts as blocking its schedule after this multiple of its normal duration, but no sooner than `BLOCKING_MS_MIN`. If
@@ -38,7 +38,7 @@ const FORGOTTEN_MS = DAY;
 /** The maximum number of restarts to follow when checking whether a failed run eventually succeeded. */
 const RESTARTS_MAX = 5;
 
-type Entry = Readonly<ScheduleEntryRow>;
+type Entry = Readonly<ScheduleHistoryRow>;
 
 export type Schedule = {
   readonly tables: Tables;
@@ -97,7 +97,7 @@ export function scheduleAction(
   name: string,
   ...more: readonly string[]
 ): IncidentAction {
-  return openPageAction(label, consolePath(["schedules", name]), "schedules", verb, name, ...more);
+  return suggestPage(label, consolePath(["schedules", name]), "schedules", verb, name, ...more);
 }
 
 function countOf(entries: readonly Entry[]): number {
@@ -152,7 +152,7 @@ function pausedProblem({ row, history, now }: Schedule, reason: string): Schedul
       run === undefined
         ? [scheduleAction("Resume the schedule", "resume", row.name)]
         : [
-            describeAction("Inspect the failed run", run),
+            suggestDescribe("Inspect the failed run", run),
             scheduleAction("Resume the schedule after fixing the cause", "resume", row.name),
           ],
   };
@@ -212,7 +212,7 @@ async function blocked({
     occurrences,
     cause: `Run ${run.id} started ${formatDuration(ageMs, 2)} ago and is ${run.status}${normally}`,
     outlook: `Occurrences ${skipped.length > 0 ? "are skipped" : "wait"} until that run finishes or is cancelled`,
-    actions: [describeAction("Inspect the run", run.id)],
+    actions: [suggestDescribe("Inspect the run", run.id)],
   };
 }
 
@@ -243,7 +243,7 @@ function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined
   const newestDue = history[0]?.several?.last ?? history[0]?.due ?? last.due;
   const isInfrequent =
     (row.next?.due ?? Infinity) - Math.max(last.due, history[0]?.by === undefined ? newestDue : 0) >=
-    INFREQUENT_MS;
+    RARE_SCHEDULE_MS;
   if (!isInfrequent && failures.length < REPEATED) return undefined;
   const result = tables.invocations.get(last.id)?.result;
   const isLowerBound = firstSuccess < 0 && row.entries > history.length;
@@ -260,7 +260,7 @@ function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined
     isLowerBound,
     cause: `${which} failed${result?.kind === "failure" ? `: ${result.failure.message}` : ""}`,
     outlook: `A failed run is not retried. ${next}`,
-    actions: result === undefined ? [] : [describeAction("Inspect the failed run", last.id)],
+    actions: result === undefined ? [] : [suggestDescribe("Inspect the failed run", last.id)],
   };
 }
 

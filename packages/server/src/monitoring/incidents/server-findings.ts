@@ -7,7 +7,7 @@ import type { ServerProblem } from "../../base/index.ts";
 import { consolePath, type Finding, formatHandler, shortenText } from "./finding.ts";
 import type { HistoryBaselines } from "./history-baselines.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
-import { openPageAction } from "./suggested-actions.ts";
+import { suggestPage } from "./suggested-actions.ts";
 
 /** The problem codes that are skipped here, because `unserved-calls.ts` reports them together with the affected calls. */
 const OF_CALLS = new Set(["deployment-unavailable", "version-unserved"]);
@@ -45,11 +45,11 @@ const RELIEVED_MS = 10 * DAY;
 const HEALTH = {
   calls: 0,
   tags: [],
-  actions: [openPageAction("Show the server's health", consolePath(["health"]), "health")],
+  actions: [suggestPage("Show the server's health", consolePath(["health"]), "health")],
 };
 
 /** Omits the message, because the reason can change while a server stays degraded. */
-export function problemIdentity(problem: Omit<ServerProblem, "message">): string {
+export function problemIncidentKey(problem: Omit<ServerProblem, "message">): string {
   return `server ${problemKey({ ...problem, message: "" })}`;
 }
 
@@ -57,7 +57,7 @@ export function findServerProblems({ now }: InvocationScan, problems: readonly S
   return problems
     .filter(({ code }) => !OF_CALLS.has(code))
     .map((problem) => ({
-      identity: problemIdentity(problem),
+      identity: problemIncidentKey(problem),
       kind: "server",
       severity: NOTICED_BY_CALLERS.has(problem.code) || problem.code === RISKS_DATA ? "page" : "ticket",
       since: now,
@@ -117,10 +117,10 @@ function webhookDetails({ code, webhook }: ServerProblem): Partial<Finding> {
       title: `The webhook ${name} is rejecting all deliveries`,
       outlook:
         "Check that the handler is running and uses the provider's current secret. Then ask the provider to redeliver the rejected requests",
-      actions: [openPageAction("Inspect the service", page, "services", "describe", service)],
+      actions: [suggestPage("Inspect the service", page, "services", "describe", service)],
     };
   }
-  const actions = [openPageAction("Inspect the queued deliveries", page, "webhook-queue", "list", name)];
+  const actions = [suggestPage("Inspect the queued deliveries", page, "webhook-queue", "list", name)];
   if (code === "webhook-queue-stuck") {
     const outlook = "The deliveries stay in the queue, and start when their verifier works again";
     return {

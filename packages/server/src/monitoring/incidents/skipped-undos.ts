@@ -7,11 +7,11 @@ import { findSuccessorId } from "@holdfast/engine";
 import { countNoun, truncateText, type IncidentAction } from "@holdfast/protocol";
 
 import { readSteps } from "../../admin/index.ts";
-import { skippedCauseOf, skippedStepsOf } from "../../base/index.ts";
+import { skippedUndoCause, skippedUndoSteps } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import { formatHandler, consolePath, shortenText, type Finding, type HandlerName } from "./finding.ts";
 import { affectedTags, type ScannedRow, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
-import { describeAction, openPageAction } from "./suggested-actions.ts";
+import { suggestDescribe, suggestPage } from "./suggested-actions.ts";
 
 /** The length to which the SDK shortens the names of steps in a failure. */
 const NAME_LENGTH_MAX = 200;
@@ -29,7 +29,7 @@ export class SkippedUndoReview {
       const retained: Array<Pick<ScannedCall, "tags"> & { readonly cause: string }> = [];
       for await (const row of scan.rowsOf(finding.invocations ?? [])) {
         if (await this.#isResolved(scan.engine, row, unresolved)) resolved.add(row.id);
-        else retained.push({ tags: row.extras?.tags, cause: skippedCauseOf(row) ?? "" });
+        else retained.push({ tags: row.extras?.tags, cause: skippedUndoCause(row) ?? "" });
       }
       const { service = "", handler = "", invocations = [] } = finding;
       const calls = finding.calls - resolved.size;
@@ -61,7 +61,7 @@ export class SkippedUndoReview {
     if (newest.id !== row.id && newest.result?.kind !== "failure") return true;
     const version = `${row.id} ${newest.id} ${newest.extras?.outcomesVersion}`;
     if (!this.#unresolved.has(version)) {
-      const names = new Set(skippedStepsOf(row));
+      const names = new Set(skippedUndoSteps(row));
       const steps = (await readSteps(engine, newest.id)).filter(
         ({ role, command: { name = "" } }) =>
           role !== undefined && names.has(truncateText(name, NAME_LENGTH_MAX).toWellFormed()),
@@ -95,18 +95,20 @@ export function skippedUndoFields(
     invocations,
     ...(calls === 1 && first !== undefined ? { page: consolePath(["invocations", first]) } : {}),
     actions:
-      first === undefined ? [] : [describeAction(`Inspect ${which}`, first), ...recordActions(engine, first)],
+      first === undefined
+        ? []
+        : [suggestDescribe(`Inspect ${which}`, first), ...recordActions(engine, first)],
   };
 }
 
 function recordActions(engine: Engine, id: string): IncidentAction[] {
   const row = engine.tables.invocations.get(id);
   const newest = row && newestOf(engine, row);
-  const [name] = row === undefined ? [] : skippedStepsOf(row);
+  const [name] = row === undefined ? [] : skippedUndoSteps(row);
   if (name === undefined || newest?.status !== "completed" || newest.journalLength === 0) return [];
   // The CLI reads digits as a command number, and a leading dash as an option.
   const step = /^\d+$|^["-]/.test(name) ? JSON.stringify(name) : name;
   const label = "Record the OUTCOME of the step (no-effect, done or undone)";
   const page = consolePath(["invocations", newest.id]);
-  return [openPageAction(label, page, "invocations", "record-outcome", newest.id, step, "OUTCOME")];
+  return [suggestPage(label, page, "invocations", "record-outcome", newest.id, step, "OUTCOME")];
 }

@@ -7,7 +7,7 @@ import { meanOf, stepSeriesName } from "../../admin/index.ts";
 import { formatHandler, consolePath, shortenText, type Finding, type HandlerName } from "./finding.ts";
 import { findSeries, type HistoryBaselines } from "./history-baselines.ts";
 import type { ScannedCall, InvocationScan } from "./invocation-scan.ts";
-import { cancelAction, describeAction } from "./suggested-actions.ts";
+import { suggestCancel, suggestDescribe } from "./suggested-actions.ts";
 
 /**
  * A step counts as slow after this multiple of its usual duration, but no sooner than `SLOW_STEP_MS_MIN`. If the usual duration
@@ -105,10 +105,10 @@ async function findingOf(
     ...hit,
     ...(slow.length === 1 ? { page: consolePath(["invocations", id]) } : {}),
     actions: [
-      describeAction(slow.length === 1 ? "Inspect the call" : "Inspect the slowest call", id),
+      suggestDescribe(slow.length === 1 ? "Inspect the call" : "Inspect the slowest call", id),
       // Suggest cancelling only if a single call hangs, because many hanging calls point to an external cause. Never suggest
       // cancelling an undo step, which must be allowed to finish.
-      ...(slow.length === 1 && !isUndo ? [cancelAction("Cancel the call and undo its steps", id)] : []),
+      ...(slow.length === 1 && !isUndo ? [suggestCancel("Cancel the call and undo its steps", id)] : []),
     ],
   };
 }

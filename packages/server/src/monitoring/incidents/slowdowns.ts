@@ -1,13 +1,13 @@
 /** Finds steps and handlers that still complete, but take many times longer than before. `slow-steps.ts` finds those that hang. */
 
-import { countNoun, DAY, formatDuration, HOUR, MINUTE, type HistoryPoint } from "@holdfast/protocol";
+import { countNoun, DAY, formatDuration, HOUR, MINUTE, type MetricPoint } from "@holdfast/protocol";
 
 import { FINE_STEP_MS, meanOf } from "../../admin/index.ts";
 import { type DurationSeries, OTHER_LABEL } from "../../base/index.ts";
 import { formatHandler, consolePath, shortenText, type Finding } from "./finding.ts";
 import { RECENT_MS, findSeries, type HistoryBaselines } from "./history-baselines.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
-import { listAction } from "./suggested-actions.ts";
+import { suggestList } from "./suggested-actions.ts";
 
 /**
  * A slowdown starts when the median reaches `FACTOR` times the baseline, and ends when it falls below `RECOVERED_FACTOR`
@@ -120,7 +120,7 @@ async function storedMean(
   now: number,
 ): Promise<number | undefined> {
   const kind = of.step === undefined ? "duration" : "step";
-  const endedBy = (end: number, stepMs: number) => (point: HistoryPoint) => point[0] + stepMs <= end;
+  const endedBy = (end: number, stepMs: number) => (point: MetricPoint) => point[0] + stepMs <= end;
   const points = [
     ...findSeries(await usual.week(now), kind, of).filter(endedBy(Math.min(until, now - RECENT_MS), HOUR)),
     ...findSeries(await usual.recent(now), kind, of).filter(endedBy(until, FINE_STEP_MS)),
@@ -170,7 +170,7 @@ function findingOf(series: DurationSeries, medianMs: number, baselineMs: number,
     calls,
     tags: [],
     page: consolePath(["services", service]),
-    actions: [listAction("List the recent calls", { service, handler })],
+    actions: [suggestList("List the recent calls", { service, handler })],
     state: { baselineMs },
   };
 }

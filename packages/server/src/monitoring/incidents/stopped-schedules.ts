@@ -9,20 +9,25 @@ import { scheduleSettings, type ScheduleRow } from "@holdfast/engine";
 import { countNoun, DAY, HoldfastError, MINUTE } from "@holdfast/protocol";
 
 import { meanOf } from "../../admin/index.ts";
-import { CopiedTables } from "../../runtime/index.ts";
+import { RemoteTableOverlay } from "../../runtime/index.ts";
 import {
-  failingIdentity,
+  failingIncidentKey,
   formatHandler,
   consolePath,
   severityRank,
   shortenText,
   type Finding,
   type HandlerName,
-  type MissedRange,
+  type MissedRuns,
 } from "./finding.ts";
 import { findSeries, type HistoryBaselines } from "./history-baselines.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
-import { missedFinding, missedIdentity, missedRanges, LISTED_SCHEDULES_MAX } from "./missed-occurrences.ts";
+import {
+  missedRunsFinding,
+  missedIncidentKey,
+  findMissedRuns,
+  LISTED_SCHEDULES_MAX,
+} from "./missed-occurrences.ts";
 import {
   TITLE_PHRASES,
   findScheduleProblem,
@@ -64,7 +69,7 @@ export class StoppedSchedules {
     const { engine, known, now } = scan;
     const { tables } = engine;
     const troubled: AffectedSchedule[] = [];
-    const missed = new Map<string, { readonly of: HandlerName; readonly ranges: MissedRange[] }>();
+    const missed = new Map<string, { readonly of: HandlerName; readonly ranges: MissedRuns[] }>();
     for (const [identity, { finding }] of known) {
       const { service = "", handler = "", state } = finding;
       if (state?.missed !== undefined)
@@ -82,7 +87,7 @@ export class StoppedSchedules {
       const identity = `schedule ${problem?.type} ${formatHandler(of)}`;
       const isOld = row.ended !== undefined && now - (problem?.since ?? now) > EVENT_AGE_MS_MAX;
       const isReported =
-        problem?.type === "failed" && others.some((one) => one.identity === failingIdentity(of));
+        problem?.type === "failed" && others.some((one) => one.identity === failingIncidentKey(of));
       if (problem !== undefined && (known.has(identity) || (!isOld && !isReported)))
         troubled.push({ ...problem, name, of, identity });
       // Do not report missed occurrences until runs can start again, because a backfill would not work before then.
@@ -93,11 +98,11 @@ export class StoppedSchedules {
         row.ended !== undefined
       )
         continue;
-      const group = missed.get(missedIdentity(of)) ?? { of, ranges: [] };
+      const group = missed.get(missedIncidentKey(of)) ?? { of, ranges: [] };
       group.ranges.push(
-        ...missedRanges(schedule, Math.max(closedAt(missedIdentity(of)), now - EVENT_AGE_MS_MAX)),
+        ...findMissedRuns(schedule, Math.max(closedAt(missedIncidentKey(of)), now - EVENT_AGE_MS_MAX)),
       );
-      missed.set(missedIdentity(of), group);
+      missed.set(missedIncidentKey(of), group);
     }
     troubled.sort((a, b) => severityRank(a.severity) - severityRank(b.severity) || a.since - b.since);
     this.#troubled = troubled.slice(0, TROUBLED_MAX).map(({ name }) => name);
@@ -106,7 +111,7 @@ export class StoppedSchedules {
       ...[...Map.groupBy(troubled, ({ identity }) => identity).values()].flatMap((group) =>
         findingOf(group, isPart),
       ),
-      ...[...missed.values()].flatMap(({ of, ranges }) => missedFinding(tables, of, ranges, now) ?? []),
+      ...[...missed.values()].flatMap(({ of, ranges }) => missedRunsFinding(tables, of, ranges, now) ?? []),
     ];
   }
 
@@ -153,7 +158,7 @@ async function withRemoteRuns(
   const isHeldUp =
     row.waiting.length > 0 || history.some(({ why }) => why === "overlap" || why === "backlog");
   const failed = history.find(({ result, by }) => result === "failed" && by === undefined);
-  const copies = new CopiedTables(engine);
+  const copies = new RemoteTableOverlay(engine);
   const ids = [isHeldUp ? row.running[0]?.id : undefined, failed?.id].filter((id) => id !== undefined);
   for (const id of ids) {
     const owner = tables.partitions.remoteOwnerOf(id);

@@ -20,17 +20,17 @@ export function toCliArguments(options: Readonly<Record<string, string | undefin
   });
 }
 
-export function openPageAction(label: string, page: string, ...args: readonly string[]): IncidentAction {
+export function suggestPage(label: string, page: string, ...args: readonly string[]): IncidentAction {
   return { kind: "open", label, page, command: cliCommand(...args) };
 }
 
-export function describeAction(label: string, id: string): IncidentAction {
-  return openPageAction(label, consolePath(["invocations", id]), "invocations", "describe", id);
+export function suggestDescribe(label: string, id: string): IncidentAction {
+  return suggestPage(label, consolePath(["invocations", id]), "invocations", "describe", id);
 }
 
 /** `filter` may only contain filters whose CLI option has the same name. */
-export function listAction(label: string, filter: Readonly<Record<string, string>>): IncidentAction {
-  return openPageAction(
+export function suggestList(label: string, filter: Readonly<Record<string, string>>): IncidentAction {
+  return suggestPage(
     label,
     consolePath(["invocations"], filter),
     "invocations",
@@ -39,7 +39,7 @@ export function listAction(label: string, filter: Readonly<Record<string, string
   );
 }
 
-export const RULES_ACTION: IncidentAction = openPageAction(
+export const LIST_RULES_ACTION: IncidentAction = suggestPage(
   "List the rules",
   consolePath(["limits"]),
   "rules",
@@ -58,7 +58,11 @@ const BULK = {
   move: { verb: "move", status: ["backing-off", "suspended", "paused"] },
 } as const;
 
-export function bulkAction(kind: keyof typeof BULK, label: string, selection: CallSelection): IncidentAction {
+export function suggestBulk(
+  kind: keyof typeof BULK,
+  label: string,
+  selection: CallSelection,
+): IncidentAction {
   const { verb, status } = BULK[kind];
   const filter = { ...selection, status };
   if ("ids" in selection)
@@ -86,7 +90,7 @@ export function suggestMoves<Call extends { readonly id: string; readonly wasMov
     rejected === 0
       ? ""
       : `. ${countNoun(rejected, "call")} failed the compatibility check for the newest code. Such calls can still resume on their current code or on a compatible release`;
-  const move = bulkAction(
+  const move = suggestBulk(
     "move",
     "Move compatible calls to the newest code",
     select(movable.length > 0 ? movable : calls),
@@ -97,7 +101,7 @@ export function suggestMoves<Call extends { readonly id: string; readonly wasMov
   return { actions: [{ kind: "open", label, page, command: `${move.command} --dry-run` }], advice };
 }
 
-export function cancelAction(label: string, id: string): IncidentAction {
+export function suggestCancel(label: string, id: string): IncidentAction {
   return {
     kind: "cancel",
     label,
@@ -125,13 +129,13 @@ export function isLostInPause({ extras, source }: Readonly<Invocation>): boolean
 }
 
 /** Returns true if a call that is held by a pause would block other handlers of its key. */
-export function sharesKeys(tables: Tables, { service, handler }: HandlerName): boolean {
+export function pauseBlocksKey(tables: Tables, { service, handler }: HandlerName): boolean {
   const handlers = [...(tables.service(service)?.handlers.values() ?? [])];
   const exclusive = handlers.filter(({ kind }) => kind === "exclusive");
   return exclusive.length > 1 && exclusive.some(({ name }) => name === handler);
 }
 
-export function pauseAction(tables: Tables, { service, handler }: HandlerName): IncidentAction {
+export function suggestPause(tables: Tables, { service, handler }: HandlerName): IncidentAction {
   const name = formatHandler({ service, handler });
   return {
     kind: "pause",
@@ -140,6 +144,6 @@ export function pauseAction(tables: Tables, { service, handler }: HandlerName): 
     label: `Pause ${name}`,
     page: consolePath(["services", service]),
     command: cliCommand("services", "pause", name, "--reason", "calls are failing"),
-    caution: `All calls to ${name} wait until you end the pause. Their callers also wait, even if they have a fallback for errors.${sharesKeys(tables, { service, handler }) ? " A waiting call also blocks calls to other exclusive handlers with the same key." : ""}`,
+    caution: `All calls to ${name} wait until you end the pause. Their callers also wait, even if they have a fallback for errors.${pauseBlocksKey(tables, { service, handler }) ? " A waiting call also blocks calls to other exclusive handlers with the same key." : ""}`,
   };
 }

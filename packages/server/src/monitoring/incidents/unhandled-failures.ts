@@ -9,7 +9,7 @@ import type { InvocationHit } from "@holdfast/storage";
 import { OTHER_LABEL } from "../../base/index.ts";
 import { SURGE_FAILURES_MIN } from "./failure-surges.ts";
 import {
-  failingIdentity,
+  failingIncidentKey,
   formatHandler,
   consolePath,
   shortenText,
@@ -18,7 +18,7 @@ import {
 } from "./finding.ts";
 import { affectedTags, tenantPhrase, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
 import type { IncidentLedger } from "./ledger.ts";
-import { describeAction, listAction } from "./suggested-actions.ts";
+import { suggestDescribe, suggestList } from "./suggested-actions.ts";
 
 /** Half of the ledger's room for notes. */
 const FINDINGS_MAX = 50;
@@ -47,7 +47,7 @@ export class UnhandledFailures {
     for (const [handler, limit] of scan.handlers(({ result }) => result === "failure")) {
       const identity = `failed ${formatHandler(handler)}`;
       // The failures of an outage are listed once its incident has ended.
-      if (identities.has(failingIdentity(handler)) && !scan.known.has(identity)) continue;
+      if (identities.has(failingIncidentKey(handler)) && !scan.known.has(identity)) continue;
       const search = await this.#search(scan, handler);
       searches.set(formatHandler(handler), search);
       const seenUntil = ledger.acknowledgedFinding(identity)?.state?.newestFailureAt ?? 0;
@@ -141,8 +141,8 @@ function findingOf(
     tags,
     page: calls === 1 ? consolePath(["invocations", id]) : consolePath(["invocations"], list),
     actions: [
-      describeAction(calls === 1 ? "Inspect the call" : "Inspect a recent call", id),
-      ...(calls === 1 ? [] : [listAction("List all failures of the handler", list)]),
+      suggestDescribe(calls === 1 ? "Inspect the call" : "Inspect a recent call", id),
+      ...(calls === 1 ? [] : [suggestList("List all failures of the handler", list)]),
     ],
     state: { newestFailureAt: Math.max(...times) },
   };

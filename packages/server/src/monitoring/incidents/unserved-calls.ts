@@ -6,8 +6,8 @@ import {
   OPEN_STATUSES,
   formatIncidentTime,
   redactAddresses,
-  type CheckGroup,
-  type CheckReport,
+  type IncompatibleGroup,
+  type CompatibilityReport,
   type IncidentAction,
 } from "@holdfast/protocol";
 
@@ -18,11 +18,11 @@ import {
   moveTargetOf,
   REPLACEMENT_WARNING,
 } from "../../admin/index.ts";
+import { STOPPED_STATUSES } from "./failing-call-reader.ts";
 import { formatHandler, consolePath, shortenText, type Finding } from "./finding.ts";
 import type { ScannedRow, ScannedCall, InvocationScan } from "./invocation-scan.ts";
 import { isSafeToMove, lastRollbackOf, moveWarning, unreachableRollback } from "./release-attribution.ts";
-import { STOPPED_STATUSES } from "./stopped-rows.ts";
-import { suggestMoves, openPageAction, type MoveSuggestion } from "./suggested-actions.ts";
+import { suggestMoves, suggestPage, type MoveSuggestion } from "./suggested-actions.ts";
 
 /** The time within which a planned restart of a handler process is expected to finish. */
 const RESTART_MS = 2 * MINUTE;
@@ -40,11 +40,14 @@ const ROWS = 200;
 /** The number of overdue calls at which callers are assumed to notice the outage. */
 const DUE_MIN = 3;
 
-export type UnservedReport = { readonly away: ReadonlySet<string>; readonly report: CheckReport | undefined };
+export type UnservedReport = {
+  readonly away: ReadonlySet<string>;
+  readonly report: CompatibilityReport | undefined;
+};
 
 type Read = { readonly seen: readonly ScannedCall[]; readonly due: number; readonly firstStart: number };
 
-const LIST = openPageAction("List the unserved calls", consolePath(["services"]), "deployments", "unserved");
+const LIST = suggestPage("List the unserved calls", consolePath(["services"]), "deployments", "unserved");
 /** The outlook for calls whose attempts are failing, as opposed to calls that are waiting for an attempt. */
 const FAILING_FORECAST =
   "The calls cannot resume until a deployment serves their code. A call that runs out of retries is paused or killed, depending on its retry policy";
@@ -125,7 +128,7 @@ export class UnservedCalls {
 /** Suggests a move if the calls' deployment lacks their handler and the latest deployment has it. */
 function movesToHandler(
   { engine }: InvocationScan,
-  group: CheckGroup,
+  group: IncompatibleGroup,
   seen: readonly ScannedCall[],
 ): MoveSuggestion | undefined {
   const { cause, service, handler } = group;
@@ -146,7 +149,7 @@ function movesToHandler(
  */
 function afterRollback(
   { engine }: InvocationScan,
-  group: CheckGroup,
+  group: IncompatibleGroup,
   [first]: readonly ScannedCall[],
   firstStart: number,
 ): Pick<Finding, "title" | "outlook"> | undefined {
@@ -166,7 +169,7 @@ function afterRollback(
   };
 }
 
-function groupForecast({ cause }: CheckGroup, firstStart: number): string {
+function groupForecast({ cause }: IncompatibleGroup, firstStart: number): string {
   if (cause === "replaced") return `${FAILING_FORECAST}. ${REPLACEMENT_WARNING}`;
   return describeForecast(firstStart, cause === "handler-gone" ? FAILING_FORECAST : undefined);
 }
@@ -256,7 +259,7 @@ async function switchedOff(
     actions: [
       ...(moves?.actions ?? []),
       ...(rollBack === undefined ? [] : [rollBack]),
-      openPageAction("Inspect the deployment", consolePath(["services"]), "deployments", "describe", id),
+      suggestPage("Inspect the deployment", consolePath(["services"]), "deployments", "describe", id),
       ...(url.startsWith(IN_PROCESS_SCHEME) ? [] : [addressAction(id)]),
     ],
   };
@@ -264,7 +267,7 @@ async function switchedOff(
 
 function addressAction(id: string): IncidentAction {
   return {
-    ...openPageAction(
+    ...suggestPage(
       "Change the deployment's address (replace URL)",
       consolePath(["services"]),
       "deployments",

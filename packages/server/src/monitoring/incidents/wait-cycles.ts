@@ -14,14 +14,14 @@ import { countNoun } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../runtime/index.ts";
 import {
-  collectWaits,
+  collectWaitGraph,
   disjointCycles,
   WAIT_OPERATIONS_MAX,
-  WAIT_ROWS_MAX,
+  WAIT_GRAPH_ROWS_MAX,
   type WaitsJob,
 } from "../deadlocks/wait-graph.ts";
 import { consolePath, shortenText, type Finding } from "./finding.ts";
-import { cancelAction, describeAction } from "./suggested-actions.ts";
+import { suggestCancel, suggestDescribe } from "./suggested-actions.ts";
 
 const NAMES_SHOWN = 6;
 
@@ -84,7 +84,7 @@ export async function findCycles(
 ): Promise<Array<readonly InvocationWait[]>> {
   const blocked = new Map([...waits].filter(([, { mayContinue }]) => !mayContinue));
   const cycles = await disjointCycles(engine, blocked);
-  const again = await collectWaits(
+  const again = await collectWaitGraph(
     engine,
     WAITS_JOB,
     cycles.flat().map(({ id }) => id),
@@ -130,8 +130,8 @@ export function deadlockFinding(cycle: readonly InvocationWait[]): Finding {
     tags: [],
     page: consolePath(["invocations", first.id]),
     actions: [
-      cancelAction("Cancel one of the calls", victim.id),
-      describeAction("Inspect the call", victim.id),
+      suggestCancel("Cancel one of the calls", victim.id),
+      suggestDescribe("Inspect the call", victim.id),
     ],
   };
 }
@@ -140,6 +140,6 @@ export function deadlockFinding(cycle: readonly InvocationWait[]): Finding {
 export function awaitedBy(waits: WaitsById, id: string): InvocationWait[] {
   const ids = new Set([id]);
   for (const each of ids)
-    for (const next of waits.get(each)?.next ?? []) if (ids.size < WAIT_ROWS_MAX) ids.add(next);
+    for (const next of waits.get(each)?.next ?? []) if (ids.size < WAIT_GRAPH_ROWS_MAX) ids.add(next);
   return [...ids].slice(1).flatMap((each) => waits.get(each) ?? []);
 }

@@ -18,7 +18,7 @@ const UNRESOLVED_MAX = 1_000;
 /** `unresolved` lists the invocations that were not found compatible, or could not be resumed. */
 type Stored = { readonly fingerprint: string; readonly unresolved: readonly string[] };
 
-export class CheckedRelease {
+export class ReplayCheckCache {
   readonly #tables: Tables;
   /** Covers the manifests too, so that another SDK version or schema counts as other code. Undefined without a release. */
   readonly #fingerprint: string | undefined;

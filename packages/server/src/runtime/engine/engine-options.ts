@@ -16,8 +16,8 @@ import type { CheckpointThresholds } from "../processor/checkpointer.ts";
 import type { CompletionWaiters } from "../processor/completion-waiters.ts";
 import type { IdSecret } from "../processor/id-secret.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";
+import type { StartCheck } from "./compatibility-gate.ts";
 import type { DeployedCode } from "./engine-access.ts";
-import type { StartCheck } from "./start-gate.ts";
 
 export type EngineLimits = {
   /** The size at which a batch is closed early, in bytes. */
@@ -53,7 +53,7 @@ export const defaultEngineLimits: EngineLimits = {
 };
 
 export type EngineOptions = {
-  /** The name under which the application identifies the code of `endpoints`. See `CheckedRelease`. */
+  /** The name under which the application identifies the code of `endpoints`. See `ReplayCheckCache`. */
   readonly release?: string | undefined;
   readonly clock: Clock;
   readonly log: PartitionLog;
@@ -113,7 +113,7 @@ export type EngineOptions = {
    * instead.
    */
   readonly hadOtherCode?: WasCodeReplaced | undefined;
-  /** See `StartGate`. Without it, a delayed or queued call starts on the current code unchecked. */
+  /** See `CompatibilityGate`. Without it, a delayed or queued call starts on the current code unchecked. */
   readonly checkStart?: StartCheck;
   /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */
   readonly onFailed: (reason: Error) => void;

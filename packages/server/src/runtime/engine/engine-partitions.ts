@@ -34,7 +34,7 @@ export function requirePlacement({ partitions, meta }: Tables, requested: Placem
 }
 
 /** Records the placement of a new partition, and creates the links. Call it before any other record is proposed. */
-export async function openLinks(
+export async function openPartitionLinks(
   processor: PartitionProcessor,
   ids: InvocationIds,
   placement: Placement,
@@ -62,7 +62,7 @@ export async function openLinks(
 }
 
 /** Resolves with the outcome of a configuration change once every partition has applied it. */
-export async function whenConfigured(links: PartitionLinks, outcome: ApplyOutcome): Promise<ApplyOutcome> {
+export async function whenConfigApplied(links: PartitionLinks, outcome: ApplyOutcome): Promise<ApplyOutcome> {
   const late = outcome.ok ? await links.whenDelivered(CONFIGURED_MS) : [];
   if (late.length === 0) return outcome;
   const message = `The change was recorded, but these partitions have not applied it yet: ${late.join(", ")}`;
@@ -91,7 +91,7 @@ export function preparePause(invoker: Invoker, id: string): boolean {
 }
 
 /** Resolves when it is time to call `preparePause` again. Rejects if a partition is unavailable. */
-export async function waitForEvents(links: PartitionLinks | undefined): Promise<void> {
+export async function awaitEventBarrier(links: PartitionLinks | undefined): Promise<void> {
   if ((await links?.whenFlushed(EVENTS_MS)) !== true) throw pauseRejection();
 }
 

@@ -6,7 +6,7 @@ import type { DataUsage } from "@holdfast/protocol";
 
 import { diskSpace, type MetricSample, sample, usedBytesSync } from "../../base/index.ts";
 import { DiskBudget, type DiskBudgetDeps } from "../processor/disk-budget.ts";
-import type { LocalSpace } from "../processor/disk-reserve.ts";
+import type { LocalDiskSpace } from "../processor/disk-reserve.ts";
 import type { PartitionProcessor } from "../processor/processor.ts";
 import { RetentionSweeper, type RetentionDeps } from "../processor/retention.ts";
 import type { EngineOptions } from "./engine-options.ts";
@@ -45,14 +45,14 @@ export function createRetention(
 }
 
 /** Returns undefined for a shared log, whose server can be replaced by one that has space. */
-export function localDiskSpace({ log, store: { filePath } }: EngineOptions): LocalSpace | undefined {
+export function localDiskSpace({ log, store: { filePath } }: EngineOptions): LocalDiskSpace | undefined {
   if (filePath === undefined || log.isShared === true) return undefined;
   const directory = dirname(filePath);
   const space = diskSpace(directory);
   return space && { freeBytes: space.freeBytes, usedBytes: () => usedBytesSync(directory) };
 }
 
-export function measureUsage(usage: DataUsage, budgetBytes: number): MetricSample[] {
+export function measureDataUsage(usage: DataUsage, budgetBytes: number): MetricSample[] {
   return [
     sample("holdfast_retention_bytes", usage.invocationBytes),
     sample("holdfast_retention_budget_bytes", budgetBytes),

@@ -4,7 +4,7 @@ import { defaultApplySettings, RETENTION_NAMES, type ApplySettings } from "@hold
 import {
   mapDurationOptions,
   describeNumberRule,
-  formatInvalid,
+  formatInvalidValue,
   HoldfastError,
   readNumber,
   UNLIMITED,
@@ -14,7 +14,7 @@ import {
 } from "@holdfast/protocol";
 
 import { PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from "../invoker/restate/protocol-versions.ts";
-import { defaultCheckpoints, type CheckpointThresholds } from "../processor/checkpointer.ts";
+import { checkpointDefaults, type CheckpointThresholds } from "../processor/checkpointer.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-options.ts";
 
 /** The settings as a program writes them. Each one that is absent has its default. */
@@ -160,14 +160,14 @@ export function readEngineSettings(raw: {
   return {
     settings: { ...settings, explicitRetentions },
     limits: read(RULES.limits, raw.limits, defaultEngineLimits, "limits"),
-    checkpoints: read(RULES.checkpoints, raw.checkpoints, defaultCheckpoints, "checkpoints"),
+    checkpoints: read(RULES.checkpoints, raw.checkpoints, checkpointDefaults, "checkpoints"),
   } as EngineSettings;
 }
 
 function read(rule: Rule, raw: unknown, fallback: unknown, key: string): unknown {
   if (raw === undefined || raw === null) return fallback;
   const reject = (expected: string): never => {
-    const reason = `it is ${formatInvalid(raw)}; expected ${expected}`;
+    const reason = `it is ${formatInvalidValue(raw)}; expected ${expected}`;
     throw new HoldfastError(
       "config-invalid",
       { key, reason },

@@ -34,6 +34,7 @@ import { incompatibleError } from "../invoker/discovery-errors.ts";
 import { checkManifest, discover, discoveryPath, type DiscoveryOptions } from "../invoker/discovery.ts";
 import { EndpointAddresses } from "../invoker/endpoint-address.ts";
 import { FailureLog } from "../invoker/failure-log.ts";
+import { FetchTransport } from "../invoker/fetch-transport.ts";
 import { InProcessTransport } from "../invoker/in-process-transport.ts";
 import { Invoker } from "../invoker/invoker.ts";
 import { dialOverHttp } from "../invoker/native-dial.ts";
@@ -41,7 +42,6 @@ import { NativeTransport } from "../invoker/native-transport.ts";
 import { networkRules } from "../invoker/network-rules.ts";
 import { ReplayChecker } from "../invoker/replay-checker.ts";
 import { authorityOf, RequestSigner } from "../invoker/request-signer.ts";
-import { RequestTransport } from "../invoker/request-transport.ts";
 import type { CollectedResponse } from "../invoker/restate/buffered-request.ts";
 import { IdentitySigner } from "../invoker/restate/identity-signer.ts";
 import { requestOverTransport, RestateTransport } from "../invoker/restate/restate-transport.ts";
@@ -54,10 +54,11 @@ import type { PartitionLinks } from "../processor/partition-links.ts";
 import { PartitionProcessor, type Recovery } from "../processor/processor.ts";
 import type { RetentionSweeper } from "../processor/retention.ts";
 import type { StreamListener } from "../processor/stream-watchers.ts";
-import { declaredRejection } from "../schedules/schedule-review.ts";
+import { declaredRejection } from "../schedules/schedule-lint.ts";
 import { dueTimerRecords } from "../schedules/ticks.ts";
 import { InvocationTracer } from "../tracing/invocation-tracer.ts";
-import { CheckedRelease } from "./checked-release.ts";
+import { ReplayCheckCache } from "./checked-release.ts";
+import { CompatibilityGate } from "./compatibility-gate.ts";
 import type { DeployedCode, EngineAccess, EngineHealth, PartitionCalls } from "./engine-access.ts";
 import { engineHealth } from "./engine-health.ts";
 import {
@@ -69,19 +70,18 @@ import {
 } from "./engine-metrics.ts";
 import { type EngineLimits, type EngineOptions } from "./engine-options.ts";
 import {
-  openLinks,
+  openPartitionLinks,
   pauseRejection,
   preparePause,
   requirePlacement,
-  waitForEvents,
+  awaitEventBarrier,
   warnOfHeldSteps,
-  whenConfigured,
+  whenConfigApplied,
 } from "./engine-partitions.ts";
-import { createRetention, localDiskSpace, measureUsage } from "./engine-retention.ts";
+import { createRetention, localDiskSpace, measureDataUsage } from "./engine-retention.ts";
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
 import { ExpiredEventSweep } from "./expired-events.ts";
 import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
-import { StartGate } from "./start-gate.ts";
 import { TimeSlicer } from "./time-slicer.ts";
 
 /**
@@ -97,13 +97,13 @@ export class Engine implements EngineAccess {
   readonly #limits: EngineLimits;
   readonly #processor: PartitionProcessor;
   readonly #invoker: Invoker;
-  readonly #gate: StartGate | undefined;
+  readonly #gate: CompatibilityGate | undefined;
   readonly #tracer: InvocationTracer | undefined;
   readonly #ids: InvocationIds;
   readonly #retention: RetentionSweeper;
   readonly diskBudget: DiskBudget;
   readonly #timeSlicer: TimeSlicer;
-  readonly checkedRelease: CheckedRelease;
+  readonly checkedRelease: ReplayCheckCache;
   readonly verifications: WebhookVerifications = new WebhookVerifications(this, (id) =>
     this.#transportFor(id),
   );
@@ -125,7 +125,7 @@ export class Engine implements EngineAccess {
     this.#processor = processor;
     this.store = options.store;
     this.bodies = new BodyProcessor(options.usesBodyThreads === true, options.bodyQueueBytesMax);
-    this.checkedRelease = new CheckedRelease(processor.tables, options);
+    this.checkedRelease = new ReplayCheckCache(processor.tables, options);
     this.#endpoints = options.endpoints ?? new Map();
     const now = (): number => options.clock.now();
     this.#addresses = new EndpointAddresses(networkRules(options.networks ?? { allowed: [], denied: [] }));
@@ -167,7 +167,8 @@ export class Engine implements EngineAccess {
     });
     const check = options.checkStart;
     this.#gate =
-      check && new StartGate({ engine: this, invoker: this.#invoker, processor, transportFor, check });
+      check &&
+      new CompatibilityGate({ engine: this, invoker: this.#invoker, processor, transportFor, check });
     this.#timeSlicer = new TimeSlicer({ clock: processor.clock, progress: () => processor.appliedPosition });
     const expiredEvents = new ExpiredEventSweep(this);
     const work = { pause: () => this.pause(), afterSweep: () => expiredEvents.run() };
@@ -231,7 +232,8 @@ export class Engine implements EngineAccess {
     try {
       const { placement } = this.#options;
       requirePlacement(this.tables, placement);
-      if (placement !== undefined) this.links = await openLinks(this.#processor, this.#ids, placement);
+      if (placement !== undefined)
+        this.links = await openPartitionLinks(this.#processor, this.#ids, placement);
       for (const note of [this.#options.idSecret?.noteFor(this.tables), this.checkedRelease.changeAtStart()])
         if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
       // Register before the processor starts, so that no attempt runs with the previous process's manifest.
@@ -281,10 +283,10 @@ export class Engine implements EngineAccess {
 
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<ApplyOutcome> {
     const { links } = this;
-    if (!this.#prepare(body)) return waitForEvents(links).then(() => this.propose(body, documents));
+    if (!this.#prepare(body)) return awaitEventBarrier(links).then(() => this.propose(body, documents));
     let outcome = this.#processor.propose(body, documents);
     if (links !== undefined && isConfigurationRecord(body) && !("dryRun" in body && body.dryRun))
-      outcome = outcome.then((own) => whenConfigured(links, own));
+      outcome = outcome.then((own) => whenConfigApplied(links, own));
     return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
   }
 
@@ -480,7 +482,7 @@ export class Engine implements EngineAccess {
       ...measureDeployments(tables, new Set(deploymentsUnreachable)),
       sample("holdfast_handler_connections", connections),
       ...this.#processor.measure(),
-      ...measureUsage(this.diskBudget.usage, this.#limits.diskBudgetBytes),
+      ...measureDataUsage(this.diskBudget.usage, this.#limits.diskBudgetBytes),
       ...(filePath === undefined ? [] : await measureDisk(dirname(filePath))),
     ];
   }
@@ -539,7 +541,7 @@ export class Engine implements EngineAccess {
     const identity = this.#signer === undefined ? undefined : { signer: this.#signer, deployment: id };
     if (row.manifest.wires[0] === "request-response") {
       const { http = "1.1" } = row.manifest;
-      return new RequestTransport({ ...common, http, identity });
+      return new FetchTransport({ ...common, http, identity });
     }
     const dial = dialOverHttp(this.#addresses, identity);
     const term = sharedLogId === undefined ? {} : { [LEADER_TERM_HEADER]: `${sharedLogId} ${log.epoch}` };

@@ -38,7 +38,7 @@ export function assignPartition(
   return isRemote ? { ...record, id, extras: { ...extras, ...reply } } : { ...record, id };
 }
 
-export type CopiedObject = ObjectRow & { readonly listRows: ReturnType<typeof objectLists> };
+export type RemoteObjectCopy = ObjectRow & { readonly listRows: ReturnType<typeof objectLists> };
 
 /** What another partition knows about an ID. `row` is undefined if the invocation does not exist. */
 export type InvocationCopy = {
@@ -46,18 +46,18 @@ export type InvocationCopy = {
   readonly status: Invocation["status"];
   readonly row?: Readonly<Invocation> | undefined;
   readonly journal?: readonly JournalEntry[] | undefined;
-  readonly object?: CopiedObject | undefined;
+  readonly object?: RemoteObjectCopy | undefined;
   readonly bytes: number;
 };
 
 /** "rows" adds the rows and those of their restarts. "journals" also adds their journals and objects. */
-export type CopyDetail = "status" | "rows" | "journals";
+export type RemoteReadDetail = "status" | "rows" | "journals";
 
 type Request = {
   readonly from: number;
   readonly sent: number;
   readonly ids: string[];
-  readonly detail: CopyDetail;
+  readonly detail: RemoteReadDetail;
 };
 
 /** The response can omit the last IDs, but always includes the first. */
@@ -75,7 +75,7 @@ const [DELIVERED_MS, POLL_MS] = [5_000, 2];
 export async function* readRemoteInvocations(
   { tables, partitions }: Pick<EngineAccess, "tables" | "partitions">,
   ids: readonly string[],
-  detail: CopyDetail,
+  detail: RemoteReadDetail,
 ): AsyncGenerator<InvocationCopy> {
   for (const [to, own] of Map.groupBy(ids, (id) => tables.partitions.remoteOwnerOf(id))) {
     if (to === undefined) continue;
@@ -118,7 +118,7 @@ export function serveRemoteReads(engine: EngineAccess): void {
 }
 
 /** The result must not share mutable data with the tables, because it is serialized later. */
-function copyOf(tables: Tables, id: string, detail: CopyDetail): InvocationCopy {
+function copyOf(tables: Tables, id: string, detail: RemoteReadDetail): InvocationCopy {
   const alias = detail === "status" ? tables.partitions.aliases.get(aliasKey(id)) : undefined;
   const known = tables.invocations.get(alias ?? id);
   const status = known?.status ?? "completed";

@@ -11,14 +11,14 @@ const PAUSE_MS = 250;
 /** How often a wait for a message checks for it, in ms, and how many times it checks for the confirmation of a first write. */
 const [POLL_MS, CONFIRM_POLLS_MAX] = [5, 1_000];
 
-export type WriterEngine = Pick<EngineAccess, "tables" | "partitions" | "delay" | "whenDurable">;
+export type StreamWriterEngine = Pick<EngineAccess, "tables" | "partitions" | "delay" | "whenDurable">;
 type Writer = { readonly id: string; readonly key: string };
 type WriterState = {
   readonly written: WrittenStream | undefined;
   readonly outcome: StreamOutcome | undefined;
 };
 
-export type RemoteWriter = WriterState & {
+export type RemoteStreamWriter = WriterState & {
   /** The end of the stream before the writer's partition was asked. All entries that `written` and `outcome` omit follow it. */
   readonly now: number;
 };
@@ -73,7 +73,10 @@ async function awaitWriter(engine: EngineAccess, { id, key }: Writer): Promise<W
   return { hasWritten, outcome, sent };
 }
 
-export async function findRemoteWriter(engine: WriterEngine, writer: Writer): Promise<RemoteWriter> {
+export async function findRemoteWriter(
+  engine: StreamWriterEngine,
+  writer: Writer,
+): Promise<RemoteStreamWriter> {
   const { streams } = engine.tables.sequences;
   const { createdAt, next = 0 } = streams.get(writer.key) ?? {};
   const state = await callWriterOwner(engine, DESCRIBE_WRITER, writer);
@@ -85,7 +88,7 @@ export async function findRemoteWriter(engine: WriterEngine, writer: Writer): Pr
  * writes needs no report, because its outcome is an entry of the stream. The returned function ends the watch.
  */
 export function watchSilentWriter(
-  engine: WriterEngine,
+  engine: StreamWriterEngine,
   writer: Writer,
   report: (outcome: StreamOutcome | HoldfastError) => void,
 ): () => void {
@@ -115,7 +118,7 @@ export function watchSilentWriter(
 }
 
 function callWriterOwner<Output>(
-  { tables, partitions }: WriterEngine,
+  { tables, partitions }: StreamWriterEngine,
   procedure: Procedure<Writer, Output>,
   writer: Writer,
 ): Promise<Output> {
@@ -125,6 +128,6 @@ function callWriterOwner<Output>(
   return partitions.call(partition, procedure, writer);
 }
 
-function durable(engine: WriterEngine): Promise<void> {
+function durable(engine: StreamWriterEngine): Promise<void> {
   return new Promise((resolve, reject) => engine.whenDurable(resolve, reject));
 }

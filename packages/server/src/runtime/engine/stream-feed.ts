@@ -24,9 +24,9 @@ import { invalidRequest } from "../../base/index.ts";
 import type { EngineAccess } from "./engine-access.ts";
 import {
   findRemoteWriter,
-  type RemoteWriter,
+  type RemoteStreamWriter,
   watchSilentWriter,
-  type WriterEngine,
+  type StreamWriterEngine,
 } from "./remote-stream-writers.ts";
 
 export type StreamRequest = StreamName & {
@@ -41,7 +41,7 @@ export type StreamRequest = StreamName & {
 /** The value of an item is in its stored form. */
 export type FeedEvent = StreamEvent<Uint8Array>;
 
-type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | "pause"> & WriterEngine;
+type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | "pause"> & StreamWriterEngine;
 
 /** The position before the first entry of a stream that does not exist yet. */
 const NO_STREAM = "0-0";
@@ -150,7 +150,7 @@ export class StreamFeed {
   }
 
   /** The tables may be ahead of the log, but the feed is not used until everything in them is durable. */
-  #start(wake: () => void, remote: RemoteWriter | undefined): void {
+  #start(wake: () => void, remote: RemoteStreamWriter | undefined): void {
     const engine = this.#engine;
     const { after, from, invocationId } = this.#request;
     const stream = engine.tables.sequences.streams.get(this.#key);
@@ -198,7 +198,7 @@ export class StreamFeed {
 
   #followRemote(
     id: string,
-    { written, outcome, now }: RemoteWriter,
+    { written, outcome, now }: RemoteStreamWriter,
     stream: Readonly<StreamRow> | undefined,
     wake: () => void,
   ): void {
@@ -277,11 +277,11 @@ export class StreamFeed {
 
 // Finds the entries of an invocation that this partition has no row for. A stream can outlive the invocations that wrote it.
 
-type SearchEngine = WriterEngine & Pick<EngineAccess, "pause">;
+type SearchEngine = StreamWriterEngine & Pick<EngineAccess, "pause">;
 type Writer = { readonly id: string; readonly key: string };
 
 /** Rejects with `invocation-not-found` if neither the invocation nor any of its entries is retained. */
-async function findWriter(engine: SearchEngine, writer: Writer): Promise<RemoteWriter> {
+async function findWriter(engine: SearchEngine, writer: Writer): Promise<RemoteStreamWriter> {
   if (engine.tables.partitions.remoteOwnerOf(writer.id) !== undefined) {
     try {
       return await findRemoteWriter(engine, writer);
@@ -295,7 +295,10 @@ async function findWriter(engine: SearchEngine, writer: Writer): Promise<RemoteW
 }
 
 /** Searches from the newest page to the oldest, because an earlier invocation may have had the same ID. */
-async function searchEntries(engine: SearchEngine, { id, key }: Writer): Promise<RemoteWriter | undefined> {
+async function searchEntries(
+  engine: SearchEngine,
+  { id, key }: Writer,
+): Promise<RemoteStreamWriter | undefined> {
   const { sequences } = engine.tables;
   const { createdAt, next: now = 0, pages = [] } = sequences.streams.get(key) ?? {};
   let newest: SequenceEntry | undefined;

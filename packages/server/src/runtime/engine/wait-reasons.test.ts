@@ -11,7 +11,7 @@ import { countInvocations } from "../../admin/operations/invocations/invocation-
 import {
   findPartitionPage,
   mergeInvocationPage,
-  withReasons,
+  withWaitReasons,
 } from "../../admin/operations/invocations/invocation-search.ts";
 import { waitContextOf } from "../../admin/operations/invocations/invocation-view.ts";
 import { createTestEngine, type TestEngine } from "../../hosts/embedded/test-engine.ts";
@@ -179,7 +179,7 @@ test("lists and counts by reason use the reports of running handlers, and stay t
       [3, true, true],
     );
     const counts: Record<string, number> = {};
-    const everything = await withReasons(engine.engine, {}, true);
+    const everything = await withWaitReasons(engine.engine, {}, true);
     await countInvocations(engine.engine, everything, ({ reason }, count) => {
       counts[reason] = (counts[reason] ?? 0) + count;
     });

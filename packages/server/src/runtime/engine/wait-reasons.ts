@@ -24,14 +24,14 @@ import {
   FIRST_AWAKEABLE_SIGNAL,
   formatAwakeableId,
   formatDuration,
-  type InvocationReason,
+  type WaitReasonInfo,
   type WaitInfo,
 } from "@holdfast/protocol";
 
 import { toIso } from "../../base/clock.ts";
 import { truncateForList } from "../../base/truncation.ts";
 import { releaseName, targetText } from "./invocation-names.ts";
-import { canBeSuperseded, limitWaitText, ordinal } from "./limit-wait.ts";
+import { canBeSuperseded, limitWaitText, ordinal } from "./limit-wait-text.ts";
 
 export type WaitContext = {
   readonly tables: Tables;
@@ -59,7 +59,7 @@ export function waitingFor(context: WaitContext, row: Readonly<Invocation>): rea
  * Returns the reason why an invocation is waiting. Returns undefined if it has completed, or is running and not waiting for
  * anything.
  */
-export function waitReason(context: WaitContext, row: Readonly<Invocation>): InvocationReason | undefined {
+export function waitReason(context: WaitContext, row: Readonly<Invocation>): WaitReasonInfo | undefined {
   const waits = waitsOf(context, row);
   const reason = deriveWaitReason(row, context.awaited.get(row.id));
   // If the invocation is waiting for a deployment, no attempt can start, so report only that wait.

@@ -24,12 +24,12 @@ import {
 } from "@holdfast/protocol";
 
 import type { AttemptOutcome, HandlerMeter } from "../../base/index.ts";
-import { isEmit, waitsForEvents, type EventBarrier } from "../processor/event-barrier.ts";
+import { isEmit, needsEventBarrier, type EventBarrier } from "../processor/event-barrier.ts";
 import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
-import type { EncodedMessage } from "./bounded-failure.ts";
-import type { DigestingListener } from "./digesting-listener.ts";
 import type { AttemptCapacity } from "./early-suspension.ts";
+import type { HashingListener } from "./hashing-listener.ts";
 import type { Session } from "./transport.ts";
+import type { EncodedMessage } from "./truncate-failure.ts";
 
 export type AttemptTimeouts = {
   readonly inactivityTimeoutMs: number;
@@ -86,7 +86,7 @@ export class AttemptSession {
   /** Set once the transport has opened the session. */
   session: Session | undefined;
   /** Receives the session's events. */
-  listener: DigestingListener | undefined;
+  listener: HashingListener | undefined;
   readonly target: HandlerTarget;
   readonly usesRestateSdk: boolean;
   /** For Restate's SDKs, the completion IDs of the steps that have no result yet. */
@@ -162,7 +162,7 @@ export class AttemptSession {
     const sent = { type: message.type, body, message };
     const cost = ADDRESSED_COMMANDS.has(message.type) ? ADDRESSED_COMMAND_COST : 1;
     const calls = message.type === MessageType.Call || message.type === MessageType.OneWayCall ? 1 : 0;
-    const startsRecord = this.#followsEvent && waitsForEvents(message);
+    const startsRecord = this.#followsEvent && needsEventBarrier(message);
     if (startsRecord) this.#followsEvent = false;
     else if (this.barrier !== undefined && isEmit(message)) this.#followsEvent = true;
     if (last === undefined || startsRecord || last.cost + cost > RECORD_MESSAGES_MAX) {
@@ -186,7 +186,7 @@ export class AttemptSession {
 
   /** True if the next record must not overtake the invocation's events. */
   get waitsForEvents(): boolean {
-    return this.barrier !== undefined && this.#pending[0]?.messages.some(waitsForEvents) === true;
+    return this.barrier !== undefined && this.#pending[0]?.messages.some(needsEventBarrier) === true;
   }
 
   /** If the next record is a fan-out, the estimated number of messages that its callees will send. Otherwise, 0. */

@@ -1,5 +1,5 @@
 import type { Tables } from "@holdfast/engine";
-import { BATCH_SIZE_MAX, MessageType, type SdkMessage } from "@holdfast/protocol";
+import { EVENT_BATCH_SIZE_MAX, MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import { eventRecipients } from "../processor/event-recipients.ts";
 import type { InvocationIds } from "../processor/invocation-ids.ts";
@@ -39,7 +39,7 @@ export function childIdOf(
     case MessageType.Error: {
       const target = message.invalidEvents && tables.invocations.get(sender)?.target;
       if (target === undefined) return undefined;
-      const events = message.invalidEvents?.slice(0, BATCH_SIZE_MAX);
+      const events = message.invalidEvents?.slice(0, EVENT_BATCH_SIZE_MAX);
       return JSON.stringify(events?.map(() => ids.forInvocation({ ...target, isRun: false }, tables)));
     }
     default:

@@ -3,7 +3,7 @@
 import { encodeMessage, MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
-import type { EncodedMessage } from "./bounded-failure.ts";
+import type { EncodedMessage } from "./truncate-failure.ts";
 
 /** Differences between engine time and the wall clock up to this value are ignored. */
 const ROUNDING_MS = 2;

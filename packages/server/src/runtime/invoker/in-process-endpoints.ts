@@ -3,7 +3,7 @@
 import {
   ENDPOINT_FACTORY,
   formatLogLine,
-  formatLine,
+  escapeLine,
   type EndpointHost,
   type HandlerEndpoint,
   type LogSink,
@@ -40,7 +40,7 @@ export function createEndpoints(
  */
 export function embeddedLogOptions(log: LogSink | undefined): FailureLogOptions {
   return {
-    log: log ?? ((entry) => console[entry.level](formatLine(formatLogLine(entry)))),
+    log: log ?? ((entry) => console[entry.level](escapeLine(formatLogLine(entry)))),
     howToServe: "Add it to the engine's `services`, which must include every service that your handlers call",
   };
 }

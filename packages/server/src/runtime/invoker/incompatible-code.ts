@@ -11,10 +11,10 @@ import {
   ErrorBehavior,
   MessageType,
   STRICT_CANCEL_UNSUPPORTED,
-  VERDICT_CODE,
+  REPLAY_VERDICT_CODE,
 } from "@holdfast/protocol";
 
-import type { EncodedMessage } from "./bounded-failure.ts";
+import type { EncodedMessage } from "./truncate-failure.ts";
 
 /** Returns true if `url` served different code when the invocation was created than it does now. */
 export type WasCodeReplaced = (url: string, createdAt: number) => boolean;
@@ -33,7 +33,7 @@ const WAIT_MS = 3_600_000;
 
 /** Only an SDK without strict cancellation responds to an attempt with a verdict. */
 export function replaceVerdict(sent: EncodedMessage): EncodedMessage {
-  if (sent.message.type !== MessageType.Error || sent.message.code !== VERDICT_CODE) return sent;
+  if (sent.message.type !== MessageType.Error || sent.message.code !== REPLAY_VERDICT_CODE) return sent;
   return { message: STRICT_CANCEL_UNSUPPORTED, body: encodeMessage(STRICT_CANCEL_UNSUPPORTED) };
 }
 

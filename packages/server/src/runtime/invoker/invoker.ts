@@ -14,9 +14,9 @@ import {
   type Invocation,
   isAnyWaitingForSlot,
   isCancelSignal,
-  isMetered,
+  isRateLimitedOrPaused,
   isUndoing,
-  openSteps,
+  pendingStepNames,
   type RecordBody,
   type StartAttemptEffect,
   type Tables,
@@ -24,9 +24,9 @@ import {
   withListItems,
 } from "@holdfast/engine";
 import {
-  ABORT_HANDOVER,
-  ABORT_KILLED,
-  ABORT_TIMEOUT,
+  ABORT_REASON_SHUTDOWN,
+  ABORT_REASON_KILLED,
+  ABORT_REASON_TIMEOUT,
   type AwaitingSet,
   errorMessage,
   HighChurnMap,
@@ -49,20 +49,20 @@ import {
   type AttemptLoss,
 } from "./attempt-loss.ts";
 import { attemptOutcome, AttemptSession, type FailureMessage } from "./attempt-session.ts";
-import { AttemptWatch, AWAITED_SLOT_IDLE_MS } from "./attempt-watch.ts";
-import { truncateFailure, type EncodedMessage } from "./bounded-failure.ts";
+import { AttemptWatchdog, AWAITED_SLOT_IDLE_MS } from "./attempt-watchdog.ts";
 import { childIdOf } from "./child-id.ts";
 import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
-import { DigestingListener } from "./digesting-listener.ts";
 import { AttemptCapacity } from "./early-suspension.ts";
 import { toEngineTime } from "./engine-time.ts";
 import { type FailureListener, logFailure, logHandlerFailure } from "./failure-log.ts";
+import { HashingListener } from "./hashing-listener.ts";
 import { replaceVerdict, waitIfIncompatible, type WasCodeReplaced } from "./incompatible-code.ts";
 import { JournalBudget } from "./journal-budget.ts";
 import { KeyCooldowns } from "./key-cooldowns.ts";
 import { SessionOpener } from "./session-opener.ts";
 import { TickQueue } from "./tick-queue.ts";
 import type { NoTransport, Session, SessionListener, Transport } from "./transport.ts";
+import { truncateFailure, type EncodedMessage } from "./truncate-failure.ts";
 import { idleAttemptIds, WaitQueries } from "./wait-queries.ts";
 
 // Waits for a moment at which a leader can hand over without interrupting a step.
@@ -73,7 +73,7 @@ const [POLL_MS, IDLE_MS] = [10, 500];
 /** Returns true as soon as no step is running. Returns false after `ms`, or immediately if a step has already taken that long. */
 async function waitForSteps(
   attempts: { values(): Iterable<AttemptSession> },
-  watch: AttemptWatch,
+  watch: AttemptWatchdog,
   clock: Pick<Clock, "elapsed" | "after">,
   ms: number,
 ): Promise<boolean> {
@@ -159,7 +159,7 @@ export class Invoker implements AttemptEffects {
   /** The latest attempt of each invocation that has messages or a loss to propose. The attempt may have ended. */
   readonly #unrecorded = new HighChurnMap<string, AttemptSession>();
   readonly #opener: SessionOpener;
-  readonly #watch: AttemptWatch;
+  readonly #watch: AttemptWatchdog;
   readonly #capacity: AttemptCapacity;
   /** The limits that apply to the attempts on each transport. */
   readonly #capacities = new WeakMap<Transport, readonly AttemptCapacity[]>();
@@ -191,7 +191,7 @@ export class Invoker implements AttemptEffects {
     };
     this.#losses = new TickQueue(LOSSES_PER_TICK, handleLoss, requestTick);
     this.#opener = new SessionOpener(options);
-    this.#watch = new AttemptWatch(this.#attempts, {
+    this.#watch = new AttemptWatchdog(this.#attempts, {
       ...options,
       onTimeout: (attempt) => this.#abortOverdue(attempt),
     });
@@ -338,9 +338,9 @@ export class Invoker implements AttemptEffects {
     attempt.capacities = this.#capacitiesOf(transport);
     for (const capacity of attempt.capacities) capacity.used += 1;
     effect.start.fence = this.#options.position();
-    attempt.isMetered = row.hasSlot && isMetered(tables, row.target);
+    attempt.isMetered = row.hasSlot && isRateLimitedOrPaused(tables, row.target);
     if (attempt.isMetered) effect.start.isMetered = true;
-    attempt.listener = new DigestingListener(this.#options, this.#listener(attempt, transport));
+    attempt.listener = new HashingListener(this.#options, this.#listener(attempt, transport));
     attempt.session = this.#opener.open(attempt, transport, row, effect, attempt.listener);
     // With a timeout of 0, the handler suspends at its first wait.
     if (timeouts.inactivityTimeoutMs === 0) attempt.session.requestSuspend();
@@ -525,7 +525,7 @@ export class Invoker implements AttemptEffects {
     this.#waitingForBudget.remove(id, number);
     const attempt = this.#attempts.get(id);
     if (attempt === undefined || attempt.attempt !== number) return;
-    if (reason === ABORT_KILLED && attempt.leavesSteps) this.#cooldowns.add(attempt.target);
+    if (reason === ABORT_REASON_KILLED && attempt.leavesSteps) this.#cooldowns.add(attempt.target);
     this.#cutOff(attempt, reason);
   }
 
@@ -606,9 +606,9 @@ export class Invoker implements AttemptEffects {
   }
 
   #abortOverdue(attempt: AttemptSession): void {
-    this.#abort(attempt.id, attempt.attempt, ABORT_TIMEOUT);
+    this.#abort(attempt.id, attempt.attempt, ABORT_REASON_TIMEOUT);
     const row = this.#options.tables.invocations.get(attempt.id);
-    const [step] = row === undefined ? [] : openSteps(row);
+    const [step] = row === undefined ? [] : pendingStepNames(row);
     this.#loseAfterMessages(attempt, timeoutLoss(step, attempt.timeouts.abortTimeoutMs));
   }
 
@@ -663,7 +663,7 @@ export class Invoker implements AttemptEffects {
       attempt.end();
       attempt.span?.failed("The engine is shutting down");
       attempt.session?.abort(
-        this.#isDraining && attempt.handsOver ? ABORT_HANDOVER : "The engine is shutting down",
+        this.#isDraining && attempt.handsOver ? ABORT_REASON_SHUTDOWN : "The engine is shutting down",
       );
     }
     this.#attempts.clear();
@@ -675,12 +675,12 @@ export class Invoker implements AttemptEffects {
 /**
  * Returns true if a step has failed and the SDK would retry it within the same attempt, bypassing the rate limit. The caller
  * then drains the attempt, which defers the retry to the next attempt. This is needed only for attempts that started before
- * the rate limit was set, because later attempts start with `isMetered` set.
+ * the rate limit was set, because later attempts start with `isRateLimitedOrPaused` set.
  */
 function mustRequeueRetry(tables: Tables, id: string, failures: readonly FailureMessage[]): boolean {
   if (failures.length === 0 || failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;
   const row = tables.invocations.get(id);
-  return row?.status === "running" && isMetered(tables, row.target);
+  return row?.status === "running" && isRateLimitedOrPaused(tables, row.target);
 }
 
 function isHeldByPause(tables: Tables, id: string): boolean {

@@ -6,7 +6,7 @@
  * wait for the budget, blocked handlers are asked to suspend, and reservations expire. Expiry prevents a deadlock, because
  * any handler may depend on an attempt that is waiting, for example through an HTTP request in a step.
  */
-import { isMetered, replayBytes, type Invocation, type Tables } from "@holdfast/engine";
+import { isRateLimitedOrPaused, replayBytes, type Invocation, type Tables } from "@holdfast/engine";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
@@ -45,7 +45,7 @@ export class JournalBudget {
 
   /** Rate-limited attempts never wait. Delayed attempts could start together and exceed the rate. */
   mustWait(row: Readonly<Invocation>): boolean {
-    return isLarge(row) && this.isExhausted && !isMetered(this.#options.tables, row.target);
+    return isLarge(row) && this.isExhausted && !isRateLimitedOrPaused(this.#options.tables, row.target);
   }
 
   reserve(attempt: AttemptSession, row: Readonly<Invocation>): void {

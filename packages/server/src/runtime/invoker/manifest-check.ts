@@ -1,7 +1,7 @@
 /** Validates endpoint manifests. No field is used without validation. */
 
 import {
-  BATCH_SIZE_MAX,
+  EVENT_BATCH_SIZE_MAX,
   type EndpointManifest,
   EVENT_NAME_PATTERN,
   FLAG_OPTIONS,
@@ -25,7 +25,7 @@ import {
   TAGS_MAX,
 } from "@holdfast/protocol";
 
-import { declaredScheduleProblem } from "../schedules/schedule-check.ts";
+import { declaredScheduleProblem } from "../schedules/schedule-validation.ts";
 import { incompatibleError } from "./discovery-errors.ts";
 
 const SERVICES_MAX = 1_000;
@@ -182,7 +182,11 @@ function subscriptionProblem(
   const { size, withinMs } = isJsonObject(batch) ? batch : {};
   const isCount = (value: unknown, min: number, max: number): boolean =>
     Number.isInteger(value) && (value as number) >= min && (value as number) <= max;
-  if (kind !== "run" && isCount(size, 1, BATCH_SIZE_MAX) && isCount(withinMs, 0, Number.MAX_SAFE_INTEGER))
+  if (
+    kind !== "run" &&
+    isCount(size, 1, EVENT_BATCH_SIZE_MAX) &&
+    isCount(withinMs, 0, Number.MAX_SAFE_INTEGER)
+  )
     return undefined;
   return `${owner} has the invalid batch ${formatValue(batch)}`;
 }

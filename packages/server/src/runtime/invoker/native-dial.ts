@@ -6,7 +6,7 @@ import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
 
 import {
-  CHANNEL_HEADER,
+  KEY_EXCHANGE_HEADER,
   encodeBase64Url,
   errorMessage,
   HoldfastError,
@@ -18,7 +18,7 @@ import {
 
 import type { ByteSocket } from "../../base/index.ts";
 import type { EndpointAddresses } from "./endpoint-address.ts";
-import { authorityOf, type ChannelSealer, type RequestSigner, type SignedUpgrade } from "./request-signer.ts";
+import { authorityOf, type ChannelSigner, type RequestSigner, type SignedUpgrade } from "./request-signer.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const OWN_INSTANCE = encodeBase64Url(randomBytes(16));
@@ -36,7 +36,7 @@ export type DialResponse = {
   /** The id of the process that responded. Undefined if its SDK sends none. */
   readonly instance?: string | undefined;
   /** Authenticates outgoing bytes, if the endpoint requires it. */
-  readonly sealer?: ChannelSealer | undefined;
+  readonly sealer?: ChannelSigner | undefined;
 };
 
 export type DialListener = {
@@ -76,7 +76,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
       listener.failed(reason, isRejection);
     };
     request.on("upgrade", (response, socket, head) => {
-      let sealer: ChannelSealer | undefined;
+      let sealer: ChannelSigner | undefined;
       try {
         sealer = sealerFor(signed, response);
       } catch (error) {
@@ -134,8 +134,8 @@ function upgradePath(base: URL): string {
   return base.pathname.replace(/\/$/, "") + NATIVE_TRANSPORT_PATH + base.search;
 }
 
-function sealerFor(signed: SignedUpgrade | undefined, response: IncomingMessage): ChannelSealer | undefined {
-  const share = response.headers[CHANNEL_HEADER];
+function sealerFor(signed: SignedUpgrade | undefined, response: IncomingMessage): ChannelSigner | undefined {
+  const share = response.headers[KEY_EXCHANGE_HEADER];
   return signed === undefined || typeof share !== "string" ? undefined : signed.sealer(share);
 }
 

@@ -11,9 +11,9 @@ import type { JournalEntry } from "@holdfast/engine";
 import type { StartMessage } from "@holdfast/protocol";
 
 import type { ByteSocket } from "../../base/index.ts";
-import { InstanceSearch, type DialResult } from "./instance-search.ts";
 import { NativeConnection } from "./native-connection.ts";
 import type { Dial, DialResponse } from "./native-dial.ts";
+import { InstanceSearch, type DialResult } from "./replica-discovery.ts";
 import type { RemoteTransportOptions, Session, SessionListener, Transport } from "./transport.ts";
 
 /** The interval between searches for new processes while there is work. */

@@ -1,7 +1,7 @@
 /** Runs replay checks: sends journals to a deployment's code and collects the verdicts. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { noResponseFinding, parseVerdict, type StartMessage, type Verdict } from "@holdfast/protocol";
+import { noResponseFinding, parseReplayVerdict, type StartMessage, type Verdict } from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
 import { InProcessTransport } from "./in-process-transport.ts";
@@ -104,7 +104,7 @@ export class ReplayChecker {
         {
           onMessage: (message) => {
             this.#verdicts += 1;
-            end(parseVerdict(message));
+            end(parseReplayVerdict(message));
           },
           onLost: (_code, reason, reached) => {
             if (!transport.isReachable || rejections === REJECTIONS_MAX) this.#stopReason = reason;

@@ -13,20 +13,20 @@ import {
 } from "node:crypto";
 
 import {
-  channelKeyInfo,
+  channelHkdfInfo,
   decodeBase64Url,
   EMPTY_BODY_HASH,
   encodeBase64Url,
   formatPublicKey,
   formatSignature,
-  RECORD_HEADER_BYTES,
-  RECORD_PAYLOAD_BYTES_MAX,
-  RECORD_TAG_BYTES,
+  CHANNEL_HEADER_BYTES,
+  CHANNEL_PAYLOAD_BYTES_MAX,
+  AUTH_TAG_BYTES,
   SIGNATURE_HEADER,
   SIGNATURE_LIFETIME_MS,
   type SignatureClaims,
   type SignedRequest,
-  signedText,
+  stringToSign,
 } from "@holdfast/protocol";
 
 import { trimHeaderValue } from "../../base/index.ts";
@@ -41,7 +41,7 @@ export type SignedHeaders = Readonly<Record<string, string>>;
 export type SignedUpgrade = {
   readonly headers: SignedHeaders;
   /** Creates the sealer for the data sent after the response. Throws if the endpoint's key share is invalid. */
-  readonly sealer: (endpointShare: string) => ChannelSealer;
+  readonly sealer: (endpointShare: string) => ChannelSigner;
 };
 
 export class RequestSigner {
@@ -67,7 +67,7 @@ export class RequestSigner {
     const { headers, text } = this.#sign(request, { deployment, channel, bodyHash: EMPTY_BODY_HASH });
     return {
       headers,
-      sealer: (endpointShare) => new ChannelSealer(channelKey(own.privateKey, endpointShare, text)),
+      sealer: (endpointShare) => new ChannelSigner(channelKey(own.privateKey, endpointShare, text)),
     };
   }
 
@@ -83,7 +83,7 @@ export class RequestSigner {
       expiresAt: issuedAt + SIGNATURE_LIFETIME_MS,
       nonce: encodeBase64Url(randomBytes(NONCE_BYTES)),
     };
-    const text = signedText(request, claims);
+    const text = stringToSign(request, claims);
     const signature = sign(null, Buffer.from(text), this.#privateKey);
     return { headers: { [SIGNATURE_HEADER]: formatSignature(claims, signature) }, text };
   }
@@ -109,7 +109,7 @@ function channelKey(own: KeyObject, endpointShare: string, text: string): Uint8A
   });
   const secret = diffieHellman({ privateKey: own, publicKey });
   const salt = createHash("sha256").update(text).digest();
-  return new Uint8Array(hkdfSync("sha256", secret, salt, channelKeyInfo(endpointShare), CHANNEL_KEY_BYTES));
+  return new Uint8Array(hkdfSync("sha256", secret, salt, channelHkdfInfo(endpointShare), CHANNEL_KEY_BYTES));
 }
 
 function rawPublicKey(key: KeyObject): Uint8Array {
@@ -125,7 +125,7 @@ const COUNTER_BYTES = 8;
  * Authenticates the data that the engine sends over a signed connection, so that a network attacker cannot inject, modify,
  * replay or reorder frames. Each write becomes one record with one HMAC, instead of one HMAC per frame.
  */
-export class ChannelSealer {
+export class ChannelSigner {
   readonly #key: Uint8Array;
   #count = 0n;
 
@@ -135,15 +135,15 @@ export class ChannelSealer {
 
   /** Wraps `bytes` in authenticated records. */
   seal(bytes: Uint8Array): Uint8Array {
-    const records = Math.ceil(bytes.length / RECORD_PAYLOAD_BYTES_MAX);
-    const sealed = Buffer.allocUnsafe(bytes.length + records * RECORD_HEADER_BYTES);
+    const records = Math.ceil(bytes.length / CHANNEL_PAYLOAD_BYTES_MAX);
+    const sealed = Buffer.allocUnsafe(bytes.length + records * CHANNEL_HEADER_BYTES);
     let at = 0;
-    for (let from = 0; from < bytes.length; from += RECORD_PAYLOAD_BYTES_MAX) {
-      const payload = bytes.subarray(from, from + RECORD_PAYLOAD_BYTES_MAX);
+    for (let from = 0; from < bytes.length; from += CHANNEL_PAYLOAD_BYTES_MAX) {
+      const payload = bytes.subarray(from, from + CHANNEL_PAYLOAD_BYTES_MAX);
       sealed.writeUInt32BE(payload.length, at);
-      this.#tag(payload).copy(sealed, at + 4, 0, RECORD_TAG_BYTES);
-      sealed.set(payload, at + RECORD_HEADER_BYTES);
-      at += RECORD_HEADER_BYTES + payload.length;
+      this.#tag(payload).copy(sealed, at + 4, 0, AUTH_TAG_BYTES);
+      sealed.set(payload, at + CHANNEL_HEADER_BYTES);
+      at += CHANNEL_HEADER_BYTES + payload.length;
     }
     return sealed;
   }

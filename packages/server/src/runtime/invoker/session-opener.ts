@@ -18,7 +18,7 @@ import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { TraceContexts } from "../tracing/trace-contexts.ts";
 import type { AttemptSession } from "./attempt-session.ts";
 import { CodeReplacements } from "./code-replacements.ts";
-import { JOURNAL_SLICE_COST, journalCost, LoadingSession } from "./loading-session.ts";
+import { JOURNAL_SLICE_COST, journalCost, JournalLoadingSession } from "./journal-loading-session.ts";
 import { TickQueue } from "./tick-queue.ts";
 import {
   unsendableSession,
@@ -42,7 +42,7 @@ export type SessionOpenerOptions = {
 
 export class SessionOpener {
   readonly #options: SessionOpenerOptions;
-  readonly #loading: TickQueue<readonly [AttemptSession, LoadingSession]>;
+  readonly #loading: TickQueue<readonly [AttemptSession, JournalLoadingSession]>;
   readonly #traces: TraceContexts;
   readonly #attemptTraces: AttemptTraces;
   readonly #replacements: CodeReplacements;
@@ -96,12 +96,17 @@ export class SessionOpener {
       const end = hasLists ? part.findIndex(({ type }) => type === MessageType.ReadListCompletion) + 1 : 0;
       return end === 0 ? part : part.slice(0, end).map((entry) => withListItems(tables, entry));
     };
-    const session = new LoadingSession({ length, isStreamed: transport.streamsJournal === true, read, open });
+    const session = new JournalLoadingSession({
+      length,
+      isStreamed: transport.streamsJournal === true,
+      read,
+      open,
+    });
     this.#loading.add([attempt, session], attempt.meter);
     return session;
   }
 
-  #loadSlice(attempt: AttemptSession, session: LoadingSession): number {
+  #loadSlice(attempt: AttemptSession, session: JournalLoadingSession): number {
     if (attempt.isOver) return 1;
     attempt.recordActivity(this.#options.clock.elapsed());
     const cost = session.loadSlice();

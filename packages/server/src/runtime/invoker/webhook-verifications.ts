@@ -9,9 +9,9 @@ import {
   isVerificationResponse,
   RECEIVED_AT_HEADER,
   SECOND,
-  URL_HEADER,
-  VERIFY_SUFFIX,
-  parseVerification,
+  WEBHOOK_URL_HEADER,
+  WEBHOOK_VERIFY_SUFFIX,
+  parseWebhookVerdict,
   type Header,
   type StartMessage,
   type Verification,
@@ -134,7 +134,7 @@ function requestVerification(
   timeoutMs: number,
 ): Promise<Verification | VerificationFailure> {
   const { receivedAt: at, url } = request;
-  const headers: Header[] = [...request.headers, [RECEIVED_AT_HEADER, String(at)], [URL_HEADER, url]];
+  const headers: Header[] = [...request.headers, [RECEIVED_AT_HEADER, String(at)], [WEBHOOK_URL_HEADER, url]];
   const body = encodeMessage({ type: MessageType.Input, headers, value: request.body });
   const journal = [
     { type: MessageType.Input, body, at, attempt: 0, deployment: target.deployment, cause: "" },
@@ -146,7 +146,9 @@ function requestVerification(
         if (!endsAttempt(message)) session.abort("the response is not a verification");
         // Any other response comes from a replica that did not run the verifier, for example because it is shutting down.
         resolve(
-          isVerificationResponse(message) ? (parseVerification(message) ?? "verifier-failed") : "unreachable",
+          isVerificationResponse(message)
+            ? (parseWebhookVerdict(message) ?? "verifier-failed")
+            : "unreachable",
         );
       },
       onLost: (code, _reason, _reached, next) => {
@@ -172,7 +174,7 @@ function startMessage(
     invocationId,
     deployment,
     service,
-    handler: handler + VERIFY_SUFFIX,
+    handler: handler + WEBHOOK_VERIFY_SUFFIX,
     key,
     knownEntries: 1,
     attempt: 1,

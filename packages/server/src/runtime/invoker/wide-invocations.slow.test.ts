@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 
 import { waitTicks } from "../processor/testing/partition-harness.ts";
 import { ADDRESSED_COMMAND_COST, RECORD_MESSAGES_MAX } from "./attempt-session.ts";
-import { JOURNAL_SLICE_COST, LoadingSession } from "./loading-session.ts";
+import { JOURNAL_SLICE_COST, JournalLoadingSession } from "./journal-loading-session.ts";
 import { inProcess, overRequests, overSocket, SessionWorld } from "./testing/session-harness.ts";
 import { TickQueue } from "./tick-queue.ts";
 
@@ -102,7 +102,7 @@ describe("a session with a long journal", () => {
       requestSuspend: (drains) => seen.push(drains ? "drain" : "suspend"),
       abort: (reason) => seen.push(reason),
     });
-    return { seen, session: new LoadingSession({ length: 1_950, isStreamed: true, read, open }) };
+    return { seen, session: new JournalLoadingSession({ length: 1_950, isStreamed: true, read, open }) };
   }
 
   it("sends bounded slices, a drain before them, and later calls after them in order", () => {

@@ -13,7 +13,7 @@ import {
 } from "@holdfast/protocol";
 import { inProcessEndpoint, service } from "@holdfast/sdk";
 import { OrphanedExecutions } from "@holdfast/sdk/internals";
-import { LogMemory, MemoryLog, MemoryStore } from "@holdfast/storage";
+import { MemoryLogData, MemoryLog, MemoryStore } from "@holdfast/storage";
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../../base/clock.ts";
@@ -123,7 +123,7 @@ describe("an abandoned attempt", () => {
 
 describe("an engine that is unaware that it was replaced", () => {
   it("records nothing, acknowledges nothing and reports its failure", async () => {
-    const memory = new LogMemory();
+    const memory = new MemoryLogData();
     let passed = 0;
     const gates: Array<() => void> = [];
     const flow = service("flow", {

@@ -15,7 +15,7 @@ import {
 import type { ByteParts } from "@holdfast/engine/byte-parts";
 import type { AppendOutcome, PartitionLog } from "@holdfast/storage";
 
-import { type Clock, DELAY_BOUNDS_MS, Histogram } from "../../base/index.ts";
+import { type Clock, DELAY_BUCKETS_MS, Histogram } from "../../base/index.ts";
 
 /** The maximum number of concurrent appends: one that is being synced, and one queued so that the disk is never idle. */
 const APPENDS_IN_FLIGHT_MAX = 2;
@@ -100,7 +100,7 @@ export class Batcher {
     /** The start time, from `Clock.elapsed`. */ readonly since: number;
   }> = [];
   /** The time from handing a batch to the log until it is durable. */
-  readonly appends: Histogram = new Histogram(DELAY_BOUNDS_MS);
+  readonly appends: Histogram = new Histogram(DELAY_BUCKETS_MS);
   #inFlightBytes = 0;
   #appendedBytes = 0;
   #durable: number;

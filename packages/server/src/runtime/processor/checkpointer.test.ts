@@ -3,9 +3,9 @@ import { describe, it } from "node:test";
 
 import { checkTables, type ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
-import { StoreMemory } from "@holdfast/storage";
+import { MemoryStoreData } from "@holdfast/storage";
 
-import { defaultCheckpoints } from "./checkpointer.ts";
+import { checkpointDefaults } from "./checkpointer.ts";
 import {
   failingStore,
   PartitionHarness,
@@ -121,7 +121,7 @@ describe("a checkpoint", () => {
 
 describe("a failing store", () => {
   it("is retried until it succeeds, and the log keeps all records in the meantime", async () => {
-    const storeMemory = new StoreMemory();
+    const storeMemory = new MemoryStoreData();
     const failures = { left: 3 };
     const store = await failingStore(storeMemory, failures);
     await using harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
@@ -143,7 +143,7 @@ describe("a failing store", () => {
   });
 
   it("causes waiting proposals to be rejected, as well as new ones that would have to wait", async () => {
-    const storeMemory = new StoreMemory();
+    const storeMemory = new MemoryStoreData();
     const failures = { left: 1 };
     const store = await failingStore(storeMemory, failures);
     await using harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
@@ -176,7 +176,7 @@ describe("a failing store", () => {
   });
 
   it("is reported to the proposers that are already waiting for it", async () => {
-    const storeMemory = new StoreMemory();
+    const storeMemory = new MemoryStoreData();
     const slow = await slowStore(storeMemory);
     const harness = await PartitionHarness.open({ storeMemory, store: slow.store, checkpoints: EVERYTHING });
     slow.hold();
@@ -195,7 +195,7 @@ describe("a failing store", () => {
   });
 
   it("does not block closing", async () => {
-    const storeMemory = new StoreMemory();
+    const storeMemory = new MemoryStoreData();
     const store = await failingStore(storeMemory, { left: 1_000_000 });
     const harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
     harness.propose([harness.invoke()]);
@@ -227,7 +227,7 @@ describe("a log that cannot be trimmed", () => {
 describe("memory", () => {
   it("is released for parked invocations, which can still be woken", async () => {
     await using harness = await PartitionHarness.open({
-      checkpoints: { ...defaultCheckpoints, dirtyRows: 500 },
+      checkpoints: { ...checkpointDefaults, dirtyRows: 500 },
     });
     for (let i = 0; i < 6; i++) {
       harness.propose(

@@ -17,7 +17,7 @@ import type { Tables } from "@holdfast/engine";
 import { PackedWrites } from "@holdfast/engine/packed-writes";
 import { type PartitionLog, StoreCorruptError, type CheckpointStore, type RowWrite } from "@holdfast/storage";
 
-import { type Clock, Histogram, WAIT_BOUNDS_MS } from "../../base/index.ts";
+import { type Clock, Histogram, WAIT_BUCKETS_MS } from "../../base/index.ts";
 
 /** Limits on the rows encoded in one tick. A slice of this size takes a few milliseconds. */
 const ENCODE_ROWS = 200;
@@ -52,7 +52,7 @@ export type CheckpointThresholds = {
   readonly intervalMs: number;
 };
 
-export const defaultCheckpoints: CheckpointThresholds = {
+export const checkpointDefaults: CheckpointThresholds = {
   dirtyRows: 20_000,
   logBytes: 32 * 1024 * 1024,
   intervalMs: 10_000,
@@ -89,7 +89,7 @@ export class Checkpointer {
   #stopWaiting: (() => void) | undefined;
   #commitFailure: string | undefined;
   #closed = false;
-  readonly durations: Histogram = new Histogram(WAIT_BOUNDS_MS);
+  readonly durations: Histogram = new Histogram(WAIT_BUCKETS_MS);
   #failures = 0;
   /** The time of the first change that no running checkpoint covers, from `Clock.elapsed`. */
   #changedAt: number | undefined;

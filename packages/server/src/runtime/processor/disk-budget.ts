@@ -6,8 +6,8 @@
  */
 
 import {
-  isEvictable,
-  isTrimOverdue,
+  isStreamEvictable,
+  isStreamTrimOverdue,
   type ApplyOutcome,
   type Tables,
   type TrimStreamsRecord,
@@ -130,8 +130,8 @@ export class DiskBudget {
     for (const [key, row] of tables.sequences.streams.each("streams/", "streams0")) {
       const { bytes, pages } = row;
       streams.bytes += bytes;
-      if (isTrimOverdue({ tables, at: clock.now() }, row)) overdue.push(key);
-      if (isEvictable(row) && bytes > 0) {
+      if (isStreamTrimOverdue({ tables, at: clock.now() }, row)) overdue.push(key);
+      if (isStreamEvictable(row) && bytes > 0) {
         streams.evictableBytes += bytes;
         streams.candidates.push({ key, bytes, writtenAt: pages.at(-1)?.lastAt ?? 0 });
         if (streams.candidates.length === 2 * CANDIDATES_MAX)

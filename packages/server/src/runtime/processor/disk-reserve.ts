@@ -25,7 +25,7 @@ const EARLY_FACTOR = 1.5;
 const CHECK_BYTES = 256 * 1024;
 const CHECK_MS = 1_000;
 
-export type LocalSpace = {
+export type LocalDiskSpace = {
   readonly freeBytes: number;
   /** Measures the data directory. */
   readonly usedBytes: () => number;
@@ -34,7 +34,7 @@ export type LocalSpace = {
 export type DiskReserveDeps = {
   readonly clock: Clock;
   /** Returns undefined if the space is unknown, which disables the reserve. */
-  readonly space: () => LocalSpace | undefined;
+  readonly space: () => LocalDiskSpace | undefined;
   /** The number of logged bytes that no durable checkpoint covers. */
   readonly uncommittedBytes: () => number;
   /** Takes a checkpoint and releases unused space. Called before the reserve is reached, and every `CHECK_MS` after that. */

@@ -26,7 +26,7 @@ const PASSING: ReadonlySet<number> = new Set([
   MessageType.Suspension,
 ]);
 
-export function waitsForEvents({ type }: { readonly type: number }): boolean {
+export function needsEventBarrier({ type }: { readonly type: number }): boolean {
   return !PASSING.has(type);
 }
 

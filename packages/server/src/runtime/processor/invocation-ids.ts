@@ -3,7 +3,7 @@
 import { createHmac, hash, randomFillSync } from "node:crypto";
 
 import {
-  moveIntoPartition,
+  remapKeyToPartition,
   callRoutingKey,
   groupedRoutingKey,
   nextRunReservation,
@@ -130,7 +130,7 @@ export class InvocationIds {
     if (place !== undefined) return hashPartitionKey(place);
     const key = request === undefined ? this.#partitionKeyOfNow() : hashPartitionKey(request);
     const placement = tables?.partitions.placement;
-    return placement === undefined ? key : moveIntoPartition(placement, key);
+    return placement === undefined ? key : remapKeyToPartition(placement, key);
   }
 
   /**

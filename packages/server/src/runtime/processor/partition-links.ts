@@ -16,7 +16,7 @@ import {
   type ApplyOutcome,
   type ReceivedMessage,
   type RecordBody,
-  type SendMessagesEffect,
+  type FlushOutboxEffect,
   type Tables,
 } from "@holdfast/engine";
 
@@ -142,7 +142,7 @@ export class PartitionLinks {
   }
 
   /** Performs the effects of a durable batch. */
-  send(effects: readonly SendMessagesEffect[]): void {
+  send(effects: readonly FlushOutboxEffect[]): void {
     for (const effect of effects) this.#outbox(effect.to).add(effect);
     if (effects.length > 0) for (const outbox of this.#outboxes.values()) outbox.sendWhenDue();
     this.#counts.check();
@@ -358,7 +358,7 @@ class Outbox {
     );
   }
 
-  add({ tail, isDeferrable }: SendMessagesEffect): void {
+  add({ tail, isDeferrable }: FlushOutboxEffect): void {
     this.#durableTail = tail;
     if (!isDeferrable) this.#urgentTail = tail;
   }

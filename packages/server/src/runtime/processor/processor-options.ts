@@ -7,7 +7,7 @@ import type { Clock } from "../../base/index.ts";
 import type { CheckpointThresholds } from "./checkpointer.ts";
 import type { CompletionWaiters } from "./completion-waiters.ts";
 import type { CrashRules } from "./crash-suspects.ts";
-import type { LocalSpace } from "./disk-reserve.ts";
+import type { LocalDiskSpace } from "./disk-reserve.ts";
 
 export type ProcessorOptions = {
   readonly clock: Clock;
@@ -22,7 +22,7 @@ export type ProcessorOptions = {
   /** How to treat invocations that may have crashed the previous process. */
   readonly afterCrash: CrashRules;
   /** Reads the space on the disk that holds the log and the store. See `DiskReserve`. */
-  readonly diskSpace?: () => LocalSpace | undefined;
+  readonly diskSpace?: () => LocalDiskSpace | undefined;
   /** The number of timers kept in memory. */
   readonly timerWindow?: number;
   /** Callers that were already waiting before this partition was opened. Defaults to none. */

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import type { ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
-import { StoreMemory } from "@holdfast/storage";
+import { MemoryStoreData } from "@holdfast/storage";
 
 import { PartitionHarness, slowStore, START_TIME, waitTicks } from "./testing/partition-harness.ts";
 
@@ -256,7 +256,7 @@ describe("overload", () => {
 
 describe("a store that cannot keep up", () => {
   it("accepts a few more external proposals after it has fallen behind", async () => {
-    const storeMemory = new StoreMemory();
+    const storeMemory = new MemoryStoreData();
     const slow = await slowStore(storeMemory);
     const checkpoints = { dirtyRows: 500, logBytes: 1e9, intervalMs: 1e9 };
     await using harness = await PartitionHarness.open({ store: slow.store, storeMemory, checkpoints });
@@ -275,7 +275,7 @@ describe("a store that cannot keep up", () => {
   });
 
   it("makes external proposals and timers wait until it catches up, and rejects proposals that cannot wait", async () => {
-    const storeMemory = new StoreMemory();
+    const storeMemory = new MemoryStoreData();
     const slow = await slowStore(storeMemory);
     const { store } = slow;
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
@@ -322,7 +322,7 @@ describe("a store that cannot keep up", () => {
   });
 
   it("leaves no proposer without a response when the process continues without the partition", async () => {
-    const slow = await slowStore(new StoreMemory());
+    const slow = await slowStore(new MemoryStoreData());
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
     const harness = await PartitionHarness.open({ store: slow.store, checkpoints });
     slow.hold();
@@ -339,7 +339,7 @@ describe("a store that cannot keep up", () => {
   });
 
   it("does not prevent held proposals from becoming durable when the partition closes", async () => {
-    const slow = await slowStore(new StoreMemory());
+    const slow = await slowStore(new MemoryStoreData());
     const { store } = slow;
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
     const harness = await PartitionHarness.open({ store, checkpoints });

@@ -15,7 +15,7 @@ import {
   type Effect,
   type LogRecord,
   type RecordBody,
-  type SendMessagesEffect,
+  type FlushOutboxEffect,
   StateMachine,
   Tables,
 } from "@holdfast/engine";
@@ -72,7 +72,7 @@ export class PartitionProcessor {
   readonly #held: HeldProposals;
   readonly #reserve: DiskReserve;
   readonly streams: StreamWatchers = new StreamWatchers();
-  onMessages: ((effects: readonly SendMessagesEffect[]) => void) | undefined;
+  onMessages: ((effects: readonly FlushOutboxEffect[]) => void) | undefined;
   readonly #completions: CompletionWaiters;
   #everyCompletion: ((id: string, result: Result) => void) | undefined;
   /** The engine's own waits for durability. They have no time limit. */

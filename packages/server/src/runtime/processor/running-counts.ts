@@ -1,6 +1,6 @@
-/** Lists a partition's running attempts after the rules of their service have changed. See `countRunning` in the engine. */
+/** Lists a partition's running attempts after the rules of their service have changed. See `recountPermitUse` in the engine. */
 
-import { pendingCountRecords, type CountRunningRecord, type Tables } from "@holdfast/engine";
+import { pendingPermitRecounts, type CountRunningRecord, type Tables } from "@holdfast/engine";
 
 import type { Clock } from "../../base/index.ts";
 
@@ -29,7 +29,7 @@ export class RunningCounts {
     if (this.#isClosed || this.#counted === tables.limits) return;
     this.#counted = tables.limits;
     try {
-      for (const record of pendingCountRecords(tables)) submit(record, () => undefined);
+      for (const record of pendingPermitRecounts(tables)) submit(record, () => undefined);
     } catch {
       this.#stopRetrying?.();
       this.#stopRetrying = clock.after(RETRY_MS, () => {

@@ -68,14 +68,14 @@ export function fromQuartz(fields: CronFields): CronFields | undefined {
     fields.month.replace(stepAfterName, ""),
     fields.weekday.replace(stepAfterName, ""),
   ];
-  return fromAws({ ...fields, month, weekday });
+  return fromAwsCron({ ...fields, month, weekday });
 }
 
 /**
  * Translates from AWS. The caller must first add a seconds field. In AWS, weekdays are 1 (Sunday) to 7, a weekday of "L" is
  * Saturday, and year steps start in 1970.
  */
-export function fromAws(fields: CronFields): CronFields | undefined {
+export function fromAwsCron(fields: CronFields): CronFields | undefined {
   const weekday = namedWeekdays(fields.weekday === "L" ? "SAT" : fields.weekday, QUARTZ_WEEK);
   if (weekday === undefined) return undefined;
   return {
@@ -89,7 +89,7 @@ export function fromAws(fields: CronFields): CronFields | undefined {
  * Translates from Spring, which always requires both the day of the month and the weekday to match. Spring rejects a range
  * that wraps around.
  */
-export function fromSpring(fields: CronFields): CronFields | undefined {
+export function fromSpringCron(fields: CronFields): CronFields | undefined {
   // "SUN" is 7, and a 7 at the start of a range is 0.
   const numbered = fields.weekday.replaceAll("SUN", "7").replace(/(?<=^|,)7-/g, "0-");
   const wraps = hasItem({ ...fields, weekday: numbered }, SPRING_WEEK, isWrapping);
@@ -106,7 +106,7 @@ export function fromVixie(fields: CronFields): CronFields {
  * Translates from Unix cron, which numbers weekdays as Holdfast does. Wrapping ranges and oversized steps are expanded into
  * lists.
  */
-export function fromUnix(fields: CronFields): CronFields | undefined {
+export function fromUnixCron(fields: CronFields): CronFields | undefined {
   const plus = fields.weekday.startsWith("+") ? "+" : "";
   const weekday = namedWeekdays(fields.weekday.slice(plus.length), UNIX_WEEK);
   if (weekday === undefined) return undefined;
@@ -163,7 +163,7 @@ export function hasWrappingRange(fields: CronFields, isQuartz: boolean): boolean
   return hasItem({ ...fields, weekday }, isQuartz ? QUARTZ_WEEK : UNIX_WEEK, isWrapping);
 }
 
-export function hasOversizedStep(fields: CronFields): boolean {
+export function hasOversizedCronStep(fields: CronFields): boolean {
   return hasItem(fields, UNIX_WEEK, isOversized);
 }
 

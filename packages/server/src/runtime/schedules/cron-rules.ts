@@ -2,7 +2,7 @@
  * Parses a cron expression into rules, and finds the wall-clock times that match a rule.
  *
  * Stored schedules are parsed with this code after every upgrade, so an expression that it accepts must never change its
- * meaning. `cron-review.ts` decides which expressions a new schedule may use.
+ * meaning. `cron-lint.ts` decides which expressions a new schedule may use.
  */
 
 import { DAY } from "@holdfast/protocol";

@@ -62,7 +62,7 @@ function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
   if (late !== undefined) next = plan.after(late.last);
   const times: DueOccurrence[] = [];
   while (next !== undefined && next.at <= now && times.length < TIMES_MAX) {
-    times.push({ ...dueTime(source, row, next.due), covers: plan.covers(next.due) });
+    times.push({ ...dueOccurrence(source, row, next.due), covers: plan.covers(next.due) });
     next = plan.after(next.due);
   }
   const afterOutage = late !== undefined || (first !== undefined && isLate(first, times[1] ?? next, now));
@@ -88,7 +88,7 @@ function isLate(
   return now - at > Math.min(MINUTE, intervalMs / 2);
 }
 
-export function dueTime(source: TickSource, row: Readonly<ScheduleRow>, due: number): DueOccurrence {
+export function dueOccurrence(source: TickSource, row: Readonly<ScheduleRow>, due: number): DueOccurrence {
   const settings = scheduleSettings(row);
   const { service, handler, scope } = settings;
   const isRun = source.tables.service(service)?.handlers.get(handler)?.kind === "run";

@@ -1,7 +1,7 @@
 /** Computes the trace context that the interceptors of a Holdfast SDK receive. */
 
 import type { Invocation, JournalEntry, Tables } from "@holdfast/engine";
-import type { AttemptTrace } from "@holdfast/protocol";
+import type { AttemptTraceContext } from "@holdfast/protocol";
 
 import type { AttemptSpan } from "./invocation-tracer.ts";
 import { TraceContexts, type TraceHeaders } from "./trace-contexts.ts";
@@ -25,7 +25,7 @@ export class AttemptTraces {
     row: Readonly<Invocation>,
     input: JournalEntry | undefined,
     span: AttemptSpan | undefined,
-  ): AttemptTrace {
+  ): AttemptTraceContext {
     const context = this.#contexts.of(row, input);
     const isNewTrace = this.#derived.has(context);
     const parent = span?.headers() ?? (isNewTrace ? undefined : context);

@@ -10,7 +10,7 @@ const PATH = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 const PREFIX_BYTES = 5;
 const OK = "0";
 
-export class GrpcSender implements SpanSender {
+export class OtlpGrpcSender implements SpanSender {
   readonly #origin: URL;
   readonly #headers: Readonly<Record<string, string>>;
   #session: ClientHttp2Session | undefined;

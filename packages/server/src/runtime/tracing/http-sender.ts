@@ -5,7 +5,7 @@ import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 
 import type { SpanSender } from "./span-exporter.ts";
 
-export class HttpSender implements SpanSender {
+export class OtlpHttpSender implements SpanSender {
   readonly #url: URL;
   readonly #headers: Readonly<Record<string, string>>;
   readonly #agent: HttpAgent | HttpsAgent;

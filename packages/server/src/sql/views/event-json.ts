@@ -3,7 +3,7 @@
 import type { Invocation, InvocationEvent } from "@holdfast/engine";
 
 import { shortJson } from "../cell.ts";
-import { entryKind } from "../entry-json.ts";
+import { entryKind } from "../journal-entry-json.ts";
 import type { DecodedEntry } from "../journal-reader.ts";
 import { documentationCode, failureStatus } from "./failure-columns.ts";
 

@@ -19,7 +19,7 @@ import {
   type ColumnType,
   type CellInput,
 } from "../cell.ts";
-import { entryKind } from "../entry-json.ts";
+import { entryKind } from "../journal-entry-json.ts";
 import { type SnapshotRows, sqlColumn, type ViewColumn, type ViewDefinition } from "../view.ts";
 import { documentationCode, formatFailure } from "./failure-columns.ts";
 import { idPartitionKey } from "./partition-key.ts";

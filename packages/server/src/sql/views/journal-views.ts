@@ -4,7 +4,7 @@ import type { Invocation, InvocationEvent } from "@holdfast/engine";
 import { isCommandType, MessageType } from "@holdfast/protocol";
 
 import { instantCell } from "../cell.ts";
-import { entryJson, entryKind } from "../entry-json.ts";
+import { entryJson, entryKind } from "../journal-entry-json.ts";
 import type { DecodedEntry, LazyJournal } from "../journal-reader.ts";
 import { column, defineView, sqlColumn } from "../view.ts";
 import { eventJson, eventType } from "./event-json.ts";

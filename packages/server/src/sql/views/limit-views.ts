@@ -14,7 +14,7 @@ type Bucket = {
 
 const LEVELS = ["Scope", "Level1", "Level2"];
 
-export const ruleView = defineView<LimitRule>({
+export const limitRuleView = defineView<LimitRule>({
   name: "sys_rules",
   meaning: "Limit rules, which set the concurrency limit and rate limit for a pattern.",
   columns: [
@@ -52,7 +52,7 @@ export const ruleView = defineView<LimitRule>({
   find: ({ tables }, pattern) => requireRow(tables.limitRules.get(String(pattern))),
 });
 
-export const bucketView = defineView<Bucket>({
+export const limitBucketView = defineView<Bucket>({
   name: "sys_user_limits",
   meaning: "Scopes and limit keys that have running or waiting invocations.",
   columns: [

@@ -5,7 +5,7 @@ import { auditView } from "./audit-view.ts";
 import { deploymentView, serviceView } from "./deployment-views.ts";
 import { invocationStateView, invocationStatusView, invocationView } from "./invocation-views.ts";
 import { journalEventView, journalView } from "./journal-views.ts";
-import { bucketView, ruleView } from "./limit-views.ts";
+import { limitBucketView, limitRuleView } from "./limit-views.ts";
 import { inboxView, keyedServiceStatusView, lockView } from "./lock-views.ts";
 import { promiseView, stateView } from "./object-views.ts";
 import { vqueueViews } from "./vqueue-views.ts";
@@ -23,8 +23,8 @@ export const views: readonly SqlView[] = [
   promiseView,
   deploymentView,
   serviceView,
-  ruleView,
-  bucketView,
+  limitRuleView,
+  limitBucketView,
   auditView,
   ...vqueueViews,
 ];
@@ -32,7 +32,7 @@ export const views: readonly SqlView[] = [
 const SAME_EVERYWHERE: ReadonlySet<SqlView> = new Set([
   deploymentView,
   serviceView,
-  ruleView,
+  limitRuleView,
   ...vqueueViews,
 ]);
 

@@ -1,6 +1,6 @@
 /** Simulates several servers, their shared log and the faults that affect them. */
 
-import { LogCorruptError, StoreMemory } from "@holdfast/storage";
+import { LogCorruptError, MemoryStoreData } from "@holdfast/storage";
 
 import type { WorldEvent } from "../../invariants/world-event.ts";
 import type { EngineMachine } from "../engine-machine.ts";
@@ -26,7 +26,7 @@ const RESTART_MS = 500;
 /** A server machine. The data on its disk outlives its processes. */
 type Server = {
   readonly number: number;
-  memory: StoreMemory;
+  memory: MemoryStoreData;
   /** The number of data directories that the server has used so far. */
   directories: number;
   process: ServerProcess | undefined;
@@ -71,7 +71,7 @@ export class Cluster {
     this.#history = new SharedHistory({ memory, emit, fail, seen, now: () => scheduler.now });
     this.#servers = Array.from({ length: tuning.servers }, (_, number) => ({
       number,
-      memory: new StoreMemory(),
+      memory: new MemoryStoreData(),
       directories: 1,
       process: undefined,
       ailments: new Degradations({
@@ -253,7 +253,7 @@ export class Cluster {
     this.#end(server, how === "power");
     if (isLeading) this.#options.emit({ kind: "crashed", life: this.#history.epoch, how });
     if (losesDisk) {
-      server.memory = new StoreMemory();
+      server.memory = new MemoryStoreData();
       server.directories += 1;
     }
     return this.#for(downMs, () => {

@@ -22,7 +22,7 @@ import {
   type Standby,
   toWriterId,
 } from "@holdfast/server/internals";
-import { type CheckpointStore, MemoryStore, type StoreMemory } from "@holdfast/storage";
+import { type CheckpointStore, MemoryStore, type MemoryStoreData } from "@holdfast/storage";
 import { SharedLog } from "@holdfast/storage/shared";
 
 import { MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
@@ -237,7 +237,7 @@ export class ServerProcess {
   #replicaStorage(): ReplicaLocation<CheckpointStore> {
     const { storeMemory: memory, commitMs, disk } = this.#machine;
     const commits = new DelayQueue(this.lifetime, commitMs);
-    const fill = ({ appliedPosition, tables }: StoreMemory): void => {
+    const fill = ({ appliedPosition, tables }: MemoryStoreData): void => {
       memory.appliedPosition = appliedPosition;
       memory.tables.clear();
       for (const [name, rows] of tables) memory.tables.set(name, rows);
@@ -253,7 +253,7 @@ export class ServerProcess {
         return store;
       },
       replace: async (checkpoint) => {
-        fill(deserialize(await concatChunks(checkpoint)) as StoreMemory);
+        fill(deserialize(await concatChunks(checkpoint)) as MemoryStoreData);
         this.#events.foundElsewhere();
       },
       remove: () => fill({ appliedPosition: 0, tables: new Map() }),

@@ -3,7 +3,7 @@
 import { crc32 } from "node:zlib";
 
 import { GrowthError, RUN_SERVER_HINT } from "@holdfast/engine/growth";
-import { MemoryStore, rowSource, type RowWrite, StoreMemory } from "@holdfast/storage";
+import { MemoryStore, rowSource, type RowWrite, MemoryStoreData } from "@holdfast/storage";
 import { growPartitions, type NewPartition } from "@holdfast/storage/growth";
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "@holdfast/storage/internals";
 
@@ -44,8 +44,8 @@ export async function grow(world: World): Promise<boolean> {
 /** `copy` keeps the rows unchanged for the invariants. */
 async function newPartition(
   position: number,
-): Promise<NewPartition & { readonly memory: StoreMemory; readonly copy: MemoryRows }> {
-  const memory = new StoreMemory();
+): Promise<NewPartition & { readonly memory: MemoryStoreData; readonly copy: MemoryRows }> {
+  const memory = new MemoryStoreData();
   const store = await MemoryStore.open({ memory });
   const copy = new MemoryRows();
   return {
@@ -64,7 +64,7 @@ async function newPartition(
 }
 
 /** Gives a host its store and an empty log that follows it, like `growPartitionCount`, and starts the engine. */
-function begin(host: EngineHost, memory: StoreMemory): void {
+function begin(host: EngineHost, memory: MemoryStoreData): void {
   const { disk, storeMemory, random } = host.machine();
   const durable = memory.appliedPosition;
   Object.assign(storeMemory, memory);

@@ -5,7 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
 
-import { readBlob, readColumns } from "../invocation-rows.ts";
+import { readBlob, readInvocationColumns } from "../invocation-rows.ts";
 import { chunkChecksum, invocationChecksum } from "../row-checksum.ts";
 import { FORMAT_3 } from "../store-format.ts";
 
@@ -25,7 +25,7 @@ export function makeFormat3Store(path: string, copies: number): void {
   for (let copy = 0; copy < copies; copy++) {
     for (const row of rows) {
       number += 1;
-      const columns = readColumns(row);
+      const columns = readInvocationColumns(row);
       const { status, service, handler, key, deployment, createdAt, modifiedAt, size } = columns;
       const { completedAt = null, nextRemovalAt = null } = columns;
       const random = ((number * 2_654_435_761) % 2 ** 32).toString(36).padStart(8, "0");

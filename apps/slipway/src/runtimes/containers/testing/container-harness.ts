@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { podmanMissing, type Podman } from "../../../../test-servers/podman.ts";
-import type { Images } from "../../../model/interfaces/images.ts";
+import type { PullResolver } from "../../../model/interfaces/images.ts";
 import type { RegionsOptions } from "../../local/open-regions.ts";
 import { HOST, openHarness } from "../../local/testing/region-harness.ts";
 import { Containers } from "../containers.ts";
@@ -13,7 +13,7 @@ export const goMissing = spawnSync("go", ["version"]).status !== 0 && "go is not
 /** The reason podman tests cannot run on this machine, or false if they can. */
 export const skip = podmanMissing() ?? goMissing;
 
-const AS_NAMED: Images = { pullOf: (reference) => Promise.resolve({ reference }) };
+const AS_NAMED: PullResolver = { pullOf: (reference) => Promise.resolve({ reference }) };
 
 /** Opens a region whose deployments use the given `step-app` image. */
 export async function openContainerHarness(
@@ -22,7 +22,7 @@ export async function openContainerHarness(
     podman,
     image,
     images = AS_NAMED,
-  }: { podman: Pick<Podman, "address" | "network" | "run">; image: string; images?: Images },
+  }: { podman: Pick<Podman, "address" | "network" | "run">; image: string; images?: PullResolver },
   options: Partial<RegionsOptions> = {},
 ) {
   const settings = { socket: podman.address.slice("unix://".length), network: podman.network, images };

@@ -26,7 +26,7 @@ export interface DrainRequest {
 }
 
 /** The body of `POST /sync`. */
-export interface SyncRequest {
+export interface EdgeSyncRequest {
   /** Identifies the Slipway process. */
   readonly session: string;
   /** The ID of the last batch of samples that this process has received from the replica. */
@@ -35,7 +35,7 @@ export interface SyncRequest {
   readonly drains: readonly DrainRequest[];
 }
 
-export interface SampleBatch {
+export interface TrafficBatch {
   readonly id: string;
   readonly samples: readonly TrafficSample[];
 }
@@ -55,7 +55,7 @@ export interface ReplicaReport {
   /** The deployments that have held requests and no instances. */
   readonly wanted: readonly (readonly [deployment: string, host: string])[];
   readonly traffic: readonly HostTraffic[];
-  readonly batch: SampleBatch | undefined;
+  readonly batch: TrafficBatch | undefined;
 }
 
 /** The body of `POST /visit`. See `Edge.visit`. */

@@ -6,9 +6,9 @@
 import { hash } from "node:crypto";
 
 import { errorReason } from "../../../model/error-reason.ts";
-import { getObject, objectItems } from "../../../model/patch/cluster-patch.ts";
+import { objectAt, objectItems } from "../../../model/patch/cluster-patch.ts";
 import { SERVICE_PORT } from "../../../model/service-discovery.ts";
-import { hasStatus } from "../cluster-api.ts";
+import { isApiStatus } from "../cluster-api.ts";
 import { Informer } from "../informer.ts";
 import type { NamespaceCache } from "../namespace-cache.ts";
 import { FIELD_MANAGER, LABELS } from "../resource-kinds.ts";
@@ -80,7 +80,7 @@ export class EnvironmentServices {
         used.add(name);
         await this.#ensure(name, port);
       } catch (error) {
-        const reason = hasStatus(error, 409)
+        const reason = isApiStatus(error, 409)
           ? "Slipway does not own the existing Service with that name. Use another project name, or delete that Service if nothing depends on it"
           : errorReason(error);
         failures.set(host, `the Service ${name} cannot be updated: ${reason}`);
@@ -107,7 +107,7 @@ export class EnvironmentServices {
       await namespace.api.call(namespace.pathOf("Service"), { method: "POST", body });
       return;
     }
-    const selector = getObject(existing.spec, "selector");
+    const selector = objectAt(existing.spec, "selector");
     const isCorrect =
       objectItems(existing.spec?.["ports"])[0]?.["targetPort"] === targetPort &&
       Object.entries(this.#selector).every(([label, value]) => selector[label] === value);

@@ -14,7 +14,7 @@ import {
   replicasInformer,
   type DrainRequest,
   type ReplicaReport,
-  type SyncRequest,
+  type EdgeSyncRequest,
 } from "./admin-protocol.ts";
 
 /** The interval between requests to a replica, in milliseconds. */
@@ -35,7 +35,7 @@ export interface Replica {
   failingSince?: number | undefined;
   /** The time at which the last request ended. Infinity while a request is in flight. */
   polledAt: number;
-  /** See `SyncRequest.received`. */
+  /** See `EdgeSyncRequest.received`. */
   received?: string;
 }
 
@@ -121,7 +121,7 @@ export class ReplicaPoller {
   /** Never rejects. */
   async #sync(replica: Replica): Promise<void> {
     replica.polledAt = Number.POSITIVE_INFINITY;
-    const body: SyncRequest = {
+    const body: EdgeSyncRequest = {
       session: this.#session,
       received: replica.received,
       drains: [...this.drains],

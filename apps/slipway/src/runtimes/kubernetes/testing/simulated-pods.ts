@@ -7,7 +7,7 @@ import type { KubernetesCluster } from "../../../../test-servers/kubernetes-clus
 import { isInNetns } from "../../../../test-servers/network-namespace.ts";
 import { objectItems } from "../../../model/patch/cluster-patch.ts";
 import { ClusterAccessSource } from "../cluster-access.ts";
-import { ClusterApi, hasStatus } from "../cluster-api.ts";
+import { ClusterApi, isApiStatus } from "../cluster-api.ts";
 import { Informer } from "../informer.ts";
 import { getLabel, resourcePath, type ClusterObject } from "../resource-kinds.ts";
 
@@ -86,7 +86,7 @@ export class SimulatedPods implements AsyncDisposable {
     this.#servers.set(name, server);
     await once(server.listen(Number(containerPort), address), "listening");
     await this.report(name, address, true).catch((error: unknown) => {
-      if (!hasStatus(error, 404) && !this.#closing.signal.aborted) throw error;
+      if (!isApiStatus(error, 404) && !this.#closing.signal.aborted) throw error;
     });
   }
 

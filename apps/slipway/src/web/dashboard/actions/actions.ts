@@ -1,7 +1,7 @@
 /** The actions that several pages offer, each with the check that determines its outcome after a lost response. */
 import { goTo } from "@holdfast/ui";
 
-import type { Activation } from "../../../database/activate.ts";
+import type { ActivationResult } from "../../../database/activate.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import type { EnvironmentName, SlipwayClient } from "../../api/client.ts";
 import { OvertakenError } from "../session/action-tracker.ts";
@@ -23,7 +23,7 @@ export async function readEnvironment(
 type Switch = EnvironmentKey & {
   /** The deployment that receives the traffic if the request succeeds. */
   readonly target: string;
-  readonly send: (api: SlipwayClient) => Promise<Activation>;
+  readonly send: (api: SlipwayClient) => Promise<ActivationResult>;
   /** A further condition for success, for a request whose target is already the live version. */
   readonly isDone?: (environment: EnvironmentView) => boolean;
 };
@@ -51,7 +51,7 @@ export async function requireStopped(api: SlipwayClient, target: EnvironmentKey)
   if ((await readEnvironment(api, target))?.isStopped === false) throw new OvertakenError();
 }
 
-export function isRunning({ isStopped, instances }: EnvironmentView): boolean {
+export function isEnvironmentRunning({ isStopped, instances }: EnvironmentView): boolean {
   return !isStopped && instances.all > 0;
 }
 
@@ -156,7 +156,7 @@ export function restartAction(
         ...target,
         target: live,
         send: (api) => api.wakeDeployment(live, guard),
-        isDone: isRunning,
+        isDone: isEnvironmentRunning,
       }),
   };
 }

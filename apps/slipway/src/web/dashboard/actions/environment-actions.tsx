@@ -4,10 +4,10 @@ import { useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { useEnvironment, useEnvironmentAction, useRollbackTargets } from "../session/session.ts";
 import {
-  isRunning,
+  isEnvironmentRunning,
   LIFT_HOLD_LABEL,
   readEnvironment,
   redeployAction,
@@ -15,7 +15,7 @@ import {
   restartAction,
 } from "./actions.ts";
 import { useGuardedAction } from "./guarded-dialog.tsx";
-import { SwitchDialog } from "./switch-dialog.tsx";
+import { TrafficSwitchDialog } from "./switch-dialog.tsx";
 
 type EnvironmentActionsProps = { readonly project: string; readonly environment: EnvironmentView };
 
@@ -25,9 +25,9 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
   const { value: targets = [] } = useRollbackTargets(project, name);
   const { begin, dialog } = useGuardedAction(environment);
   const [isRollingBack, setRollingBack] = useState(false);
-  const isDisabled = isBusy(tracked);
+  const isDisabled = isActionPending(tracked);
   const target = { project, environment: name };
-  const runs = live !== undefined && isRunning(environment);
+  const runs = live !== undefined && isEnvironmentRunning(environment);
   // Like `slipway redeploy`, use the newest deployment only if none is live. The newest may have been rolled back.
   const newest = latest?.status === "awaiting_upload" ? undefined : latest;
   const source = live === undefined ? newest : { id: live, number: liveNumber };
@@ -78,7 +78,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
         </button>
       )}
       {isRollingBack && (
-        <SwitchDialog
+        <TrafficSwitchDialog
           kind="rollback"
           project={project}
           environment={environment}

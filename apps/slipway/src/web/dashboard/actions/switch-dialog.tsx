@@ -7,7 +7,7 @@ import type { RevisionGuard } from "../../../operations/revision-guard.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import { HostList } from "../components/hosts.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
-import { SourceText } from "../components/source-text.tsx";
+import { DeploySourceLabel } from "../components/source-text.tsx";
 import { useQuery, useEnvironmentAction } from "../session/session.ts";
 import { performSwitch } from "./actions.ts";
 import { GuardedDialog } from "./guarded-dialog.tsx";
@@ -21,7 +21,7 @@ type SwitchDialogProps = {
   readonly onEnd: () => void;
 };
 
-export function SwitchDialog(props: SwitchDialogProps): JSX.Element | null {
+export function TrafficSwitchDialog(props: SwitchDialogProps): JSX.Element | null {
   const [seen] = useState(props.environment.revision);
   return props.to === undefined ? (
     <RollbackChoice {...props} seen={seen} />
@@ -85,7 +85,7 @@ function Switch({ kind, project, environment, seen, targets, error, onEnd }: Swi
       {targets.length > 1 && <VersionChoice versions={targets} chosen={target} onChoice={setChosen} />}
       {target !== undefined && (
         <p>
-          <span class="soft">Source:</span> <SourceText source={target.source} />
+          <span class="soft">Source:</span> <DeploySourceLabel source={target.source} />
           <RollbackNotice deployment={target} class="retry" />
         </p>
       )}

@@ -17,7 +17,7 @@ import type { JSX } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
-import { isDeploying } from "../components/deployment-state.ts";
+import { isDeploying } from "../components/deployment-badge.ts";
 import { Page } from "../components/page.tsx";
 import { useUrgentProblems } from "../projects/use-urgent-problems.ts";
 import { dashboardSearch } from "../search/dashboard-search.ts";

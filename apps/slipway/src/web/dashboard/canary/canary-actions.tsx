@@ -7,7 +7,7 @@ import type { RevisionGuard } from "../../../operations/revision-guard.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
 import { GuardedDialog } from "../actions/guarded-dialog.tsx";
-import { isBusy } from "../components/action-status.tsx";
+import { isActionPending } from "../components/action-status.tsx";
 import { OvertakenError, type ObservedOutcome } from "../session/action-tracker.ts";
 import { useHasRole } from "../session/role.tsx";
 import { useEnvironmentAction, type PerformAction } from "../session/session.ts";
@@ -90,7 +90,7 @@ export function useCanaryControls(
         // Pause and Resume share a key, so that the button keeps the keyboard focus.
         key={isFinal ? action : "toggle"}
         title={OFFERS[action].description}
-        disabled={isBusy(tracked)}
+        disabled={isActionPending(tracked)}
         onClick={() => (isFinal ? setRequested(decision) : send(perform, decision, { ifRevision: revision }))}
       >
         {OFFERS[action].name}

@@ -2,9 +2,9 @@
 import { Badge, UserText, formatCount, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import type { VersionEvidence } from "../../../model/canary-evidence.ts";
+import type { VersionStats } from "../../../model/canary-evidence.ts";
 import type { CanaryVerdict } from "../../../model/canary-verdict.ts";
-import type { RegionEvidence } from "../../../model/canary.ts";
+import type { RegionComparison } from "../../../model/canary.ts";
 
 const VERDICTS: Readonly<Record<CanaryVerdict, BadgeState>> = {
   healthy: { word: "Healthy", mark: "done" },
@@ -14,7 +14,7 @@ const VERDICTS: Readonly<Record<CanaryVerdict, BadgeState>> = {
 
 const milliseconds = (ms: number | undefined): string => (ms === undefined ? "–" : `${ms} ms`);
 
-const ROWS: readonly (readonly [name: string, value: (version: VersionEvidence) => string])[] = [
+const ROWS: readonly (readonly [name: string, value: (version: VersionStats) => string])[] = [
   ["Requests", ({ requests }) => formatCount(requests)],
   ["Server errors", (version) => `${formatCount(version.serverErrors)} (${version.serverErrorPercent}%)`],
   ["Client errors", (version) => `${formatCount(version.clientErrors)} (${version.clientErrorPercent}%)`],
@@ -29,7 +29,7 @@ const ROWS: readonly (readonly [name: string, value: (version: VersionEvidence) 
   ["Latency p99", ({ latency }) => milliseconds(latency?.p99)],
 ];
 
-export function CanaryEvidence({ evidence }: { readonly evidence: RegionEvidence }): JSX.Element {
+export function CanaryEvidence({ evidence }: { readonly evidence: RegionComparison }): JSX.Element {
   const { region, verdict, reason, live, canary } = evidence;
   return (
     <div class="canary-evidence">

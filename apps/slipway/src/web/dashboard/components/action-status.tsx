@@ -44,6 +44,6 @@ export function ActionStatus({ tracked, children }: ActionStatusProps): JSX.Elem
   );
 }
 
-export function isBusy(action: TrackedAction | undefined): boolean {
+export function isActionPending(action: TrackedAction | undefined): boolean {
   return action !== undefined && action.outcome === undefined;
 }

@@ -7,7 +7,7 @@ import type { DeploymentSource } from "../../../model/deployment-source.ts";
 const COMMIT_CHARACTERS = 7;
 const SHOWN_OF_DIGEST = /(@sha256:.{12}).*/;
 
-export function SourceText({ source }: { readonly source: DeploymentSource }): JSX.Element {
+export function DeploySourceLabel({ source }: { readonly source: DeploymentSource }): JSX.Element {
   switch (source.kind) {
     case "directory":
       return <UserText>{source.directory}</UserText>;
@@ -29,7 +29,7 @@ export function SourceText({ source }: { readonly source: DeploymentSource }): J
       if (source.original !== undefined)
         return (
           <>
-            <SourceText source={source.original} /> <span class="commit">redeployed</span>
+            <DeploySourceLabel source={source.original} /> <span class="commit">redeployed</span>
           </>
         );
       return (

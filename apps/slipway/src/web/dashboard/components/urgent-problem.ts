@@ -3,7 +3,7 @@ import type { BadgeState } from "@holdfast/ui";
 
 import { formatInstanceFailure } from "../../../model/instance-failure.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { isDeploying } from "./deployment-state.ts";
+import { isDeploying } from "./deployment-badge.ts";
 
 export function urgentProblem(environment: EnvironmentView): BadgeState | undefined {
   const { live, latest, instances, isStopped, held, startFailure } = environment;

@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { HostList } from "../components/hosts.tsx";
 import { RequireRole } from "../session/role.tsx";
 import { useAction } from "../session/session.ts";
@@ -24,11 +24,11 @@ export function DeleteProject({
     <section class="card delete">
       <Explanation />
       <RequireRole needs="admin">
-        <button class="final" disabled={isBusy(tracked)} onClick={() => setSeen(revision)}>
-          {isBusy(tracked) ? `${tracked?.label}…` : "Delete project…"}
+        <button class="final" disabled={isActionPending(tracked)} onClick={() => setSeen(revision)}>
+          {isActionPending(tracked) ? `${tracked?.label}…` : "Delete project…"}
         </button>
       </RequireRole>
-      {!isBusy(tracked) && <ActionStatus tracked={tracked} />}
+      {!isActionPending(tracked) && <ActionStatus tracked={tracked} />}
       {seen !== undefined && (
         <ConfirmDialog
           title={`Delete ${name}?`}

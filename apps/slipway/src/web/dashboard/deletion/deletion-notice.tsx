@@ -3,7 +3,7 @@ import { linkTo, StatusIcon, TextLink, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ProjectView } from "../../../operations/views.ts";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
 import { RequireRole } from "../session/role.tsx";
 import { useQuery, useAction } from "../session/session.ts";
@@ -14,7 +14,7 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
   const { tracked, perform } = useAction(`project ${name}`);
   if (deletion === undefined) return null;
   const { dueAt, actor, reason } = deletion;
-  const isRestoring = isBusy(tracked);
+  const isRestoring = isActionPending(tracked);
   return (
     <section class="notice stop" aria-label={`Deletion of ${name}`}>
       <p>
@@ -43,7 +43,7 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
           {isRestoring ? "Restoring…" : "Restore"}
         </button>
       </RequireRole>
-      {!isBusy(tracked) && <ActionStatus tracked={tracked} />}
+      {!isActionPending(tracked) && <ActionStatus tracked={tracked} />}
     </section>
   );
 }

@@ -15,8 +15,8 @@ import {
 } from "../actions/actions.ts";
 import { EnvironmentProgress } from "../actions/environment-actions.tsx";
 import { useGuardedAction, type GuardedAction } from "../actions/guarded-dialog.tsx";
-import { SwitchDialog } from "../actions/switch-dialog.tsx";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { TrafficSwitchDialog } from "../actions/switch-dialog.tsx";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { useAction, useEnvironment, useEnvironmentAction, type PerformAction } from "../session/session.ts";
 
 type Offer = {
@@ -119,7 +119,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
   const cancellation = useAction(`cancel ${id}`);
   const guarded = useGuardedAction(environment);
   const [requested, setRequested] = useState<"promote" | "rollback">();
-  const isDisabled = isBusy(own.tracked) || isBusy(shared.tracked);
+  const isDisabled = isActionPending(own.tracked) || isActionPending(shared.tracked);
   const isRequested = environment.requests?.some((request) => request.deployment === id) === true;
 
   const begin = (action: DeploymentAction): void => {
@@ -156,7 +156,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
         <button
           key={action}
           title={OFFERS[action].does(deployment)}
-          disabled={action === "cancel" ? isBusy(cancellation.tracked) : isDisabled}
+          disabled={action === "cancel" ? isActionPending(cancellation.tracked) : isDisabled}
           onClick={() => begin(action)}
         >
           {action === "cancel" && isRequested ? "Cancel request" : OFFERS[action].name}
@@ -164,7 +164,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
       ))}
       {guarded.dialog}
       {requested !== undefined && (
-        <SwitchDialog
+        <TrafficSwitchDialog
           kind={requested}
           project={project}
           environment={environment}

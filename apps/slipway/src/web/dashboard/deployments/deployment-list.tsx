@@ -3,10 +3,15 @@ import { Badge, linkTo, UserText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
+import {
+  HELD_REASON,
+  isDeploymentHeld,
+  isDeploying,
+  deploymentBadge,
+} from "../components/deployment-badge.ts";
 import { DeploymentName } from "../components/deployment-name.tsx";
-import { HELD_REASON, isHeld, isDeploying, deploymentState } from "../components/deployment-state.ts";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
-import { SourceText } from "../components/source-text.tsx";
+import { DeploySourceLabel } from "../components/source-text.tsx";
 import { Timestamp, Duration } from "../components/times.tsx";
 
 type DeploymentListProps = {
@@ -31,11 +36,11 @@ export function DeploymentList({
             <a class="name" href={linkTo(["deployments", id])}>
               {showsProject ? <DeploymentName deployment={deployment} /> : `#${number}`}
             </a>
-            <Badge {...deploymentState(deployment)} />
+            <Badge {...deploymentBadge(deployment)} />
             <span class="origin">
-              <SourceText source={source} />
+              <DeploySourceLabel source={source} />
               {status === "failed" && failure !== undefined && <span class="stop">{failure.meaning}</span>}
-              {isHeld(deployment) && <span class="rolled-back retry">{HELD_REASON}</span>}
+              {isDeploymentHeld(deployment) && <span class="rolled-back retry">{HELD_REASON}</span>}
               {!showsProject && <RollbackNotice deployment={deployment} class="retry" />}
             </span>
             <span class="took" title="Duration">

@@ -10,7 +10,7 @@ import {
   TextLink,
   UserText,
 } from "@holdfast/ui";
-import { formatLines } from "@holdfast/ui/text";
+import { escapeLines } from "@holdfast/ui/text";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -18,18 +18,18 @@ import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../../model/log-sources.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
 import { waitSuffix, releaseBlocker, imageWaitText } from "../../../text/wait-reasons.ts";
 import { CanaryRollout } from "../canary/canary-rollout.tsx";
-import { DeploymentName } from "../components/deployment-name.tsx";
 import {
   HELD_REASON,
-  isHeld,
+  isDeploymentHeld,
   isDeploying,
-  deploymentState,
+  deploymentBadge,
   statePhrase,
-} from "../components/deployment-state.ts";
+} from "../components/deployment-badge.ts";
+import { DeploymentName } from "../components/deployment-name.tsx";
 import { HostLink } from "../components/hosts.tsx";
 import { Page } from "../components/page.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
-import { sourceCommit, SourceText } from "../components/source-text.tsx";
+import { sourceCommit, DeploySourceLabel } from "../components/source-text.tsx";
 import { Timestamp, RelativeTime, Duration } from "../components/times.tsx";
 import { DeletionNoticeByName } from "../deletion/deletion-notice.tsx";
 import { parseLogSelection, selectLog } from "../logs/log-query.ts";
@@ -62,13 +62,13 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
   const { project, environment, number, status, source } = deployment;
   return (
     <Page
-      title={`${project} #${number}: ${deploymentState(deployment).word}`}
+      title={`${project} #${number}: ${deploymentBadge(deployment).word}`}
       crumbs={[
         { name: "Projects", href: linkTo(["projects"]) },
         { name: project, href: linkTo(["projects", project, environment]) },
       ]}
       heading={<DeploymentName deployment={deployment} />}
-      state={deploymentState(deployment)}
+      state={deploymentBadge(deployment)}
       summary={
         <>
           This deployment {statePhrase(deployment)}. {deployment.failure?.meaning}{" "}
@@ -93,7 +93,7 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
         </p>
       ))}
       <div class="origin-facts">
-        <DetailList rows={[["Source", <SourceText source={source} />], ...listDetails(deployment)]} />
+        <DetailList rows={[["Source", <DeploySourceLabel source={source} />], ...listDetails(deployment)]} />
       </div>
       <Canary deployment={deployment} />
       <DeploymentSteps deployment={deployment} />
@@ -176,7 +176,7 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
       )}
       {lines.length > 0 && (
         <pre tabIndex={0} aria-label="Last lines of the log" dir="ltr">
-          {formatLines(lines.slice(-FAILURE_LINES).join("\n"))}
+          {escapeLines(lines.slice(-FAILURE_LINES).join("\n"))}
         </pre>
       )}
     </section>
@@ -212,7 +212,7 @@ function InternalError({
 /** Says what the deployment is currently doing or waiting for. */
 function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const { status, queuePlace, instances, trouble, steps } = deployment;
-  if (isHeld(deployment)) return <>{HELD_REASON}</>;
+  if (isDeploymentHeld(deployment)) return <>{HELD_REASON}</>;
   const forImage = imageWaitText(deployment);
   if (forImage !== undefined) return <>It is {forImage}. The live version is not affected.</>;
   if (trouble !== undefined) return null;

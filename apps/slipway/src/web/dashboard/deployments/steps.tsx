@@ -12,7 +12,7 @@ import {
 import type { JSX } from "preact";
 
 import type { DeploymentDetail, StepView } from "../../../operations/views.ts";
-import { isDeploying } from "../components/deployment-state.ts";
+import { isDeploying } from "../components/deployment-badge.ts";
 import { Duration, Timestamp, useNow } from "../components/times.tsx";
 
 const NAMES: Readonly<Record<string, string>> = {

@@ -15,7 +15,7 @@ import { useState } from "preact/hooks";
 import type { CertificateState } from "../../../model/interfaces/certificates.ts";
 import type { DomainView } from "../../../operations/domains.ts";
 import type { EnvironmentName } from "../../api/client.ts";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { HostLink } from "../components/hosts.tsx";
 import { submitAndClear } from "../components/submit-form.ts";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
@@ -53,7 +53,7 @@ export function DomainSettings({ project, environment }: DomainsProps): JSX.Elem
           <Row
             key={domain.host}
             domain={domain}
-            isDisabled={isBusy(tracked)}
+            isDisabled={isActionPending(tracked)}
             onRemove={() => setRequested(domain)}
             onOrder={() =>
               perform(`Ordering a certificate for ${domain.host}`, (api) =>
@@ -70,7 +70,7 @@ export function DomainSettings({ project, environment }: DomainsProps): JSX.Elem
             Domain name
             <TextInput name="host" required placeholder="shop.example.com" autocapitalize="off" dir="ltr" />
           </label>
-          <button class="main" disabled={isBusy(tracked)}>
+          <button class="main" disabled={isActionPending(tracked)}>
             Add domain
           </button>
           <p class="soft">

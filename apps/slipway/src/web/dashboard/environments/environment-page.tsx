@@ -19,8 +19,8 @@ import type { EnvironmentView, ProjectView } from "../../../operations/views.ts"
 import { planRows } from "../../../text/plan-report.ts";
 import { EnvironmentActions, EnvironmentProgress } from "../actions/environment-actions.tsx";
 import { EnvironmentCanary } from "../canary/canary-rollout.tsx";
+import { DELETED_STATUS, environmentStatus } from "../components/environment-badge.ts";
 import { EnvironmentLabel } from "../components/environment-label.tsx";
-import { DELETED_STATUS, environmentStatus } from "../components/environment-state.ts";
 import { Page } from "../components/page.tsx";
 import { DeleteProject } from "../deletion/delete-project.tsx";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
@@ -33,7 +33,7 @@ import { DomainSettings } from "./domains.tsx";
 import { SwitchHistory } from "./history.tsx";
 import { HoldNotice } from "./hold-notice.tsx";
 import { LiveLogs } from "./live-logs.tsx";
-import { LiveVersion, NothingLive } from "./live-version.tsx";
+import { LiveVersion, NoLiveDeployment } from "./live-version.tsx";
 import { RecentDeployments } from "./recent-deployments.tsx";
 import { FailedSwitches, PendingSwitches } from "./switch-notices.tsx";
 import { VariableSettings } from "./variables.tsx";
@@ -112,7 +112,7 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
       )}
       {tab === "logs" &&
         (target.live === undefined ? (
-          <NothingLive environment={target} />
+          <NoLiveDeployment environment={target} />
         ) : (
           <LiveLogs
             shown={logged ?? target.live}

@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { LIFT_HOLD_LABEL, readEnvironment } from "../actions/actions.ts";
 import { useGuardedAction } from "../actions/guarded-dialog.tsx";
-import { isBusy } from "../components/action-status.tsx";
+import { isActionPending } from "../components/action-status.tsx";
 import { Timestamp } from "../components/times.tsx";
 import { RequireRole } from "../session/role.tsx";
 import { useEnvironmentAction } from "../session/session.ts";
@@ -38,7 +38,7 @@ export function HoldNotice({ project, environment }: HoldNoticeProps): JSX.Eleme
     });
   return (
     <>
-      {held !== undefined && <Notice held={held} isDisabled={isBusy(tracked)} onLift={lift} />}
+      {held !== undefined && <Notice held={held} isDisabled={isActionPending(tracked)} onLift={lift} />}
       {dialog}
     </>
   );

@@ -4,20 +4,20 @@ import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { HostLink } from "../components/hosts.tsx";
-import { sourceCommit, SourceText } from "../components/source-text.tsx";
+import { sourceCommit, DeploySourceLabel } from "../components/source-text.tsx";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
 import { useDeployment } from "../session/session.ts";
 import { RegionSummary } from "./region-summary.tsx";
 
 export function LiveVersion({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   return environment.live === undefined ? (
-    <NothingLive environment={environment} />
+    <NoLiveDeployment environment={environment} />
   ) : (
     <Live id={environment.live} environment={environment} />
   );
 }
 
-export function NothingLive({
+export function NoLiveDeployment({
   environment: { latest },
 }: {
   readonly environment: EnvironmentView;
@@ -59,7 +59,7 @@ function Live({ id, environment }: LiveProps): JSX.Element {
           </dd>
           <dt>Source</dt>
           <dd>
-            <SourceText source={source} />
+            <DeploySourceLabel source={source} />
           </dd>
           {author !== undefined && (
             <>

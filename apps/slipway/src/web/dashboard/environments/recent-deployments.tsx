@@ -4,8 +4,8 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
-import { SwitchDialog } from "../actions/switch-dialog.tsx";
-import { isBusy } from "../components/action-status.tsx";
+import { TrafficSwitchDialog } from "../actions/switch-dialog.tsx";
+import { isActionPending } from "../components/action-status.tsx";
 import { DeploymentList } from "../deployments/deployment-list.tsx";
 import { RequireRole } from "../session/role.tsx";
 import { useQuery, useEnvironmentAction, useRollbackTargets } from "../session/session.ts";
@@ -48,7 +48,7 @@ export function RecentDeployments({
       <RequireRole needs="deploy">
         <button
           aria-label={`Roll back to #${deployment.number}`}
-          disabled={isBusy(tracked)}
+          disabled={isActionPending(tracked)}
           onClick={() => setBackTo(deployment)}
         >
           Roll back
@@ -75,7 +75,7 @@ export function RecentDeployments({
         </EmptyState>
       )}
       {backTo !== undefined && (
-        <SwitchDialog
+        <TrafficSwitchDialog
           project={project}
           environment={environment}
           kind="rollback"

@@ -8,7 +8,7 @@ import type { EnvironmentView } from "../../../operations/views.ts";
 import { requestText } from "../../../text/wait-reasons.ts";
 import { cancelRequestAction } from "../actions/actions.ts";
 import { useGuardedAction } from "../actions/guarded-dialog.tsx";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { Timestamp } from "../components/times.tsx";
 import { RequireRole } from "../session/role.tsx";
 import { useAction, useDeployment } from "../session/session.ts";
@@ -24,7 +24,7 @@ export function PendingSwitches({ environment }: { readonly environment: Environ
         <Request
           key={`${request.deployment} ${request.acceptedAt}`}
           request={request}
-          isDisabled={isBusy(tracked)}
+          isDisabled={isActionPending(tracked)}
           onCancel={cancel}
         />
       ))}

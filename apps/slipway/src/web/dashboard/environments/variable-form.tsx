@@ -1,5 +1,5 @@
 /** A form that adds a variable, edits one, or imports a `.env` file. */
-import { fieldValue, Form, useConfirmation, VERBATIM_TEXT } from "@holdfast/ui";
+import { fieldValue, Form, useConfirmation, VERBATIM_TEXT_PROPS } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
@@ -62,7 +62,7 @@ export function VariableForm(props: VariableFormProps): JSX.Element {
             defaultValue={edited?.value}
             required={edited?.isSecret}
             onInput={readNames}
-            {...VERBATIM_TEXT}
+            {...VERBATIM_TEXT_PROPS}
             {...PLAIN_TEXT}
           />
         </label>

@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 
 import { ALL_PREVIEWS } from "../../../model/environment-names.ts";
 import type { NewVariable, VariableView } from "../../../operations/variables.ts";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { submitAndClear } from "../components/submit-form.ts";
 import { Timestamp } from "../components/times.tsx";
 import { RequireRole } from "../session/role.tsx";
@@ -75,7 +75,7 @@ function Editor({ project, environment }: EnvironmentProps): JSX.Element {
           <Row
             key={each.name}
             variable={each}
-            isDisabled={isBusy(tracked)}
+            isDisabled={isActionPending(tracked)}
             onEdit={setEdited}
             onRemove={remove}
           />
@@ -87,7 +87,7 @@ function Editor({ project, environment }: EnvironmentProps): JSX.Element {
           key={`${edited?.name} ${edited?.changedAt}`}
           variables={variables ?? []}
           edited={edited}
-          isDisabled={isBusy(tracked)}
+          isDisabled={isActionPending(tracked)}
           onSave={save}
           onCancel={() => setEdited(undefined)}
         />

@@ -1,7 +1,7 @@
 /** Prepares the lines of a log for display. */
-import { formatLine } from "@holdfast/ui/text";
+import { escapeLine } from "@holdfast/ui/text";
 
-import { withoutStyles } from "../../../model/terminal-styles.ts";
+import { stripAnsiStyles } from "../../../model/strip-ansi-styles.ts";
 
 /** Matches the words that typically mark errors from compilers, package managers and interpreters. */
 const ERROR =
@@ -12,7 +12,7 @@ const NO_ERROR = /\b(0|no) errors?\b|\berrors?:? 0\b/i;
 /** Progress output rewrites its line after each carriage return. Returns the text that it wrote last. */
 function lastUpdate(line: string): string {
   return (
-    withoutStyles(line)
+    stripAnsiStyles(line)
       .split("\r")
       .findLast((update) => update !== "") ?? ""
   );
@@ -29,8 +29,8 @@ export function isErrorLine(line: string): boolean {
  */
 export function plainLine(line: string, search = ""): string {
   const last = lastUpdate(line);
-  const shown = last.toLowerCase().includes(search.toLowerCase()) ? last : withoutStyles(line);
-  return shown.replaceAll(/[^\t]+/g, (part) => formatLine(part));
+  const shown = last.toLowerCase().includes(search.toLowerCase()) ? last : stripAnsiStyles(line);
+  return shown.replaceAll(/[^\t]+/g, (part) => escapeLine(part));
 }
 
 /** Splits a line into parts. The parts with odd indexes equal `search`, ignoring case. */

@@ -3,7 +3,7 @@ import { fieldValue, Form, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { performDeployment } from "../actions/actions.ts";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { useAction } from "../session/session.ts";
 
 export function DeployFolderForm(): JSX.Element {
@@ -26,7 +26,7 @@ export function DeployFolderForm(): JSX.Element {
         autocapitalize="off"
         dir="ltr"
       />
-      <button disabled={isBusy(tracked)}>Deploy</button>
+      <button disabled={isActionPending(tracked)}>Deploy</button>
       <ActionStatus tracked={tracked} />
     </Form>
   );

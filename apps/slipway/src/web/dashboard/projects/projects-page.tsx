@@ -14,11 +14,11 @@ import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
-import { deploymentState } from "../components/deployment-state.ts";
-import { environmentStatus } from "../components/environment-state.ts";
+import { deploymentBadge } from "../components/deployment-badge.ts";
+import { environmentStatus } from "../components/environment-badge.ts";
 import { HostLink } from "../components/hosts.tsx";
 import { Page } from "../components/page.tsx";
-import { SourceText } from "../components/source-text.tsx";
+import { DeploySourceLabel } from "../components/source-text.tsx";
 import { Timestamp } from "../components/times.tsx";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
 import { RequireRole } from "../session/role.tsx";
@@ -123,13 +123,13 @@ function Latest({ deployment }: { readonly deployment: DeploymentView }): JSX.El
         <a class="name" href={linkTo(["deployments", id])}>
           #{number}
         </a>{" "}
-        {!isLive && <Badge {...deploymentState(deployment)} />}
+        {!isLive && <Badge {...deploymentBadge(deployment)} />}
         <small>
           <Timestamp time={createdAt} />
         </small>
       </p>
       <span class="origin">
-        <SourceText source={source} />
+        <DeploySourceLabel source={source} />
       </span>
     </div>
   );

@@ -4,8 +4,8 @@ import { linkTo, type SearchSource, type SearchItem } from "@holdfast/ui";
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
-import { deploymentState } from "../components/deployment-state.ts";
-import { environmentStatus } from "../components/environment-state.ts";
+import { deploymentBadge } from "../components/deployment-badge.ts";
+import { environmentStatus } from "../components/environment-badge.ts";
 import { sourceCommit } from "../components/source-text.tsx";
 
 /** The number of recent deployments that are searched. */
@@ -57,7 +57,7 @@ function toCandidate(deployment: DeploymentView): Candidate {
       title: `${environmentLabel(project, environment)} #${number}`,
       detail: git?.message ?? id,
       icon: "rocket",
-      state: deploymentState(deployment),
+      state: deploymentBadge(deployment),
       href: linkTo(["deployments", id]),
     },
   };

@@ -14,7 +14,7 @@ import { useState } from "preact/hooks";
 
 import { ROLES, type Role } from "../../../model/roles.ts";
 import type { NewToken, TokenView } from "../../../operations/tokens.ts";
-import { ActionStatus, isBusy } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { Page } from "../components/page.tsx";
 import { submitAndClear } from "../components/submit-form.ts";
 import { Timestamp } from "../components/times.tsx";
@@ -73,7 +73,12 @@ export function TokensPage(): JSX.Element {
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       <ul class="lines settings">
         {tokens?.map((token) => (
-          <Row key={token.id} token={token} isDisabled={isBusy(tracked)} onRevoke={() => remove(token)} />
+          <Row
+            key={token.id}
+            token={token}
+            isDisabled={isActionPending(tracked)}
+            onRevoke={() => remove(token)}
+          />
         ))}
       </ul>
       {tokens?.length === 0 && (
@@ -81,7 +86,7 @@ export function TokensPage(): JSX.Element {
           Create a token below to give a person or a CI job access.
         </EmptyState>
       )}
-      {tokens !== undefined && <NewTokenForm isDisabled={isBusy(tracked)} onSubmit={create} />}
+      {tokens !== undefined && <NewTokenForm isDisabled={isActionPending(tracked)} onSubmit={create} />}
       <ActionStatus tracked={tracked} />
       {dialog}
     </Page>

@@ -15,7 +15,7 @@ import { HoldfastError, MessageType, type RunCommand } from "@holdfast/protocol"
 
 import { invalidRequest, toEncodedValue } from "../../../base/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import { readHistory } from "../journal/command-history.ts";
+import { readCommandHistory } from "../journal/command-history.ts";
 import { stepLabel, type Step } from "../journal/journal-step.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 
@@ -38,7 +38,7 @@ export function prepareCompleteStep(
   // The state machine rejects this record and reports the reason.
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
 
-  const { steps } = runToCompletion(readHistory(tables, row));
+  const { steps } = runToCompletion(readCommandHistory(tables, row));
   const open = steps.filter(isOpenStep).filter(({ role }) => role !== "clock");
   const step = stepOf(steps, open, request);
   const earlier = alreadyCompleted(tables.journal(row), steps, request, value);
@@ -49,7 +49,7 @@ export function prepareCompleteStep(
   }
   const limit = Math.max(0, Math.min(VALUE_BYTES_MAX, tables.settings.journalBytesMax - row.journalBytes));
   if (value.length > limit) throw new HoldfastError("message-too-large", { size: value.length, limit });
-  if (request.unencrypted !== true) checkEncryption(row, steps, step.command, value);
+  if (request.unencrypted !== true) requireEncrypted(row, steps, step.command, value);
 
   // Stay paused if other steps are open. Resuming would execute them, and the operator may already have performed them
   // manually.
@@ -142,7 +142,7 @@ function isEncrypted(value: Uint8Array): boolean {
 }
 
 /** Throws if the handler could not read `value` as the result of `command`, because it is not encrypted. */
-export function checkEncryption(
+export function requireEncrypted(
   { seedId }: Readonly<Invocation>,
   steps: readonly Step[],
   command: RunCommand,

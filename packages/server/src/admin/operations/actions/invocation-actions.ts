@@ -25,7 +25,7 @@ import type { ActionRequest } from "../invocations/action-request.ts";
 import { withPauses } from "../journal/cooperative-work.ts";
 import { performRestart, previewRestart } from "../restart/perform-restart.ts";
 import { prepareCompleteStep } from "./complete-step.ts";
-import { unchangedMoveTarget, noopMoveResponse, prepareMove } from "./move.ts";
+import { unchangedMoveTarget, noopMoveResponse, prepareMove } from "./move-to-deployment.ts";
 import { prepareRecordOutcome } from "./record-outcome.ts";
 
 type Prepared = {

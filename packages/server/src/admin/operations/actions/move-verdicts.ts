@@ -9,7 +9,7 @@ import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
 import { requireInvocation } from "../invocations/invocation-lookup.ts";
 import { performAction } from "./invocation-actions.ts";
-import { resolveMoveTarget, cachedVerdict } from "./move.ts";
+import { resolveMoveTarget, cachedMoveVerdict } from "./move-to-deployment.ts";
 
 /** The maximum number of ids in one check, because the filter scans the ids for each row. */
 const IDS_MAX = 1_000;
@@ -28,7 +28,7 @@ export async function addMoveVerdicts(
     const row = tables.invocations.get(id);
     if (row === undefined || tables.service(row.target.service) === undefined) continue;
     const deployment = resolveMoveTarget(engine, row, request);
-    if (deployment !== row.deployment && cachedVerdict(engine, row, deployment, verdicts) === undefined)
+    if (deployment !== row.deployment && cachedMoveVerdict(engine, row, deployment, verdicts) === undefined)
       wanted.push({ id, deployment, service: row.target.service });
   }
   for (const [deployment, some] of Map.groupBy(wanted, (each) => each.deployment)) {

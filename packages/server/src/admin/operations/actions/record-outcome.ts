@@ -12,11 +12,11 @@ import { HoldfastError, MessageType, type Result } from "@holdfast/protocol";
 import { required, toEncodedValue, truncateForList } from "../../../base/index.ts";
 import { rejectionError } from "../../../ingress/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import { readHistory } from "../journal/command-history.ts";
+import { readCommandHistory } from "../journal/command-history.ts";
 import { recordableOutcomes } from "../journal/journal-outcomes.ts";
 import type { Step } from "../journal/journal-step.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
-import { checkEncryption, formatStepNames } from "./complete-step.ts";
+import { requireEncrypted, formatStepNames } from "./complete-step.ts";
 
 /** The limit on all recorded results of one invocation. They are part of its row, which is decoded as a whole. */
 const VALUES_BYTES_MAX = 1024 * 1024;
@@ -32,7 +32,7 @@ export function* prepareRecordOutcome(
   const rejection = checkAcceptsOutcomes(tables, known);
   if (rejection !== undefined) throw rejectionError(rejection, { invocationId: id });
 
-  const { row, steps } = yield* readHistory(tables, known);
+  const { row, steps } = yield* readCommandHistory(tables, known);
   const step = findStep(steps, required(request.step, "step"));
   const allowed = recordableOutcomes(step);
   if (allowed.length === 0)
@@ -90,7 +90,7 @@ function resultOf(
   for (const other of steps) if (other !== step) limit -= other.recordedValue?.length ?? 0;
   if (value.length > limit)
     throw notRecordable(`the value has ${value.length} bytes, and the limit is ${Math.max(0, limit)} bytes`);
-  if (request.unencrypted !== true) checkEncryption(row, steps, step.command, value);
+  if (request.unencrypted !== true) requireEncrypted(row, steps, step.command, value);
   return { kind: "value", value };
 }
 

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
-import { REASON_HEADER, type AuditEntry } from "@holdfast/protocol";
+import { AUDIT_REASON_HEADER, type AuditEntry } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { assertProblem, DEPLOYMENT } from "../../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
-import type { OperatorAction } from "../access/operator-actions.ts";
+import type { OperatorAction } from "../access/operator-action-log.ts";
 import { readAdminTokens } from "../access/operator-auth.ts";
 
 const TOKEN = "secret of ada";
@@ -40,7 +40,7 @@ async function entries(query = ""): Promise<readonly AuditEntry[]> {
 }
 
 function act(method: string, path: string, json?: unknown, reason?: string) {
-  const why = reason === undefined ? {} : { [REASON_HEADER]: Buffer.from(reason).toString("latin1") };
+  const why = reason === undefined ? {} : { [AUDIT_REASON_HEADER]: Buffer.from(reason).toString("latin1") };
   return harness.send(method, path, json, { headers: { ...ADA, ...why } });
 }
 

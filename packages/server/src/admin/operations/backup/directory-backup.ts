@@ -11,14 +11,14 @@ import {
 } from "@holdfast/storage/backup";
 
 import packageJson from "../../../../package.json" with { type: "json" };
-import { readableOnce } from "./engine-backup.ts";
+import { singleUseBackup } from "./engine-backup.ts";
 
 /**
  * Returns a backup of a data directory. The directory stays locked until you dispose of the backup.
  * Throws `DirectoryLockedError` if an engine has it open, and `DirectoryDamagedError` if its log or checkpoint is damaged.
  */
 export async function backUpDirectory(dir: string): Promise<PackedBackup> {
-  return readableOnce(await backUpOffline(dir, packageJson.version));
+  return singleUseBackup(await backUpOffline(dir, packageJson.version));
 }
 
 /**

@@ -30,7 +30,7 @@ export async function backUp(
   engine: BackupSource,
   { keyPath, rateMax, installation }: BackupOptions,
 ): Promise<PackedBackup & { readonly position: number }> {
-  const key = keyFiles(keyPath);
+  const key = backupKeyFiles(keyPath);
   // Take the timestamp before the checkpoint, so that the backup contains everything acknowledged up to that time.
   const time = new Date().toISOString();
   const copy = await copyStore(engine);
@@ -43,7 +43,7 @@ export async function backUp(
   return { ...packBackup(manifest, files, copy.close), position };
 }
 
-export function keyFiles(keyPath: string | undefined): BackupFile[] {
+export function backupKeyFiles(keyPath: string | undefined): BackupFile[] {
   if (keyPath === undefined || !existsSync(keyPath)) return [];
   const key = readFileSync(keyPath);
   return [{ name: "identity.pem", bytes: key.length, contents: [key] }];
@@ -81,7 +81,7 @@ export async function* throttleChunks(
  * Wraps a backup so that reading `contents` a second time throws. Without this check, two readers would each get some of the
  * chunks, and silently store corrupt backups.
  */
-export function readableOnce(backup: PackedBackup): PackedBackup {
+export function singleUseBackup(backup: PackedBackup): PackedBackup {
   let isRead = false;
   const read = (): AsyncIterator<Uint8Array> => {
     if (isRead) throw new TypeError("The contents of a backup can be read only once. Request a new backup.");

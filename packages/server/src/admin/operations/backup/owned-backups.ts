@@ -22,9 +22,9 @@ export type OwnedBackups = {
   write(names: readonly string[]): Promise<void>;
 };
 
-export type RecordingEngine = Pick<EngineAccess, "tables" | "propose">;
+export type BackupOwnerEngine = Pick<EngineAccess, "tables" | "propose">;
 
-export function ownedBackups(engine: RecordingEngine, getOwner: () => string): OwnedBackups {
+export function ownedBackups(engine: BackupOwnerEngine, getOwner: () => string): OwnedBackups {
   return {
     read() {
       const text = documentText(engine.tables, KEY);

@@ -11,7 +11,7 @@ import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig } from "../../../hosts/standalone/config.ts";
-import { openLayout } from "../../../hosts/standalone/stored-layout.ts";
+import { openPartitionLayout } from "../../../hosts/standalone/partition-layout.ts";
 import { servePartitions } from "../../../hosts/standalone/testing/partitions.ts";
 
 const list = object("list", {
@@ -71,7 +71,7 @@ it("backs up one cut of all partitions, although a message is sent between two c
     const receiving = partitionDirectory(restored, 1, 2);
     rmSync(receiving, { recursive: true });
     assert.match((await inspectDataDirectory(restored)).problems.join(), /^Partition 2: .* is missing/);
-    assert.throws(() => openLayout(loadConfig({ arguments: { data: restored } })), /2 is missing/);
+    assert.throws(() => openPartitionLayout(loadConfig({ arguments: { data: restored } })), /2 is missing/);
     cpSync(folder.file("2"), receiving, { recursive: true });
     const { problems } = await inspectDataDirectory(restored);
     assert.match(problems.join(), /Partition 2 has applied message 2, which partition 1 has not sent/);
@@ -83,7 +83,7 @@ it("backs up one cut of all partitions, although a message is sent between two c
     rmSync(join(restored, "partitions.json"));
     await assert.rejects(openDataDirectory(restored), /partitions\.json is missing/);
     const config = loadConfig({ arguments: { data: restored, "partitions.count": 3 } });
-    assert.throws(() => openLayout(config), /partitions\.json is missing/);
+    assert.throws(() => openPartitionLayout(config), /partitions\.json is missing/);
   });
 
   for (const number of [0, 1, 2]) {
@@ -129,7 +129,7 @@ it("fails a backup if a partition does not respond", async (t) => {
 it("does not suggest growth for changed pins", () => {
   using data = new TemporaryDirectory();
   const open = (pinned: string) =>
-    openLayout(
+    openPartitionLayout(
       loadConfig({ arguments: { data: data.path, "partitions.count": 2, "partitions.pinned": pinned } }),
     );
   open("ledger");
@@ -139,7 +139,7 @@ it("does not suggest growth for changed pins", () => {
 it("creates the partitions of a new directory and the placeholder", async () => {
   using data = new TemporaryDirectory();
   writeFileSync(data.file("partitions.json.new"), "left by a crash");
-  openLayout(loadConfig({ arguments: { data: data.path, "partitions.count": 2 } }));
+  openPartitionLayout(loadConfig({ arguments: { data: data.path, "partitions.count": 2 } }));
   assert.deepEqual(readdirSync(data.file("partitions-1")), ["0", "1"]);
   assert.ok(existsSync(data.file("checkpoint.db")));
   assert.equal(readLayout(data.path).count, 2);

@@ -9,14 +9,14 @@
 import { randomUUID } from "node:crypto";
 
 import { errorMessage, HoldfastError, MINUTE } from "@holdfast/protocol";
-import { packBackup, partitionFileName, type BackupFile, type PackedBackup } from "@holdfast/storage/backup";
+import { packBackup, backupEntryName, type BackupFile, type PackedBackup } from "@holdfast/storage/backup";
 
 import packageJson from "../../../../package.json" with { type: "json" };
 import type { Clock } from "../../../base/index.ts";
 import type { PartitionCalls, Procedure } from "../../../runtime/index.ts";
 import {
   copyStore,
-  keyFiles,
+  backupKeyFiles,
   throttleChunks,
   type BackupSource,
   type BackupOptions,
@@ -108,7 +108,7 @@ export class PartitionBackups {
       renewLater();
       return packBackup(
         { version: packageJson.version, time, position, layout, installation },
-        [...keyFiles(keyPath), ...stores],
+        [...backupKeyFiles(keyPath), ...stores],
         end,
       );
     } catch (error) {
@@ -141,7 +141,7 @@ export class PartitionBackups {
       for (; typeof block !== "string"; block = await read()) yield block;
       hash = block;
     }
-    const name = partitionFileName(partition, "checkpoint.db");
+    const name = backupEntryName(partition, "checkpoint.db");
     return { name, bytes, contents: throttleChunks(blocks(), rateMax), sha256: () => hash };
   }
 

@@ -21,7 +21,7 @@ import { playHistory } from "../../../../../engine/src/testing/random-history.ts
 import { shape, StoredDocument } from "../../../base/stored-document.ts";
 import { documentText } from "../../../runtime/engine/documents.ts";
 import { FakeEngine, manifestOf } from "../../../runtime/engine/testing/fake-engine.ts";
-import { resolveMoveTarget } from "../actions/move.ts";
+import { resolveMoveTarget } from "../actions/move-to-deployment.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import { readAction } from "../invocations/action-request.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";

@@ -9,37 +9,37 @@ import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
 import { auditDocument, type EngineAccess } from "../../../runtime/index.ts";
-import { bulkOperatorAction, changeAction, type OperatorAction } from "../access/operator-actions.ts";
+import { bulkLogEntry, changeLogEntry, type OperatorAction } from "../access/operator-action-log.ts";
 import type { Operator } from "../access/operator-auth.ts";
 import type { AuditLog } from "../audit/audit-log.ts";
 import { describeBulkOptions } from "../audit/audit-text.ts";
 import {
   filterText,
-  jobRemoval,
-  jobDocument,
-  leftoverRemovals,
+  bulkJobRemoval,
+  bulkJobDocument,
+  partialPlanRemovals,
   cursorDocument,
-  planDocuments,
-  planRemovals,
-  readJobs,
+  bulkPlanDocuments,
+  bulkPlanRemovals,
+  readBulkJobs,
   readJobCursor,
-  readJobSteps,
+  readBulkTargets,
   toApiFilter,
   type BulkJobSpec,
   type BulkJob,
-  type JobSteps,
+  type BulkTargets,
 } from "./bulk-job.ts";
 import { loadPlanGraph, planBulk, newestRestart } from "./bulk-plan.ts";
 import {
   topReasons,
-  recordPreview,
+  tallyBulkPreview,
   recordRestart,
-  recordResults,
-  LISTED_RESULTS_MAX,
-  StepTally,
+  tallyBulkResults,
+  BULK_RESULTS_MAX,
+  RestartStepTally,
 } from "./bulk-progress.ts";
-import { namedSteps, requireMatches, SHUTDOWN_CODES, type SliceOptions } from "./bulk-steps.ts";
-import { PartitionedJob } from "./partitioned-job.ts";
+import { namedSteps, requireKnownSteps, SHUTDOWN_CODES, type BulkSliceOptions } from "./bulk-steps.ts";
+import { PartitionedBulkJob } from "./partitioned-job.ts";
 
 /** The number of records proposed at a time. */
 const SLICE = 50;
@@ -48,7 +48,7 @@ const REMEMBERED_MAX = 100;
 
 export type BulkDeps = {
   /** Replaces the replay checks of a move in this partition. */
-  readonly checkMoves?: SliceOptions["checkMoves"];
+  readonly checkMoves?: BulkSliceOptions["checkMoves"];
   readonly engine: EngineAccess;
   readonly audit: AuditLog;
   readonly onInternalError: (error: unknown) => void;
@@ -70,7 +70,7 @@ export class BulkActions {
   constructor(deps: BulkDeps) {
     this.#deps = deps;
     this.#engine = deps.engine;
-    const { jobs, unreadable } = readJobs(this.#engine.tables);
+    const { jobs, unreadable } = readBulkJobs(this.#engine.tables);
     for (const [id, error] of unreadable) this.#setAside(id, error);
     for (const job of jobs) {
       this.#jobs.set(job.progress.id, job);
@@ -119,7 +119,7 @@ export class BulkActions {
     const forgotten = this.#forgetOldest();
     this.#jobs.set(progress.id, job);
     try {
-      const documents = order.dryRun ? [] : [jobDocument(job), auditDocument(job.audit)];
+      const documents = order.dryRun ? [] : [bulkJobDocument(job), auditDocument(job.audit)];
       if (forgotten.length + documents.length > 0) await this.#store([...forgotten, ...documents]);
     } catch (error) {
       this.#jobs.delete(progress.id);
@@ -182,15 +182,15 @@ export class BulkActions {
     if (job.order.dryRun) return job.progress;
     const text = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
     const entry = this.#deps.audit.entryOf(operator, text);
-    await this.#store([jobDocument(job), auditDocument(entry)]);
-    this.#deps.onAction(changeAction(entry));
+    await this.#store([bulkJobDocument(job), auditDocument(entry)]);
+    this.#deps.onAction(changeLogEntry(entry));
     return job.progress;
   }
 
   async #run(job: BulkJob): Promise<void> {
     const { progress, order } = job;
-    const executor = new PartitionedJob(this.#engine, job, this.#deps.checkMoves);
-    let steps: JobSteps = { alone: [], through: [] };
+    const executor = new PartitionedBulkJob(this.#engine, job, this.#deps.checkMoves);
+    let steps: BulkTargets = { alone: [], through: [] };
     try {
       steps = await this.#stepsOf(job, executor);
       if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
@@ -205,24 +205,24 @@ export class BulkActions {
     progress.finished = true;
     progress.finishedAt = toIso(this.#engine.now());
     if (order.dryRun || this.#unreadable.has(progress.id)) return;
-    this.#deps.onAction(bulkOperatorAction(progress, order.filter, order.operator));
+    this.#deps.onAction(bulkLogEntry(progress, order.filter, order.operator));
     const { done, failedCount, stopped } = progress;
     const rejected = failedCount === 0 ? "" : `, ${failedCount} rejected`;
     const outcome = `${done} done${rejected}${stopped === undefined ? "" : `; ${stopped}`}`;
-    const documents = [jobDocument(job), auditDocument({ ...job.audit, outcome })];
+    const documents = [bulkJobDocument(job), auditDocument({ ...job.audit, outcome })];
     // If this write fails, for example because the disk is full, the next server process resumes the job from its last
     // stored position.
-    await this.#store([...documents, ...planRemovals(progress.id, steps)]).catch(() => undefined);
+    await this.#store([...documents, ...bulkPlanRemovals(progress.id, steps)]).catch(() => undefined);
   }
 
   /** Creates the plan, or reads the plan that an earlier process created. */
-  async #stepsOf(job: BulkJob, executor: PartitionedJob): Promise<JobSteps> {
+  async #stepsOf(job: BulkJob, executor: PartitionedBulkJob): Promise<BulkTargets> {
     const { progress, order } = job;
     const { tables } = this.#engine;
     if (job.isPlanned) {
       const { next: _, ...counters } = readJobCursor(tables, progress.id) ?? {};
       Object.assign(progress, counters);
-      return readJobSteps(tables, progress.id);
+      return readBulkTargets(tables, progress.id);
     }
     // An earlier process may have stopped partway through planning, so discard its partial results.
     progress.failed = [];
@@ -230,11 +230,11 @@ export class BulkActions {
     delete progress.questions;
     progress.leftOut = [];
     progress.leftOutCount = 0;
-    const leftovers = leftoverRemovals(tables, progress.id);
+    const leftovers = partialPlanRemovals(tables, progress.id);
     if (leftovers.length > 0) await this.#store(leftovers);
     const found = await executor.find();
     const reasons = new Map<string, number>();
-    const tally = order.dryRun ? new StepTally() : undefined;
+    const tally = order.dryRun ? new RestartStepTally() : undefined;
     const previews = { reasons, tally, unmatched: new Set(namedSteps(order.request)) };
     let planned = 0;
     const ids = new Set(found.keys());
@@ -251,7 +251,7 @@ export class BulkActions {
       isRefused: async (id) => {
         const wasOpen = found.get(id) !== "completed";
         const result = await executor.preview(id);
-        return !(wasOpen && result.hasGoneOn === true) && recordPreview(job, id, result, previews);
+        return !(wasOpen && result.hasGoneOn === true) && tallyBulkPreview(job, id, result, previews);
       },
       pause: () => {
         if (++planned % SLICE === 0) return this.#engine.pause();
@@ -261,17 +261,17 @@ export class BulkActions {
     if (reasons.size > 0) progress.reasons = topReasons(reasons);
     if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
     progress.leftOutCount += plan.leftOut.length;
-    progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, LISTED_RESULTS_MAX)];
-    if (plan.alone.length > 0) requireMatches(previews.unmatched);
+    progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, BULK_RESULTS_MAX)];
+    if (plan.alone.length > 0) requireKnownSteps(previews.unmatched);
     const steps = { alone: plan.alone, through: plan.through };
     if (order.dryRun) return steps;
-    for (const part of planDocuments(progress.id, steps)) await this.#store([part]);
+    for (const part of bulkPlanDocuments(progress.id, steps)) await this.#store([part]);
     job.isPlanned = true;
-    await this.#store([jobDocument(job)]);
+    await this.#store([bulkJobDocument(job)]);
     return steps;
   }
 
-  async #follow(job: BulkJob, executor: PartitionedJob, { alone, through }: JobSteps): Promise<void> {
+  async #follow(job: BulkJob, executor: PartitionedBulkJob, { alone, through }: BulkTargets): Promise<void> {
     const { progress, refusedTops } = job;
     let next = readJobCursor(this.#engine.tables, progress.id)?.next ?? 0;
     if (job.order.request.action === "restart") this.#findRestarted(job, alone.slice(0, next));
@@ -286,10 +286,13 @@ export class BulkActions {
       while (next - offset < ids.length && progress.stopped === undefined) {
         const slice = ids.slice(next - offset, next - offset + SLICE);
         const { results, errors } = await executor.perform(slice);
-        const faults = [...errors, ...(await storeErrors), ...recordResults(job, results, below)];
+        const faults = [...errors, ...(await storeErrors), ...tallyBulkResults(job, results, below)];
         if (faults.length > 0) throw faults[0];
         next += slice.length;
-        const documents = [cursorDocument(progress, next), ...(job.hasNewLines ? [jobDocument(job)] : [])];
+        const documents = [
+          cursorDocument(progress, next),
+          ...(job.hasNewLines ? [bulkJobDocument(job)] : []),
+        ];
         storeErrors = this.#store(documents).then(
           () => [],
           (error: unknown) => [error],
@@ -308,7 +311,7 @@ export class BulkActions {
   #findRestarted({ progress }: BulkJob, ids: readonly string[]): void {
     for (const id of ids) {
       const { restarted = [], done } = progress;
-      if (restarted.length >= Math.min(done, LISTED_RESULTS_MAX)) return;
+      if (restarted.length >= Math.min(done, BULK_RESULTS_MAX)) return;
       if (!restarted.some((each) => each.id === id))
         recordRestart(progress, id, { newInvocationId: newestRestart(this.#engine.tables, id) });
     }
@@ -320,7 +323,7 @@ export class BulkActions {
       if (this.#jobs.size < REMEMBERED_MAX) break;
       if (!progress.finished || this.#unreadable.has(id)) continue;
       this.#jobs.delete(id);
-      if (!order.dryRun) forgotten.push(jobRemoval(id));
+      if (!order.dryRun) forgotten.push(bulkJobRemoval(id));
     }
     return forgotten;
   }

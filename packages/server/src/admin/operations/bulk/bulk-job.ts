@@ -68,13 +68,13 @@ export type BulkJob = {
  * The job's position and counters, updated for each slice. `next` is the plan position after the last processed
  * invocation.
  */
-export type JobCursor = Pick<BulkProgress, "done" | "failedCount" | "waitingForLock" | "skippedCallees"> & {
+export type BulkCursor = Pick<BulkProgress, "done" | "failedCount" | "waitingForLock" | "skippedCallees"> & {
   readonly next: number;
   /** The number of skipped invocations. Absent in positions stored by older servers, which counted them only during planning. */
   readonly leftOutCount?: number;
 };
 
-export type JobSteps = Pick<BulkPlan, "alone" | "through">;
+export type BulkTargets = Pick<BulkPlan, "alone" | "through">;
 
 const JOBS = "jobs/";
 const CURSORS = "job-places/";
@@ -145,7 +145,7 @@ const JOB = new StoredDocument({
 
 const CURSOR = new StoredDocument({
   name: "bulk job position",
-  shape: object<JobCursor>({
+  shape: object<BulkCursor>({
     next: number,
     done: number,
     failedCount: number,
@@ -155,7 +155,7 @@ const CURSOR = new StoredDocument({
   }),
   // Version 2 has the same fields, but steps after `next` may have been performed. An older server with one partition ignores
   // the audit links and would repeat those steps, so it must not resume the job.
-  upgrades: [(cursor: JobCursor) => cursor],
+  upgrades: [(cursor: BulkCursor) => cursor],
 });
 
 type PlanPart<Item> = StoredDocument<{ readonly items: readonly Item[] }>;
@@ -175,12 +175,12 @@ const ALONE = planPart(string);
  */
 const THROUGH = planPart(shape.tuple<readonly [string, number]>(string, number));
 
-export function jobDocument(job: BulkJob): DocumentChange {
+export function bulkJobDocument(job: BulkJob): DocumentChange {
   job.hasNewLines = false;
   return { key: JOBS + job.progress.id, text: JOB.write(job) };
 }
 
-export function jobRemoval(id: string): DocumentChange {
+export function bulkJobRemoval(id: string): DocumentChange {
   return removal(JOBS + id);
 }
 
@@ -198,7 +198,7 @@ export function cursorDocument(progress: JobProgress, next: number): DocumentCha
 }
 
 /** Yields the plan in parts, one at a time, because it may contain a million ids. */
-export function* planDocuments(id: string, { alone, through }: JobSteps): Generator<DocumentChange> {
+export function* bulkPlanDocuments(id: string, { alone, through }: BulkTargets): Generator<DocumentChange> {
   yield* inParts(`${PLANS}${id}/alone/`, ALONE, alone);
   if (through.length === 0) return;
   const places = new Map(alone.map((each, index) => [each, index]));
@@ -223,7 +223,7 @@ function partKeys(prefix: string, count: number): string[] {
 }
 
 /** Removes the documents that only a running job needs. */
-export function planRemovals(id: string, { alone, through }: JobSteps): readonly DocumentChange[] {
+export function bulkPlanRemovals(id: string, { alone, through }: BulkTargets): readonly DocumentChange[] {
   const keys = [
     CURSORS + id,
     ...partKeys(`${PLANS}${id}/alone/`, alone.length),
@@ -233,7 +233,7 @@ export function planRemovals(id: string, { alone, through }: JobSteps): readonly
 }
 
 /** Removes the parts of a plan that an earlier process did not finish writing. */
-export function leftoverRemovals(tables: Tables, id: string): readonly DocumentChange[] {
+export function partialPlanRemovals(tables: Tables, id: string): readonly DocumentChange[] {
   return listDocuments(tables, `${PLANS}${id}/`, ROWS_MAX).map(({ key }) => removal(key));
 }
 
@@ -242,7 +242,7 @@ function removal(key: string): DocumentChange {
 }
 
 /** Returns all stored jobs, oldest first, and the errors for unreadable jobs by id. */
-export function readJobs(tables: Tables): {
+export function readBulkJobs(tables: Tables): {
   readonly jobs: readonly BulkJob[];
   readonly unreadable: ReadonlyMap<string, HoldfastError>;
 } {
@@ -257,13 +257,13 @@ export function readJobs(tables: Tables): {
 }
 
 /** Returns the job's stored position, if any. Throws `document-unreadable` if the document cannot be read. */
-export function readJobCursor(tables: Tables, id: string): JobCursor | undefined {
+export function readJobCursor(tables: Tables, id: string): BulkCursor | undefined {
   const text = documentText(tables, CURSORS + id);
   return text === undefined ? undefined : CURSOR.read(CURSORS + id, text);
 }
 
 /** Returns the job's stored plan. Throws `document-unreadable` if a part cannot be read. */
-export function readJobSteps(tables: Tables, id: string): JobSteps {
+export function readBulkTargets(tables: Tables, id: string): BulkTargets {
   const itemsOf = <Item>(kind: string, format: PlanPart<Item>): Item[] =>
     listDocuments(tables, `${PLANS}${id}/${kind}/`, ROWS_MAX).flatMap(
       ({ key, text }) => format.read(key, text).items,

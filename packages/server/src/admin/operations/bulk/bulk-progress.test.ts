@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { FakeEngine } from "../../../runtime/engine/testing/fake-engine.ts";
 import { cursorDocument, readJobCursor } from "./bulk-job.ts";
-import { recordResults } from "./bulk-progress.ts";
+import { tallyBulkResults } from "./bulk-progress.ts";
 
 function newJob() {
   const progress = { id: "bulk_1", done: 0, failedCount: 0, failed: [], leftOutCount: 0, leftOut: [] };
@@ -11,7 +11,7 @@ function newJob() {
 }
 
 const note = (job, ...results) =>
-  recordResults(job, new Map(results.map((result, index) => [`inv_${index}`, result])), new Map());
+  tallyBulkResults(job, new Map(results.map((result, index) => [`inv_${index}`, result])), new Map());
 
 function asking(name: string) {
   const questions = [{ name, kind: "after-failure", reason: name, answers: ["keep", "rerun"] }];

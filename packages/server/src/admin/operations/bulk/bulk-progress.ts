@@ -1,7 +1,7 @@
 /** Adds the results for single invocations to the progress of a bulk action. */
 
 import {
-  groupQuestions,
+  groupRestartQuestions,
   HoldfastError,
   readRestartQuestions,
   type RestartPlan,
@@ -12,22 +12,22 @@ import { LISTED_LENGTH_MAX, truncateForList } from "../../../base/index.ts";
 import type { BulkJob, JobProgress } from "./bulk-job.ts";
 import type { BulkStepResult } from "./bulk-steps.ts";
 
-export const LISTED_RESULTS_MAX = 100;
+export const BULK_RESULTS_MAX = 100;
 
 /** What the previews of a job have found so far. */
-export type PreviewResults = {
+export type BulkPreviews = {
   readonly reasons: Map<string, number>;
-  readonly tally: StepTally | undefined;
+  readonly tally: RestartStepTally | undefined;
   /** The names in `keep` and `rerun` that have not matched a step. */
   readonly unmatched: Set<string | number>;
 };
 
 /** Returns true if the plan must omit the invocation. Otherwise counts the preview's explanation in `reasons`. */
-export function recordPreview(
+export function tallyBulkPreview(
   job: BulkJob,
   id: string,
   { error, skipped, plan, reason, matchedSteps = [] }: BulkStepResult,
-  { reasons, tally, unmatched }: PreviewResults,
+  { reasons, tally, unmatched }: BulkPreviews,
 ): boolean {
   if (error !== undefined) {
     recordFailure(job, id, errorOf(error));
@@ -49,7 +49,7 @@ export function recordPreview(
  * Counts the results of a slice, and returns the errors that must end the job. `below` maps an id to the number of other
  * invocations to which the action propagates from it.
  */
-export function recordResults(
+export function tallyBulkResults(
   job: BulkJob,
   results: ReadonlyMap<string, BulkStepResult>,
   below: ReadonlyMap<string, number>,
@@ -67,7 +67,7 @@ export function recordResults(
     } else if (skipped === undefined) job.progress.done += 1 + reached;
     else recordSkipped(job, id, skipped);
     if (newInvocationId === undefined) continue;
-    job.hasNewLines ||= (job.progress.restarted?.length ?? 0) < LISTED_RESULTS_MAX;
+    job.hasNewLines ||= (job.progress.restarted?.length ?? 0) < BULK_RESULTS_MAX;
     recordRestart(job.progress, id, result);
   }
   return faults;
@@ -80,14 +80,14 @@ function errorOf({ code, message, questions = [] }: NonNullable<BulkStepResult["
 function recordSkipped(job: BulkJob, id: string, reason: string): void {
   const { progress } = job;
   progress.leftOutCount += 1;
-  if (progress.leftOut.length >= LISTED_RESULTS_MAX) return;
+  if (progress.leftOut.length >= BULK_RESULTS_MAX) return;
   progress.leftOut = [...progress.leftOut, { id, reason }];
   job.hasNewLines = true;
 }
 
 export function topReasons(reasons: ReadonlyMap<string, number>): NonNullable<JobProgress["reasons"]> {
   const counted = [...reasons].map(([reason, count]) => ({ reason, count }));
-  return counted.toSorted((a, b) => b.count - a.count).slice(0, LISTED_RESULTS_MAX);
+  return counted.toSorted((a, b) => b.count - a.count).slice(0, BULK_RESULTS_MAX);
 }
 
 export function recordRestart(progress: JobProgress, id: string, result: BulkStepResult): void {
@@ -95,8 +95,7 @@ export function recordRestart(progress: JobProgress, id: string, result: BulkSte
   if (newInvocationId === undefined) return;
   if (isWaitingForLock) progress.waitingForLock = (progress.waitingForLock ?? 0) + 1;
   if (skippedCallees > 0) progress.skippedCallees = (progress.skippedCallees ?? 0) + skippedCallees;
-  if ((progress.restarted ??= []).length < LISTED_RESULTS_MAX)
-    progress.restarted.push({ id, newInvocationId });
+  if ((progress.restarted ??= []).length < BULK_RESULTS_MAX) progress.restarted.push({ id, newInvocationId });
 }
 
 /** Records that the action was rejected for an invocation. Rethrows errors that affect all invocations. */
@@ -105,7 +104,7 @@ function recordFailure(job: BulkJob, id: string, error: HoldfastError): void {
   const { progress } = job;
   progress.failedCount += 1;
   recordQuestions(job, error);
-  if (progress.failed.length >= LISTED_RESULTS_MAX) return;
+  if (progress.failed.length >= BULK_RESULTS_MAX) return;
   progress.failed.push({ id, code: error.code, message: error.message });
   job.hasNewLines = true;
 }
@@ -118,7 +117,7 @@ function recordQuestions(job: BulkJob, error: HoldfastError): void {
     .map((question) => ({ ...question, reason: truncateForList(question.reason) }));
   if (added.length === 0) return;
   const { questions = [] } = job.progress;
-  job.progress.questions = groupQuestions([...questions, ...added]);
+  job.progress.questions = groupRestartQuestions([...questions, ...added]);
   job.hasNewLines ||= job.progress.questions.length > questions.length;
 }
 
@@ -130,7 +129,7 @@ function isServersFault(error: HoldfastError): boolean {
 const NAMES_MAX = 100;
 
 /** Aggregates the plans of many restarts by step name. */
-export class StepTally {
+export class RestartStepTally {
   readonly #steps = new Map<string, { -readonly [Name in keyof RestartStepCount]: RestartStepCount[Name] }>();
 
   get steps(): readonly RestartStepCount[] {

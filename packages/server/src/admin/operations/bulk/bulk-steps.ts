@@ -17,8 +17,8 @@ import {
 import { truncateForList } from "../../../base/index.ts";
 import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
 import { performAction, previewAction } from "../actions/invocation-actions.ts";
+import { unchangedMoveTarget, moveAlsoResumes } from "../actions/move-to-deployment.ts";
 import { addMoveVerdicts } from "../actions/move-verdicts.ts";
-import { unchangedMoveTarget, resumesPaused } from "../actions/move.ts";
 import { auditLink, readAuditLink } from "../audit/audit-links.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
 import {
@@ -34,7 +34,7 @@ import { newestRestart } from "./bulk-plan.ts";
 export const SHUTDOWN_CODES: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
 /** Returns true if a partition has stopped or does not respond. Partition 0 then repeats the slice. */
-export function isInterruption({ code }: HoldfastError): boolean {
+export function isPartitionOutage({ code }: HoldfastError): boolean {
   return SHUTDOWN_CODES.has(code) || code === "partition-unavailable";
 }
 
@@ -105,7 +105,7 @@ export const RUN_BULK_STEPS: Procedure<BulkSlice, ReadonlyMap<string, BulkStepRe
 };
 
 /** What only the partition that stores the job can provide. */
-export type SliceOptions = {
+export type BulkSliceOptions = {
   /** The results of the job's earlier replay checks. */
   readonly verdicts?: ReplayVerdicts;
   readonly checkMoves?: typeof addMoveVerdicts | undefined;
@@ -116,7 +116,7 @@ export type SliceOptions = {
 export async function runBulkSteps(
   engine: EngineAccess,
   { ids, request: input, entry }: BulkSlice,
-  { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: SliceOptions = {},
+  { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: BulkSliceOptions = {},
 ): Promise<ReadonlyMap<string, BulkStepResult>> {
   if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
   const request = input.action === "move" ? { ...input, verdicts } : input;
@@ -130,7 +130,7 @@ export async function runBulkSteps(
       return [id, { ...before, ...result }];
     } catch (error) {
       // A restart also needs the partitions of its callees.
-      if (error instanceof HoldfastError && !isInterruption(error)) {
+      if (error instanceof HoldfastError && !isPartitionOutage(error)) {
         const { code, message } = error;
         return [id, { ...before, error: { code, message, questions: readRestartQuestions(error) } }];
       }
@@ -226,7 +226,7 @@ function whySkipped(
 ): string | undefined {
   const deployment = unchangedMoveTarget(engine, row, request);
   if (deployment === undefined) return undefined;
-  return `already on ${deployment}${resumesPaused(row, request) ? "; the move only resumes it" : ""}`;
+  return `already on ${deployment}${moveAlsoResumes(row, request) ? "; the move only resumes it" : ""}`;
 }
 
 function rowOf({ tables }: EngineAccess, id: string): Readonly<Invocation> {
@@ -263,7 +263,7 @@ async function withOwnChoices(
 }
 
 /** Throws if there is an unmatched name, because a misspelled name would leave its step to the default or to `others`. */
-export function requireMatches([name]: ReadonlySet<string | number>): void {
+export function requireKnownSteps([name]: ReadonlySet<string | number>): void {
   if (name === undefined) return;
   throw new HoldfastError(
     "restart-point-invalid",

@@ -18,17 +18,17 @@ import {
   type BulkStepResult,
   FIND_BULK_MATCHES,
   findBulkMatches,
-  isInterruption,
+  isPartitionOutage,
   RUN_BULK_STEPS,
   runBulkSteps,
   SHUTDOWN_CODES,
-  type SliceOptions,
+  type BulkSliceOptions,
 } from "./bulk-steps.ts";
 
 const PREVIEWS = 200;
 const RETRY_MS = 500;
 
-export class PartitionedJob {
+export class PartitionedBulkJob {
   readonly #engine: EngineAccess;
   readonly #job: BulkJob;
   readonly #steps: typeof RUN_BULK_STEPS;
@@ -36,7 +36,7 @@ export class PartitionedJob {
   /** The matches that have not been previewed yet, oldest first. */
   #ahead: Iterator<string, undefined> = [].values();
 
-  constructor(engine: EngineAccess, job: BulkJob, checkMoves: SliceOptions["checkMoves"]) {
+  constructor(engine: EngineAccess, job: BulkJob, checkMoves: BulkSliceOptions["checkMoves"]) {
     this.#engine = engine;
     this.#job = job;
     const options = { verdicts: new Map(), checkMoves, isStopped: () => job.progress.stopped !== undefined };
@@ -129,7 +129,7 @@ export class PartitionedJob {
       try {
         return await ask();
       } catch (error) {
-        if (!(error instanceof HoldfastError) || !isInterruption(error)) throw error;
+        if (!(error instanceof HoldfastError) || !isPartitionOutage(error)) throw error;
         if (order.dryRun || progress.stopped !== undefined)
           throw SHUTDOWN_CODES.has(error.code)
             ? new HoldfastError("partition-unavailable", {}, { message: "A partition has stopped" })

@@ -7,7 +7,7 @@ import {
   truncateText,
   type CallTree,
   type CallTreeNode,
-  type InvocationReason,
+  type WaitReasonInfo,
 } from "@holdfast/protocol";
 
 import { toIso, truncateForList } from "../../../base/index.ts";
@@ -21,7 +21,7 @@ import {
 } from "../../../runtime/index.ts";
 import { endedBy, timeField, restartedAs, waitContextOf } from "../invocations/invocation-view.ts";
 import { failureMessage, TreeRows } from "./tree-rows.ts";
-import { TreeSelection, type CallTreeBranch } from "./tree-selection.ts";
+import { CallTreeSelector, type CallTreeBranch } from "./tree-selection.ts";
 
 /** The maximum number of callers above the requested invocation. They also take at most half of the nodes. */
 const CALLERS_MAX = 100;
@@ -46,7 +46,7 @@ export async function callTree(
   );
   const nodes = await nodesOf(
     engine,
-    depthFirst({ branch: await new TreeSelection(engine, rows, limit).select(root, path), depth: 0 }),
+    depthFirst({ branch: await new CallTreeSelector(engine, rows, limit).select(root, path), depth: 0 }),
   );
   if (nodes.length === 0) throw new HoldfastError("invocation-not-found", { invocationId: root });
   const isTruncated =
@@ -158,7 +158,7 @@ function invocationFields(context: WaitContext, row: Readonly<Invocation>): Node
   };
 }
 
-function shortReason(context: WaitContext, row: Readonly<Invocation>): InvocationReason | undefined {
+function shortReason(context: WaitContext, row: Readonly<Invocation>): WaitReasonInfo | undefined {
   if (row.open.size <= DESCRIBED_WAITS_MAX || row.status === "paused") return waitReason(context, row);
   const kind = deriveWaitReason(row, context.awaited.get(row.id));
   return kind === "" ? undefined : { kind, text: `has ${countNoun(row.open.size, "open operation")}` };

@@ -33,7 +33,7 @@ export type CallTreeBranch = {
   shared: number;
 };
 
-export class TreeSelection {
+export class CallTreeSelector {
   readonly #engine: EngineAccess;
   readonly #rows: TreeRows;
   readonly #limit: number;

@@ -2,14 +2,14 @@
 
 import type { Invocation } from "@holdfast/engine";
 import {
-  CheckReportBuilder,
+  VerdictAggregator,
   finalVerdict,
   isReplacedSchedule,
-  needsBaseline,
+  needsReplayBaseline,
   OPEN_STATUSES,
   verdictOfManifest,
   type ReplayBaseline,
-  type CheckReport,
+  type CompatibilityReport,
   type Verdict,
 } from "@holdfast/protocol";
 
@@ -17,13 +17,13 @@ import type { DeployedCode, EngineAccess, PartitionJob, ReplayChecker } from "..
 import { eachMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
 import { ReplayBaselines } from "./replay-baselines.ts";
 import {
-  batchCases,
-  invocationCase,
+  batchReplayCases,
+  toReplayCase,
   replayBytes,
   type ReplayCase,
   type ReplayInput,
   runReplayCheck,
-  scheduleCases,
+  scheduleReplayCases,
 } from "./replay-cases.ts";
 
 export { checkedInvocation } from "./replay-cases.ts";
@@ -34,7 +34,7 @@ export { checkedInvocation } from "./replay-cases.ts";
  */
 const REPLAYS_MAX = 500;
 /** The maximum number of replay checks in flight when each one is an HTTP request to an app. */
-export const HTTP_CHECKS_MAX = 20;
+export const HTTP_REPLAYS_MAX = 20;
 const REPLAY_BYTES_MAX: number = 16 * 1024 * 1024;
 
 export type CheckOptions = {
@@ -81,13 +81,13 @@ export async function checkInvocations(
   engine: EngineAccess,
   code: DeployedCode,
   options: CheckOptions = {},
-): Promise<CheckReport> {
+): Promise<CompatibilityReport> {
   const { filter = {}, onVerdict, isLeftOut, isStopped } = options;
   const services = new Set(code.manifest.services.map(({ name }) => name));
   const check = new Check(engine, code, options);
   try {
     const batches = new Set<string>();
-    for await (const each of options.withSchedules === true ? batchCases(engine, filter) : []) {
+    for await (const each of options.withSchedules === true ? batchReplayCases(engine, filter) : []) {
       if (isStopped?.() === true) break;
       batches.add(each.invocation.id);
       if (services.has(each.subject.service) || each.current === code.id) await check.add(each);
@@ -98,12 +98,12 @@ export async function checkInvocations(
       if (isLeftOut?.(row) === true || batches.has(row.id)) continue;
       const { id, journalLength, target } = row;
       if (services.has(target.service) || row.deployment === code.id)
-        await check.add(invocationCase(engine, row, options.isReplayOnly !== true), (verdict) =>
+        await check.add(toReplayCase(engine, row, options.isReplayOnly !== true), (verdict) =>
           onVerdict?.({ id, journalLength, verdict }),
         );
       else check.tally.addOther(target);
     }
-    for await (const each of options.withSchedules === true ? scheduleCases(engine, filter) : []) {
+    for await (const each of options.withSchedules === true ? scheduleReplayCases(engine, filter) : []) {
       if (isStopped?.() === true) break;
       if (!services.has(each.subject.service) && each.current !== code.id) check.tally.addOther(each.subject);
       else if (!isReplacedSchedule(code.manifest, each.subject)) await check.add(each);
@@ -116,7 +116,7 @@ export async function checkInvocations(
 
 /** Runs the individual replay checks of one check request. */
 class Check {
-  readonly tally = new CheckReportBuilder();
+  readonly tally = new VerdictAggregator();
   readonly #engine: EngineAccess;
   readonly #code: DeployedCode;
   readonly #options: CheckOptions;
@@ -139,7 +139,7 @@ class Check {
     const inFlight = this.#inFlight;
     const current = this.#engine.tables.deployments.get(replayCase.current ?? "");
     if ([this.#code, current].some((code) => code?.manifest.wires[0] === "request-response"))
-      this.#countMax = HTTP_CHECKS_MAX;
+      this.#countMax = HTTP_REPLAYS_MAX;
     const known = verdictOfManifest(this.#code.manifest, replayCase.subject);
     const count = (verdict: Verdict): void => {
       this.tally.add(replayCase.subject, replayCase.invocation, verdict);
@@ -170,7 +170,7 @@ class Check {
     let baseline: ReplayBaseline | undefined;
     if (replayCase.current === id)
       baseline = this.#options.mayBeReplaced === true ? undefined : this.#baselines.from(replayCase, verdict);
-    else if (needsBaseline(verdict)) baseline = await this.#baselines.of(replayCase, input);
+    else if (needsReplayBaseline(verdict)) baseline = await this.#baselines.of(replayCase, input);
     const concluded = finalVerdict(verdict, baseline, replayCase.subject);
     return baseline === "unreachable" ? { ...concluded, isProvisional: true } : concluded;
   }
@@ -180,7 +180,7 @@ class Check {
     if (this.#errors.length > 0) throw this.#errors[0];
   }
 
-  async report(): Promise<CheckReport> {
+  async report(): Promise<CompatibilityReport> {
     await this.#until(() => this.#inFlight.count === 0);
     return this.tally.report();
   }
@@ -207,7 +207,7 @@ export async function* eachOpenInvocation(
 
 export const COMPATIBILITY_JOB: PartitionJob<
   { readonly code: DeployedCode; readonly options: CheckOptions },
-  CheckReport
+  CompatibilityReport
 > = {
   job: "check",
   run: (engine, { code, options }, isStopped) => checkInvocations(engine, code, { ...options, isStopped }),

@@ -3,21 +3,21 @@
 import {
   FrameWriter,
   JOURNAL_EXPORT_END,
-  type EventQuery,
+  type EventWaitQuery,
   type JournalExportLine,
   type JournalExportOptions,
 } from "@holdfast/protocol";
 
 import { type EngineAccess, type PartitionJob, partitionNumbers, streamJob } from "../../../runtime/index.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
-import { eachOpenInvocation, HTTP_CHECKS_MAX } from "./compatibility-check.ts";
+import { eachOpenInvocation, HTTP_REPLAYS_MAX } from "./compatibility-check.ts";
 import { ReplayBaselines } from "./replay-baselines.ts";
 import {
-  batchCases,
-  invocationCase,
+  batchReplayCases,
+  toReplayCase,
   type ReplayCase,
   replayStartMessage,
-  scheduleCases,
+  scheduleReplayCases,
 } from "./replay-cases.ts";
 
 /** Lines are sent in chunks of about this many characters. */
@@ -57,7 +57,7 @@ async function* exportChunks(
     for await (const replayCase of casesOf(engine, filter, options)) {
       pending.push(lineOf(replayCase, baselines, options.events?.[replayCase.invocation.id]));
       await baselines?.room();
-      if (baselines !== undefined && pending.length < HTTP_CHECKS_MAX) continue;
+      if (baselines !== undefined && pending.length < HTTP_REPLAYS_MAX) continue;
       chunk += `${JSON.stringify(await pending.shift())}\n`;
       if (chunk.length < CHUNK_LENGTH) continue;
       yield chunk;
@@ -75,22 +75,22 @@ async function* casesOf(
   filter: ParsedFilter,
   { lookAhead = false, schedules }: JournalExportOptions,
 ): AsyncGenerator<ReplayCase, void, void> {
-  if (schedules !== undefined) return yield* scheduleCases(engine, filter, new Set(schedules));
+  if (schedules !== undefined) return yield* scheduleReplayCases(engine, filter, new Set(schedules));
   const batches = new Set<string>();
-  for await (const each of lookAhead ? batchCases(engine, filter) : []) {
+  for await (const each of lookAhead ? batchReplayCases(engine, filter) : []) {
     batches.add(each.invocation.id);
     yield each;
   }
   for await (const row of eachOpenInvocation(engine, filter))
-    if (!batches.has(row.id)) yield invocationCase(engine, row, lookAhead);
-  if (lookAhead) yield* scheduleCases(engine, filter);
+    if (!batches.has(row.id)) yield toReplayCase(engine, row, lookAhead);
+  if (lookAhead) yield* scheduleReplayCases(engine, filter);
 }
 
 /** Reads the journal synchronously, and never rejects. */
 async function lineOf(
   replayCase: ReplayCase,
   baselines: ReplayBaselines | undefined,
-  queries: readonly EventQuery[] = [],
+  queries: readonly EventWaitQuery[] = [],
 ): Promise<JournalExportLine> {
   const input = replayCase.input();
   input.events?.add(queries);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
-import { formatCheckCaveats, finalVerdict, COMPATIBLE } from "@holdfast/protocol";
+import { compatibilityCaveats, finalVerdict, COMPATIBLE } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
 import { TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 import { z } from "zod";
@@ -347,7 +347,7 @@ describe("a check of new code", () => {
       [report.goOn, report.stop, report.cannotTell, 6],
     );
     assert.match(
-      formatCheckCaveats(report).join(),
+      compatibilityCaveats(report).join(),
       /does not cover: .*step results without an output schema/,
     );
   });
@@ -439,7 +439,7 @@ describe("a check of new code", () => {
     const schedules = async () => await post("/check", { deployment, filter: { service: "nightly" } });
     assert.equal((await post("/check", { deployment, filter })).alreadyFailing.count, 2);
     assert.match(
-      formatCheckCaveats(await schedules()).join(),
+      compatibilityCaveats(await schedules()).join(),
       /1 compatible schedule throws the same error.*: nightly/,
     );
 

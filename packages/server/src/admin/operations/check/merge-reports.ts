@@ -1,17 +1,17 @@
 /** Merges the check reports of several partitions. */
 
-import { checkGroupName, type CheckGroup, type CheckReport } from "@holdfast/protocol";
+import { findingGroupName, type IncompatibleGroup, type CompatibilityReport } from "@holdfast/protocol";
 
 import { sumBy } from "../pagination/merge-pages.ts";
 
 /** The maximum length of each list in a report. */
 const LISTED_MAX = 1_000;
 
-type TagCounts = CheckGroup["tags"];
+type TagCounts = IncompatibleGroup["tags"];
 
 /** The first report must be the one of partition 0, which has all schedules. */
-export function mergeReports(reports: readonly CheckReport[]): CheckReport {
-  const sum = (valueOf: (report: CheckReport) => number): number => sumBy(reports, valueOf);
+export function mergeCheckReports(reports: readonly CompatibilityReport[]): CompatibilityReport {
+  const sum = (valueOf: (report: CompatibilityReport) => number): number => sumBy(reports, valueOf);
   const compatible = sum((report) => report.compatible);
   const incompatible = sum((report) => report.incompatible);
   const unknown = sum((report) => report.unknown);
@@ -35,17 +35,17 @@ export function mergeReports(reports: readonly CheckReport[]): CheckReport {
       count: sum(({ alreadyFailing }) => alreadyFailing.count),
       invocations: reports.flatMap(({ alreadyFailing }) => alreadyFailing.invocations).slice(0, LISTED_MAX),
     },
-    groups: mergeGroups(reports.flatMap(({ groups }) => groups)),
+    groups: mergeCheckGroups(reports.flatMap(({ groups }) => groups)),
     otherServices: Object.fromEntries(
       Array.from(others, ([service, counts]) => [service, sumBy(counts, ([, count]) => count)]),
     ),
-    schedules: (reports[0] as CheckReport).schedules,
+    schedules: (reports[0] as CompatibilityReport).schedules,
   };
 }
 
-export function mergeGroups(groups: readonly CheckGroup[]): CheckGroup[] {
-  return Array.from(Map.groupBy(groups, checkGroupName).values(), (parts) => ({
-    ...(parts[0] as CheckGroup),
+export function mergeCheckGroups(groups: readonly IncompatibleGroup[]): IncompatibleGroup[] {
+  return Array.from(Map.groupBy(groups, findingGroupName).values(), (parts) => ({
+    ...(parts[0] as IncompatibleGroup),
     count: sumBy(parts, ({ count }) => count),
     invocations: parts.flatMap(({ invocations }) => invocations).slice(0, LISTED_MAX),
     tags: mergeTags(parts.flatMap(({ tags }) => tags)),

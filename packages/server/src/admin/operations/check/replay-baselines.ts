@@ -1,7 +1,7 @@
 /** Runs replay checks on the current code of invocations, to determine what they would do if nothing changed. */
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
-import { toBaseline, verdictOfManifest, type ReplayBaseline, type Verdict } from "@holdfast/protocol";
+import { toReplayBaseline, verdictOfManifest, type ReplayBaseline, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess, ReplayChecker } from "../../../runtime/index.ts";
 import { runReplayCheck, type ReplayCase, type ReplayInput } from "./replay-cases.ts";
@@ -20,7 +20,7 @@ export class ReplayBaselines {
     const code = this.#engine.tables.deployments.get(current ?? "");
     if (code === undefined) return current === undefined ? undefined : "unreachable";
     const known = verdictOfManifest(code.manifest, subject);
-    if (known !== undefined) return toBaseline(known);
+    if (known !== undefined) return toReplayBaseline(known);
     const checker = this.#checkers.get(code.id) ?? this.#engine.trialsOn(code);
     this.#checkers.set(code.id, checker);
     return this.from(replayCase, await runReplayCheck(checker, input, code.id));
@@ -29,7 +29,8 @@ export class ReplayBaselines {
   /** Extracts the baseline from a verdict of the current code. */
   from(replayCase: ReplayCase, verdict: Verdict): ReplayBaseline | undefined {
     const { outlook } = verdict;
-    if (outlook === undefined || !wasReplaced(this.#engine.tables, replayCase)) return toBaseline(verdict);
+    if (outlook === undefined || !wasReplaced(this.#engine.tables, replayCase))
+      return toReplayBaseline(verdict);
     return { ...outlook, isReplacement: true };
   }
 

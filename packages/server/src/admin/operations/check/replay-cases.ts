@@ -7,7 +7,7 @@ import {
   type HandlerTarget,
   type Invocation,
   type JournalEntry,
-  replayCheckStart,
+  replayCheckStartMessage,
   scheduledRunKey,
   type ScheduleRow,
   scheduleSettings,
@@ -38,7 +38,7 @@ import {
 import type { EngineAccess, ReplayChecker } from "../../../runtime/index.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
 import { openBatches } from "../triggers/inventory.ts";
-import { EventLookups, listTails, REPLAY_DATA_BYTES_MAX } from "./retained-data.ts";
+import { EventLookups, newestListPages, REPLAY_DATA_BYTES_MAX } from "./replay-data.ts";
 
 /** A placeholder for the id of a schedule's next run. */
 const NEXT_RUN_ID = formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES));
@@ -61,7 +61,7 @@ export type ReplayCase = {
   readonly input: () => ReplayInput;
 };
 
-export function invocationCase(
+export function toReplayCase(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   looksAhead: boolean,
@@ -81,7 +81,7 @@ export function invocationCase(
     createdAt: row.createdAt,
     input() {
       const journal = tables.journal(row).map((entry) => withListItems(tables, entry));
-      const start = replayCheckStart(tables, row, journal, engine.now());
+      const start = replayCheckStartMessage(tables, row, journal, engine.now());
       if (!looksAhead) return { start, journal };
       const now = Math.max(engine.now(), row.status === "scheduled" ? row.scheduledAt : 0);
       const stored = lookAheadData(tables, row.target, now);
@@ -141,7 +141,7 @@ export function lookAheadData(
   now: number,
 ): Pick<StartMessage, "state" | "partialState"> & Required<Pick<StartMessage, "lookAhead">> {
   if (target.kind === "plain") return { state: [], partialState: true, lookAhead: { now } };
-  const lists = listTails(tables, target);
+  const lists = newestListPages(tables, target);
   const object = tables.objects.get(toObjectKey(target));
   const state: Array<readonly [string, Uint8Array]> = [];
   let stateBytes = 0;
@@ -177,7 +177,7 @@ export function replayBytes({ start, journal }: ReplayInput): number {
  * Yields the schedules that a check with this filter covers, pausing for other engine work in between. A filter with
  * conditions other than service and handler matches no schedule.
  */
-export async function* scheduleCases(
+export async function* scheduleReplayCases(
   engine: EngineAccess,
   { service, handler, ...others }: ParsedFilter,
   names?: ReadonlySet<string>,
@@ -264,7 +264,7 @@ export function firstStartMessage(
  * Yields the open batches that match the filter. A filter with conditions other than service, handler, key and IDs matches
  * none. Read the batches before the invocations, so that a batch that starts in the meantime is not missed.
  */
-export async function* batchCases(
+export async function* batchReplayCases(
   engine: EngineAccess,
   { service, handler, key, ids, ...others }: ParsedFilter,
 ): AsyncGenerator<ReplayCase, void, void> {

@@ -6,7 +6,7 @@ import type { InvocationCount } from "@holdfast/storage";
 
 import { type EngineAccess, type PartitionJob, tryJob } from "../../../runtime/index.ts";
 import type { ReleaseSource } from "../history/releases.ts";
-import { reactivatedNameProblem } from "../triggers/renamed-rules.ts";
+import { reactivatedNameProblem } from "../triggers/rename-warnings.ts";
 import { allDeployments } from "./deployment-lookup.ts";
 
 type PartitionUsage = {

@@ -8,7 +8,7 @@ import {
   releaseHistory,
   deployedRelease,
   type DeploymentRow,
-  type ReleaseRequest,
+  type ReleaseOptions,
   type StoredRelease,
   type Tables,
 } from "@holdfast/engine";
@@ -25,10 +25,10 @@ import {
 
 import { invalidRequest, isConnectionHeader, toIso } from "../../../base/index.ts";
 import { rejectionError } from "../../../ingress/index.ts";
-import { declaredWarnings, type EngineAccess } from "../../../runtime/index.ts";
+import { lintDeclaredSchedules, type EngineAccess } from "../../../runtime/index.ts";
 import { releasesOf, type ReleaseSource } from "../history/releases.ts";
 import { compareTriggers } from "../triggers/compare.ts";
-import { declaredRenames, renamedRuleWarnings } from "../triggers/renamed-rules.ts";
+import { declaredRenames, renamedRuleWarnings } from "../triggers/rename-warnings.ts";
 import { callsWithoutHandler } from "./calls-without-handler.ts";
 import { DeploymentChanges } from "./deployment-changes.ts";
 import { autoUpgradeHandlers, activationError } from "./deployment-lookup.ts";
@@ -40,7 +40,7 @@ export type Registration = {
   readonly force?: boolean | undefined;
   readonly breaking?: boolean | undefined;
   readonly dryRun?: boolean | undefined;
-  readonly release?: ReleaseRequest;
+  readonly release?: ReleaseOptions;
 };
 
 export async function registerEndpoint(
@@ -273,7 +273,7 @@ function renameWarnings(
 }
 
 function scheduleWarningsOf(service: ServiceManifest): Pick<ServiceChange, "scheduleWarnings"> {
-  const scheduleWarnings = declaredWarnings([service]);
+  const scheduleWarnings = lintDeclaredSchedules([service]);
   return scheduleWarnings.length === 0 ? {} : { scheduleWarnings };
 }
 

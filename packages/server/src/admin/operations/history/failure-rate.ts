@@ -2,7 +2,7 @@
 
 /** `ended` counts all calls that have an outcome, including the failed ones. */
 export type FailureCounts = { readonly ended: number; readonly failed: number };
-export type RateComparison = "worse" | "not-worse" | "insufficient-data";
+export type FailureRateVerdict = "worse" | "not-worse" | "insufficient-data";
 
 export type FailureTolerance = {
   /** Fewer failures are ignored. */
@@ -28,7 +28,7 @@ export function compareFailureRates(
   { ended, failed }: FailureCounts,
   baseline: FailureCounts | undefined,
   { failuresMin, margin, rateWithoutBaseline, statisticMin = STATISTIC_MIN }: FailureTolerance,
-): RateComparison {
+): FailureRateVerdict {
   if (failed < failuresMin) return "not-worse";
   const isShort = (baseline?.ended ?? 0) < 2 * BASELINE_CALLS_MIN;
   if (isShort && failed >= ended * rateWithoutBaseline) return "worse";

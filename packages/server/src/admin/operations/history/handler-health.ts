@@ -1,25 +1,25 @@
 /** Rates the handlers of one release from their outcome counts. Every server reaches the same verdicts. */
 
-import type { HandlerOutcomes, OutcomeCounts } from "@holdfast/engine";
+import type { HandlerOutcomeCounts, ReleaseOutcomeCounts } from "@holdfast/engine";
 
 import {
   compareFailureRates,
   STALL_TOLERANCE,
   TERMINAL_TOLERANCE,
-  type RateComparison,
+  type FailureRateVerdict,
 } from "./failure-rate.ts";
 
 export type HandlerHealth = {
-  readonly outcomes: Readonly<HandlerOutcomes>;
+  readonly outcomes: Readonly<HandlerOutcomeCounts>;
   /**
    * "failing" means that a failure rate is worse than the baseline. "unproven" means that calls have failed, but the data is
    * insufficient. "waiting" means that the rates are normal, but no call has succeeded yet.
    */
   readonly verdict: "healthy" | "failing" | "waiting" | "unproven";
   /** The counts of an earlier healthy release, with which the handler was compared. */
-  readonly baseline: OutcomeCounts | undefined;
+  readonly baseline: ReleaseOutcomeCounts | undefined;
   /** The counts with which later releases are compared. Present only for a healthy handler. */
-  readonly nextBaseline?: OutcomeCounts | undefined;
+  readonly nextBaseline?: ReleaseOutcomeCounts | undefined;
   /** The number of consecutive failures among the latest calls, if it is more than chance would explain. Otherwise 0. */
   readonly failingStreak: number;
 };
@@ -34,7 +34,7 @@ const OPENING_PROVEN = 20;
 const STREAK_PER_SUCCESS_MAX = 10;
 const CHANCE_MAX = 0.01;
 
-export function totalOutcomes({ succeeded, failed, stalled }: OutcomeCounts): number {
+export function totalOutcomes({ succeeded, failed, stalled }: ReleaseOutcomeCounts): number {
   return succeeded + failed + stalled;
 }
 
@@ -48,9 +48,9 @@ export function isInconclusive({ verdict, outcomes, baseline }: HandlerHealth): 
   return verdict === "unproven" && compare(outcomes, baseline).includes("insufficient-data");
 }
 
-export function rateHandlers(
-  all: ReadonlyArray<Readonly<HandlerOutcomes>>,
-  baselines: ReadonlyMap<string, OutcomeCounts>,
+export function rateHandlerHealth(
+  all: ReadonlyArray<Readonly<HandlerOutcomeCounts>>,
+  baselines: ReadonlyMap<string, ReleaseOutcomeCounts>,
 ): readonly HandlerHealth[] {
   const handlers = all.map((outcomes) => rateHandler(outcomes, baselines.get(outcomes.handler)));
   if (!handlers.every(mayBeFailing) || all.some((counts) => waitingOf(counts) > 0)) return handlers;
@@ -65,8 +65,8 @@ export function rateHandlers(
  * release healthy when a dependency fails after the release has proven itself.
  */
 function rateHandler(
-  outcomes: Readonly<HandlerOutcomes>,
-  baseline: OutcomeCounts | undefined,
+  outcomes: Readonly<HandlerOutcomeCounts>,
+  baseline: ReleaseOutcomeCounts | undefined,
 ): HandlerHealth {
   const { succeeded, failed, stalled, opening } = outcomes;
   const streak = Math.min(outcomes.streak, failed + stalled);
@@ -93,15 +93,15 @@ function rateHandler(
 }
 
 /** Returns the minimum number of invocations that have reached a wait and have not failed. */
-function waitingOf({ suspended, failed, stalled }: Readonly<HandlerOutcomes>): number {
+function waitingOf({ suspended, failed, stalled }: Readonly<HandlerOutcomeCounts>): number {
   return suspended - failed - stalled;
 }
 
 function compare(
-  counts: OutcomeCounts,
-  baseline: OutcomeCounts | undefined,
+  counts: ReleaseOutcomeCounts,
+  baseline: ReleaseOutcomeCounts | undefined,
   stallsMin = STALL_TOLERANCE.failuresMin,
-): readonly RateComparison[] {
+): readonly FailureRateVerdict[] {
   return (["stalled", "failed"] as const).map((kind) =>
     compareFailureRates(
       { ended: totalOutcomes(counts), failed: counts[kind] },

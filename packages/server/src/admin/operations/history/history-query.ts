@@ -1,16 +1,16 @@
 /** Translates between the labels of the `/history` API and the names of stored series. */
 
 import {
-  SERIES_KINDS,
-  type HistoryFilter,
-  type HistoryPoint,
-  type HistorySeries,
+  METRIC_SERIES_KINDS,
+  type MetricsFilter,
+  type MetricPoint,
+  type MetricSeries,
   type ReleaseMarker,
-  type SeriesKind,
+  type MetricSeriesKind,
 } from "@holdfast/protocol";
 
 import { OTHER_LABEL } from "../../../base/index.ts";
-import { SUMMED_KINDS } from "./interval.ts";
+import { SUMMABLE_SERIES } from "./history-interval.ts";
 import { LIVE_TIER, type Period } from "./resolution-tiers.ts";
 import type { SeriesSelector, Series } from "./series-reader.ts";
 import type { HistoryReading } from "./time-series-store.ts";
@@ -19,11 +19,11 @@ import { forecastDepletion, findSlowdownRelease } from "./trends.ts";
 /** The number of characters of a key or step name that are used to distinguish series. */
 export const SERIES_NAME_LENGTH_MAX = 200;
 /** Programs that predate "backlog" do not expect it, so a request must ask for it. */
-const DEFAULT_KINDS = SERIES_KINDS.filter((kind) => kind !== "backlog");
+const DEFAULT_KINDS = METRIC_SERIES_KINDS.filter((kind) => kind !== "backlog");
 
 export type HistoryQuery = ({ readonly lastMs: number } | Pick<Period, "from" | "to">) & {
   readonly [Name in "kinds" | "service" | "handler" | "key" | "by" | "points"]?:
-    | HistoryFilter[Name]
+    | MetricsFilter[Name]
     | undefined;
 };
 
@@ -37,10 +37,11 @@ export function seriesSelector({
   const shortKey = key?.slice(0, SERIES_NAME_LENGTH_MAX);
   return (name) => {
     const [kind = "", of = "", second] = name;
-    if (!kinds.includes(kind as SeriesKind) || (service !== undefined && of !== service)) return undefined;
+    if (!kinds.includes(kind as MetricSeriesKind) || (service !== undefined && of !== service))
+      return undefined;
     if (shortKey !== undefined && (kind !== "queue" || second !== shortKey)) return undefined;
     if (handler !== undefined && (kind === "queue" || second !== handler)) return undefined;
-    if (!SUMMED_KINDS.has(kind)) return name;
+    if (!SUMMABLE_SERIES.has(kind)) return name;
     if (by === "server") return [kind];
     if (by === "service") return [kind, of];
     // As in `/metrics`, the handlers without their own series share one series.
@@ -52,8 +53,8 @@ export function seriesInfo(
   { name, points, quantiles, overall }: Series,
   releases: readonly ReleaseMarker[],
   range: Omit<HistoryReading, "series">,
-): HistorySeries {
-  const [kind, service, second, third] = name as readonly [SeriesKind, ...string[]];
+): MetricSeries {
+  const [kind, service, second, third] = name as readonly [MetricSeriesKind, ...string[]];
   if (kind === "disk-free") {
     const at = forecastDepletion(points);
     return { kind, points, ...(at === undefined ? {} : { emptyAt: at }) };
@@ -79,9 +80,9 @@ export function seriesInfo(
  * their sampling times, so the stored count would give a wrong mean.
  */
 function withAllSamples(
-  points: readonly HistoryPoint[],
+  points: readonly MetricPoint[],
   { now, stepMs }: Omit<HistoryReading, "series">,
-): HistoryPoint[] {
+): MetricPoint[] {
   return points.map(([at, , sum]) => {
     const elapsed = Math.floor(Math.max(0, now - at) / LIVE_TIER.stepMs) + 1;
     return [at, Math.min(stepMs / LIVE_TIER.stepMs, elapsed), sum];

@@ -1,6 +1,6 @@
 /** Reads the history of all partitions. It merges their histograms, because percentiles cannot be merged. */
 
-import type { HistoryPoint } from "@holdfast/protocol";
+import type { MetricPoint } from "@holdfast/protocol";
 
 import {
   type Engine,
@@ -9,8 +9,8 @@ import {
   runJobOnAll,
   streamJob,
 } from "../../../runtime/index.ts";
+import { HistoryInterval, EMPTY_HISTOGRAM, type StoredInterval } from "./history-interval.ts";
 import { seriesSelector, type HistoryQuery } from "./history-query.ts";
-import { HistoryInterval, NO_BUCKETS, type StoredInterval } from "./interval.ts";
 import { chooseTimeGrid, intervalStart, type TimeGrid, type Period } from "./resolution-tiers.ts";
 import { SeriesReader, type Series } from "./series-reader.ts";
 import type { TimeSeriesStore, HistoryReading } from "./time-series-store.ts";
@@ -24,12 +24,13 @@ type Chunk = Array<readonly [at: number, interval: StoredInterval]>;
 type Status = { readonly liveFrom: number; readonly backlogs: ReadonlyMap<string, number> };
 
 export const HISTORY_STATUS_JOB: PartitionJob<HistoryQuery, Status> = { job: "history-status" };
-export const INTERVALS_JOB: PartitionJob<{ readonly grid: TimeGrid; readonly query: HistoryQuery }, Chunk> = {
-  job: "history-intervals",
-};
+export const TIME_SERIES_JOB: PartitionJob<{ readonly grid: TimeGrid; readonly query: HistoryQuery }, Chunk> =
+  {
+    job: "history-intervals",
+  };
 
 /** Yields the selected series of this partition, with one interval for each step of the grid. */
-export async function* localIntervals(
+export async function* localTimeSeries(
   history: TimeSeriesStore,
   grid: TimeGrid,
   query: HistoryQuery,
@@ -43,7 +44,7 @@ export async function* localIntervals(
       steps.set(at, step);
       for (const [index, [stored, count, sum]] of series.entries()) {
         const name = select(stored);
-        if (name !== undefined) step.add(name, count, sum, buckets?.[index] ?? NO_BUCKETS);
+        if (name !== undefined) step.add(name, count, sum, buckets?.[index] ?? EMPTY_HISTOGRAM);
       }
     },
   });
@@ -74,7 +75,7 @@ export async function readMergedHistory(
   );
   const readFrom = async (partition: number): Promise<Chunk> => {
     const chunks: Chunk[] = [];
-    for await (const chunk of streamJob(engine, partition, INTERVALS_JOB, { grid, query }))
+    for await (const chunk of streamJob(engine, partition, TIME_SERIES_JOB, { grid, query }))
       chunks.push(chunk);
     return chunks.flat();
   };
@@ -108,7 +109,7 @@ export async function mergeIntervals(
   // sum of their latest values. It is unknown until each partition that has a value in the period has had its first one.
   const measuring = all.filter((own) => own.some(([, interval]) => diskUsedIn(interval) !== undefined));
   const latest = new Map<number, number>();
-  const points: HistoryPoint[] = [];
+  const points: MetricPoint[] = [];
   for (const [at, parts] of [...steps].toSorted(([a], [b]) => a - b)) {
     let isMeasured = false;
     for (const { interval, partition } of parts) {

@@ -4,8 +4,8 @@ import {
   IN_PROCESS_SCHEME,
   releaseHistory,
   deployedRelease,
-  type HandlerOutcomes,
-  type OutcomeCounts,
+  type HandlerOutcomeCounts,
+  type ReleaseOutcomeCounts,
   type ReleaseHistoryRow,
   type StoredRelease,
 } from "@holdfast/engine";
@@ -14,7 +14,7 @@ import { countNoun, formatNumber, releaseId, type ReleaseInfo } from "@holdfast/
 import { toIso } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { BASELINE_CALLS_MIN } from "./failure-rate.ts";
-import { isInconclusive, rateHandlers, totalOutcomes, type HandlerHealth } from "./handler-health.ts";
+import { isInconclusive, rateHandlerHealth, totalOutcomes, type HandlerHealth } from "./handler-health.ts";
 
 export type ReleaseSource = Pick<EngineAccess, "tables"> & {
   readonly store: Pick<EngineAccess["store"], "countInvocations">;
@@ -58,12 +58,12 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
   // Copy the changes, because a rollback still reads this snapshot after its own record has appended to the row.
   const changes = [...history.changes];
   const { rolledBack, isRolledBack } = findRollbacks(history);
-  const baselines = new Map<string, OutcomeCounts>();
+  const baselines = new Map<string, ReleaseOutcomeCounts>();
   const names = history.releases.map(nameOfRelease);
   const elsewhere = Map.groupBy(engine.releasesElsewhere?.(service) ?? [], ({ number }) => number);
   const releases = history.releases.map((stored, index): RatedRelease => {
     const own = sumOutcomes(stored, elsewhere.get(stored.number));
-    const handlers = rateHandlers(outcomesOf(engine, service, history, stored, own), baselines);
+    const handlers = rateHandlerHealth(outcomesOf(engine, service, history, stored, own), baselines);
     const next = history.releases[index + 1];
     const mayBeRolledBack =
       stored.reconstructed === true &&
@@ -141,11 +141,11 @@ function outcomesOf(
   service: string,
   history: Readonly<ReleaseHistoryRow>,
   release: StoredRelease,
-  recorded: ReadonlyArray<Readonly<HandlerOutcomes>>,
-): ReadonlyArray<Readonly<HandlerOutcomes>> {
+  recorded: ReadonlyArray<Readonly<HandlerOutcomeCounts>>,
+): ReadonlyArray<Readonly<HandlerOutcomeCounts>> {
   if (release.reconstructed !== true || deployedRelease(history, release.deployment) !== release)
     return recorded;
-  const stored = new Map<string, HandlerOutcomes>();
+  const stored = new Map<string, HandlerOutcomeCounts>();
   for (const group of store.countInvocations()) {
     if (group.service !== service || group.deployment !== release.deployment) continue;
     const { handler, status, result, count } = group;
@@ -170,7 +170,7 @@ function outcomesOf(
 function sumOutcomes(
   release: StoredRelease,
   others: readonly StoredRelease[] | undefined,
-): ReadonlyArray<Readonly<HandlerOutcomes>> {
+): ReadonlyArray<Readonly<HandlerOutcomeCounts>> {
   if (others === undefined) return release.handlers;
   const all = [release, ...others].flatMap(({ handlers }) => handlers);
   return Array.from(Map.groupBy(all, ({ handler }) => handler).values(), (parts) =>
@@ -187,8 +187,9 @@ function sumOutcomes(
   );
 }
 
-function sumOf(all: readonly OutcomeCounts[]): OutcomeCounts {
-  const sum = (field: keyof OutcomeCounts): number => all.reduce((total, counts) => total + counts[field], 0);
+function sumOf(all: readonly ReleaseOutcomeCounts[]): ReleaseOutcomeCounts {
+  const sum = (field: keyof ReleaseOutcomeCounts): number =>
+    all.reduce((total, counts) => total + counts[field], 0);
   return { succeeded: sum("succeeded"), failed: sum("failed"), stalled: sum("stalled") };
 }
 
@@ -214,7 +215,7 @@ function healthOf(
   return { health: isHealthy ? "healthy" : "unproven", healthReason: evidence };
 }
 
-function failuresText(counts: OutcomeCounts): string {
+function failuresText(counts: ReleaseOutcomeCounts): string {
   return `${formatNumber(counts.failed + counts.stalled)} of ${countNoun(totalOutcomes(counts), "call")} failed`;
 }
 

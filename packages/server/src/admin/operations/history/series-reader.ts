@@ -1,16 +1,16 @@
 /** Merges intervals into the series of one read. */
 
-import type { HistoryPoint, HistoryQuantiles, HistorySeries } from "@holdfast/protocol";
+import type { MetricPoint, LatencyQuantiles, MetricSeries } from "@holdfast/protocol";
 
 import { DurationBuckets, percentileOf } from "../../../base/index.ts";
-import type { SeriesName, StoredInterval } from "./interval.ts";
+import type { SeriesName, StoredInterval } from "./history-interval.ts";
 import { intervalStart } from "./resolution-tiers.ts";
 
 export type Series = {
   readonly name: SeriesName;
-  readonly points: readonly HistoryPoint[];
-  readonly quantiles?: readonly HistoryQuantiles[];
-  readonly overall?: HistorySeries["overall"];
+  readonly points: readonly MetricPoint[];
+  readonly quantiles?: readonly LatencyQuantiles[];
+  readonly overall?: MetricSeries["overall"];
 };
 
 /** Returns the name under which a stored series is read, or undefined to skip it. Series with the same name are merged. */
@@ -19,7 +19,7 @@ export type SeriesSelector = (name: SeriesName) => SeriesName | undefined;
 type PartialSeries = {
   readonly name: SeriesName;
   readonly points: Array<[at: number, count: number, sum: number]>;
-  readonly quantiles: HistoryQuantiles[];
+  readonly quantiles: LatencyQuantiles[];
   /** The histogram of the last point. Earlier points keep only their quantiles. */
   buckets?: DurationBuckets;
   /** The histogram of all points except the last. */

@@ -5,14 +5,14 @@ import { object, service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "../../../hosts/embedded/test-engine.ts";
 import { longestQueuesOf } from "../search/object-search.ts";
-import { EngineHistory } from "./engine-history.ts";
+import { MetricsHistory } from "./metrics-history.ts";
 import { TimeSeriesStore } from "./time-series-store.ts";
 import { forecastDepletion, findSlowdownRelease } from "./trends.ts";
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
 function historyOf({ engine, clock }, disk = () => undefined) {
-  return new EngineHistory(engine, { clock, disk, longestQueues: (most) => longestQueuesOf(engine, most) });
+  return new MetricsHistory(engine, { clock, disk, longestQueues: (most) => longestQueuesOf(engine, most) });
 }
 
 function totals({ series }) {

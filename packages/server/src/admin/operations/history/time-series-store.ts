@@ -14,10 +14,10 @@ import { documentText, type EngineAccess, storeDocuments } from "../../../runtim
 import {
   HistoryInterval,
   INTERVAL_DOCUMENT,
-  NO_BUCKETS,
+  EMPTY_HISTOGRAM,
   type SeriesName,
   type StoredInterval,
-} from "./interval.ts";
+} from "./history-interval.ts";
 import {
   chooseTimeGrid,
   COARSE_TIER,
@@ -100,7 +100,7 @@ export class TimeSeriesStore {
   }
 
   /** Adds `count` values with the given sum to the intervals that contain `at`. It does not submit records. */
-  add(at: number, name: SeriesName, count: number, sum = 0, buckets: BucketCounts = NO_BUCKETS): void {
+  add(at: number, name: SeriesName, count: number, sum = 0, buckets: BucketCounts = EMPTY_HISTOGRAM): void {
     if (count === 0) return;
     const start = intervalStart(FINE_STEP_MS, at);
     let pending = this.#pending.get(start);

@@ -3,7 +3,7 @@
  * will reach zero.
  */
 
-import type { HistoryPoint, HistorySeries } from "@holdfast/protocol";
+import type { MetricPoint, MetricSeries } from "@holdfast/protocol";
 
 /**
  * A release counts as a slowdown if the mean duration grows by at least `SLOWER_FACTOR` and `SLOWER_MS`, with at least
@@ -17,7 +17,7 @@ const SEEN_MS_MIN = 6 * 3_600_000;
 const AHEAD_MS_MAX = 365 * 86_400_000;
 
 /** Returns the mean of all values, or undefined if there are too few. */
-export function meanOf(points: readonly HistoryPoint[], valuesMin: number = VALUES_MIN): number | undefined {
+export function meanOf(points: readonly MetricPoint[], valuesMin: number = VALUES_MIN): number | undefined {
   const count = points.reduce((total, [, one]) => total + one, 0);
   return count < valuesMin ? undefined : points.reduce((total, [, , sum]) => total + sum, 0) / count;
 }
@@ -27,10 +27,10 @@ export function meanOf(points: readonly HistoryPoint[], valuesMin: number = VALU
  * order.
  */
 export function findSlowdownRelease(
-  points: readonly HistoryPoint[],
+  points: readonly MetricPoint[],
   releases: readonly number[],
   stepMs: number,
-): HistorySeries["slower"] {
+): MetricSeries["slower"] {
   const bounds = [-Infinity, ...releases, Infinity];
   // An interval in which a release occurred has values from before and after the release, so it is excluded from both
   // periods.
@@ -57,7 +57,7 @@ export function findSlowdownRelease(
  * Forecasts when a level will reach 0 if it keeps falling at the same rate. The slope is the median of the slopes between
  * values that are a quarter of the range apart, so that adding or removing one large file does not skew it.
  */
-export function forecastDepletion(points: readonly HistoryPoint[]): number | undefined {
+export function forecastDepletion(points: readonly MetricPoint[]): number | undefined {
   const levels = points.map(([at, count, sum]) => ({ at, level: sum / count }));
   const [first, last] = [levels[0], levels.at(-1)];
   if (first === undefined || last === undefined || last.at - first.at < SEEN_MS_MIN) return undefined;

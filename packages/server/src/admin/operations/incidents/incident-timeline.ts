@@ -44,7 +44,7 @@ type Sources = { readonly engine: EngineAccess; readonly audit: AuditLog; readon
 export async function incidentTimeline(
   sources: Sources,
   { service, since, healedAt }: Incident,
-  events: readonly RecordedEvent[],
+  events: readonly TimelineEvent[],
 ): Promise<readonly IncidentEvent[]> {
   const { engine } = sources;
   const period = {
@@ -59,7 +59,7 @@ export async function incidentTimeline(
     .map((event) => ({ ...event, at: toIso(event.at) }));
 }
 
-function releasesDuring(tables: Tables, { service, from, to }: Extent): readonly RecordedEvent[] {
+function releasesDuring(tables: Tables, { service, from, to }: Extent): readonly TimelineEvent[] {
   const { changes = [], releases = [] } = releaseHistory(tables, service) ?? {};
   const before = changes.filter(({ at }) => at <= from && at >= from - RELEASE_BEFORE_MS).slice(-1);
   const during = changes.filter(({ at }) => at > from && at <= to).slice(-RELEASES_MAX);
@@ -74,10 +74,10 @@ function releasesDuring(tables: Tables, { service, from, to }: Extent): readonly
 async function actionsDuring(
   { engine, audit, bulk }: Sources,
   { service, from, to }: Extent,
-): Promise<readonly RecordedEvent[]> {
+): Promise<readonly TimelineEvent[]> {
   const { items } = await audit.list({ after: from, before: to + 1 }, { limit: ENTRIES_MAX });
   const filters = new Map(bulk.list().map(({ id, filter }) => [id, filter]));
-  const actions: RecordedEvent[] = [];
+  const actions: TimelineEvent[] = [];
   for (const entry of items) {
     await engine.pause();
     const isAbout =
@@ -100,11 +100,11 @@ function serviceOf(tables: Tables, { service, ids: [id] = [] }: InvocationFilter
   return service ?? (id === undefined ? undefined : tables.invocations.get(id)?.target.service);
 }
 
-function actionEvent({ at, name, action, target, detail, reason }: AuditEntry): RecordedEvent {
+function actionEvent({ at, name, action, target, detail, reason }: AuditEntry): TimelineEvent {
   const change = `${capitalize(auditActionText(action))} ${target}${detail === undefined ? "" : `: ${detail}`}`;
   const text = reason === undefined ? change : `${change}. Reason: ${reason}`;
   return { at: Date.parse(at), kind: "action", text, ...(name === undefined ? {} : { by: name }) };
 }
 
 /** An event of an incident, with its time in epoch milliseconds. */
-export type RecordedEvent = Omit<IncidentEvent, "at"> & { readonly at: number };
+export type TimelineEvent = Omit<IncidentEvent, "at"> & { readonly at: number };

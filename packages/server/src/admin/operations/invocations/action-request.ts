@@ -7,9 +7,9 @@ import {
   isJsonObject,
   parseDuration,
   ACTION_NAMES,
-  KNOWN_OUTCOMES,
+  MANUAL_STEP_OUTCOMES,
   type ActionFieldKinds,
-  type ActionValues,
+  type ActionValueTypes,
   type InvocationAction,
   type Verdict,
 } from "@holdfast/protocol";
@@ -42,7 +42,7 @@ export type ReplayVerdicts = Map<
 >;
 
 /** The parsed type of each field kind. Times and durations are in milliseconds. */
-type ReadValues = Omit<ActionValues, "time" | "duration"> & {
+type ReadValues = Omit<ActionValueTypes, "time" | "duration"> & {
   readonly time: number;
   readonly duration: number;
 };
@@ -65,7 +65,7 @@ export type ActionRequest = {
   ]?: ReadValues[Each["kind"]];
 };
 
-const READERS: { readonly [Kind in keyof ActionValues]: FieldParser<ReadValues[Kind]> } = {
+const READERS: { readonly [Kind in keyof ActionValueTypes]: FieldParser<ReadValues[Kind]> } = {
   text,
   flag: boolean,
   count,
@@ -82,7 +82,7 @@ const READERS: { readonly [Kind in keyof ActionValues]: FieldParser<ReadValues[K
     typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path),
   step: readStep,
   steps: list(readStep),
-  outcome: oneOf(...KNOWN_OUTCOMES),
+  outcome: oneOf(...MANUAL_STEP_OUTCOMES),
   stepChoice: oneOf("keep", "rerun"),
   editedResult: (input, path) => {
     const { command, step } = readFields(input, { command: count, step: text, value: storableValue }, path);

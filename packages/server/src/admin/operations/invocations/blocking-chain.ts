@@ -4,7 +4,7 @@
  */
 
 import type { Invocation } from "@holdfast/engine";
-import type { BlockedBy, Blocker, InvocationReason, InvocationSummary, WaitInfo } from "@holdfast/protocol";
+import type { BlockedBy, Blocker, WaitReasonInfo, InvocationSummary, WaitInfo } from "@holdfast/protocol";
 
 import { callOwner, type EngineAccess, type Procedure, waitingFor } from "../../../runtime/index.ts";
 import { invocationSummary, waitContextOf } from "./invocation-view.ts";
@@ -170,7 +170,7 @@ function nameOfFirst(chain: readonly Blocker[], position: number): string | unde
 }
 
 /** Formats the reason of the last invocation as a clause of the sentence. */
-function causeOf(reason: InvocationReason | undefined): string {
+function causeOf(reason: WaitReasonInfo | undefined): string {
   if (reason === undefined) return ", which is running";
   const { kind, text } = reason;
   if (kind === "retry" || kind === "no-process") return `: ${text}`;

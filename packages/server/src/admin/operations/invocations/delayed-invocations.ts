@@ -9,7 +9,7 @@ import type { InvocationSummary } from "@holdfast/protocol";
 import { invalidRequest } from "../../../base/index.ts";
 import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
 import type { PartitionPage } from "../pagination/merge-pages.ts";
-import { matchingRow, withReasons, type PageRequest } from "./invocation-search.ts";
+import { matchingRow, withWaitReasons, type PageRequest } from "./invocation-search.ts";
 import { invocationSummary, waitContextOf } from "./invocation-view.ts";
 
 const TIMERS_PER_TICK = 200;
@@ -37,7 +37,7 @@ async function findNextStarts(
 ): Promise<PartitionPage<string, InvocationSummary>> {
   if (cursor !== undefined && !CURSOR.test(cursor))
     throw invalidRequest('"cursor" does not match the requested sort order', { field: "cursor" });
-  const wanted = await withReasons(engine, filter);
+  const wanted = await withWaitReasons(engine, filter);
   const found: Array<{ readonly key: string; readonly row: Readonly<Invocation> }> = [];
   const partition = engine.tables.partitions.placement?.partition;
   const suffix = partition === undefined ? "" : `/${partition}`;

@@ -8,7 +8,7 @@ import {
   type FailureReport,
 } from "@holdfast/protocol";
 import {
-  mergeFailures,
+  mergeFailureGroups,
   type FailureGroup,
   type FailureQuery,
   type FoundFailures,
@@ -54,7 +54,7 @@ export async function failureReport(
   });
   const [own, other] = all;
   const found =
-    own !== undefined && other === undefined ? own.found : mergeFailures(all.map((each) => each.found));
+    own !== undefined && other === undefined ? own.found : mergeFailureGroups(all.map((each) => each.found));
   const origins = new FailureOrigins(
     engine.tables,
     found,

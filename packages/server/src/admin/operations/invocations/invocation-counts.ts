@@ -14,9 +14,9 @@ import {
 import {
   meetsConditions,
   mergeTagCounts,
-  withCurrentReason,
+  withCurrentWaitReason,
   TagValueCounter,
-  type CountedConditions,
+  type IndexedConditions,
   type TagCounts,
 } from "@holdfast/storage";
 
@@ -25,10 +25,10 @@ import { callAllPartitions, type EngineAccess, type Procedure } from "../../../r
 import {
   currentColumns,
   eachMatch,
-  needsRow,
+  filterNeedsRow,
   type ParsedFilter,
   type SearchFilter,
-  withReasons,
+  withWaitReasons,
 } from "./invocation-search.ts";
 
 type CountedBy = (typeof COUNT_GROUP_FIELDS)[number];
@@ -78,7 +78,7 @@ export const COUNT_GROUPS: Procedure<
   name: "admin.groups",
   async run(engine, { filter, by }) {
     const groups = new Map<string, Group>();
-    const wanted = await withReasons(engine, filter, by === "reason" || filter.reason !== undefined);
+    const wanted = await withWaitReasons(engine, filter, by === "reason" || filter.reason !== undefined);
     await countInvocations(engine, wanted, (columns, count, oldest) => {
       const name = by === "handler" ? `${columns.service}/${columns.handler}` : columns[by];
       addTo(groups, name, columns.service, count, oldest);
@@ -164,7 +164,7 @@ export async function countInvocations(engine: EngineAccess, filter: SearchFilte
   const conditions = countedConditions(filter);
   if (conditions !== undefined && (await refreshStore(engine))) {
     for (const group of await engine.store.countMatching(conditions))
-      add(withCurrentReason(group, filter.reachable), group.count, group.oldest);
+      add(withCurrentWaitReason(group, filter.reachable), group.count, group.oldest);
     countReported(engine, filter, add);
   } else {
     for await (const matches of eachMatch(engine, filter))
@@ -200,9 +200,9 @@ export async function refreshStore(engine: EngineAccess): Promise<boolean> {
 }
 
 /** Returns the filter's conditions if the store can count by all of them without reading rows, and otherwise undefined. */
-function countedConditions(filter: SearchFilter): CountedConditions | undefined {
+function countedConditions(filter: SearchFilter): IndexedConditions | undefined {
   const { ids, idPrefix, awaited: _awaited, ...conditions } = filter;
-  return ids === undefined && idPrefix === undefined && !needsRow(filter) ? conditions : undefined;
+  return ids === undefined && idPrefix === undefined && !filterNeedsRow(filter) ? conditions : undefined;
 }
 
 function groupOf(by: CountedBy, group: string): Omit<InvocationCount, "count" | "oldest"> {

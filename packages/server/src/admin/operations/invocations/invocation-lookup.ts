@@ -84,7 +84,7 @@ export async function requireInvocationId(engine: EngineAccess, input: string): 
 }
 
 /** Expands id prefixes to full ids. A prefix without a match is left unchanged, and matches nothing. */
-export async function resolveFilter(engine: EngineAccess, filter: ParsedFilter): Promise<ParsedFilter> {
+export async function expandFilterIds(engine: EngineAccess, filter: ParsedFilter): Promise<ParsedFilter> {
   const { caller, deployment } = filter;
   const ids: string[] = [];
   for (const id of filter.ids ?? []) ids.push(await resolveInvocationId(engine, id));

@@ -35,7 +35,7 @@ import {
 } from "@holdfast/protocol";
 import {
   compareInvocations,
-  comparePositions,
+  compareSortCursors,
   type InvocationConditions,
   type InvocationCursor,
   type InvocationOrder,
@@ -43,7 +43,7 @@ import {
   type SearchQuery,
   sortPosition,
   tagSearchStrings,
-  withCurrentReason,
+  withCurrentWaitReason,
 } from "@holdfast/storage";
 
 import {
@@ -95,7 +95,7 @@ const READERS: Readonly<Record<FilterKind, FieldParser<unknown>>> = {
     // operator tags.
     if (tags.length === 0 || tags.length > 2 * TAGS_MAX)
       throw invalidRequest(`"${path}" must have between 1 and ${2 * TAGS_MAX} tags`, { field: path });
-    return Object.fromEntries(tags.map(([name, wanted]) => [tagName(name, path), wanted]));
+    return Object.fromEntries(tags.map(([name, wanted]) => [requireTagName(name, path), wanted]));
   },
   statuses: list(oneOf(...INVOCATION_STATUSES)),
   reasons: list(oneOf(...WAIT_REASONS)),
@@ -159,7 +159,7 @@ type Search = Required<Omit<PageRequest, "cursor" | "filter">> & {
 };
 
 /** Adds the reason context to the filter if the filter or the caller needs it. */
-export async function withReasons(
+export async function withWaitReasons(
   engine: EngineAccess,
   filter: SearchFilter,
   isNeeded = filter.reason !== undefined,
@@ -177,7 +177,7 @@ export function mergeInvocationPage<Item>(
   return mergePartitionPages(
     runs,
     limit,
-    (a, b) => comparePositions(order, a, b),
+    (a, b) => compareSortCursors(order, a, b),
     (position) => encodeCursor(order, position),
   );
 }
@@ -198,7 +198,7 @@ export async function findPartitionPage<Item>(
 ): Promise<PartitionPage<InvocationCursor, Item>> {
   const { limit, cursor, order = "newest" } = request;
   const isByReason = request.filter.reason !== undefined || order.startsWith("reason ");
-  const filter = await withReasons(engine, request.filter, isByReason);
+  const filter = await withWaitReasons(engine, request.filter, isByReason);
   const after = cursor === undefined ? undefined : decodeCursor(cursor, order);
   const search = { filter, order, limit, after };
   const found =
@@ -206,11 +206,11 @@ export async function findPartitionPage<Item>(
       ? [await rowsInMemory(engine, search), await storedRows(engine, search)]
       : [await rowsWithIds(engine, search, filter.ids)];
   const rows = new Map(found.flatMap((each) => each.rows.map((row) => [row.place.id, row])));
-  const merged = [...rows.values()].toSorted((a, b) => comparePositions(order, a.place, b.place));
+  const merged = [...rows.values()].toSorted((a, b) => compareSortCursors(order, a.place, b.place));
   // If either list was truncated, the merged list is complete only up to that point.
-  const [end] = found.flatMap((each) => each.end ?? []).toSorted((a, b) => comparePositions(order, a, b));
+  const [end] = found.flatMap((each) => each.end ?? []).toSorted((a, b) => compareSortCursors(order, a, b));
   const complete =
-    end === undefined ? merged : merged.filter(({ place }) => comparePositions(order, place, end) <= 0);
+    end === undefined ? merged : merged.filter(({ place }) => compareSortCursors(order, place, end) <= 0);
   const shown = complete.slice(0, limit);
   const context = await waitContextOf(
     engine,
@@ -244,7 +244,7 @@ export async function* eachMatch(
 ): AsyncGenerator<readonly InvocationMatch[], void, void> {
   const { invocations } = engine.tables;
   const createdBefore = Math.min(engine.now() + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
-  const wanted = await withReasons(engine, { ...filter, createdBefore });
+  const wanted = await withWaitReasons(engine, { ...filter, createdBefore });
   if (filter.ids !== undefined) {
     yield await matchesAmong(engine, wanted, filter.ids);
     return;
@@ -264,13 +264,13 @@ export async function* eachMatch(
     if (last !== undefined) after = sortPosition("newest", last.id, last.columns);
     const matching: InvocationMatch[] = [];
     for (const [index, { id, columns }] of hits.entries()) {
-      if (index % STEP_ROWS === 0 || needsRow(wanted)) await engine.pause();
+      if (index % STEP_ROWS === 0 || filterNeedsRow(wanted)) await engine.pause();
       if (seen.has(id)) continue;
       // If the invocation has changed since the checkpoint, the newer row is in memory.
-      const row = needsRow(wanted) ? invocations.get(id) : invocations.peek(id);
+      const row = filterNeedsRow(wanted) ? invocations.get(id) : invocations.peek(id);
       if (
         row === undefined
-          ? !needsRow(wanted) && matchesColumns(wanted, id, columns)
+          ? !filterNeedsRow(wanted) && matchesColumns(wanted, id, columns)
           : matches(engine.tables, wanted, row)
       )
         matching.push({ id, columns: row === undefined ? columns : currentColumns(wanted, row) });
@@ -305,7 +305,7 @@ async function scanMemory(
   { see, add }: ScanVisitor,
 ): Promise<void> {
   const { invocations } = engine.tables;
-  const isByRow = needsRow(filter);
+  const isByRow = filterNeedsRow(filter);
   await engine.pause();
   const steps = invocations.inSteps((id, columns) => {
     see?.(id);
@@ -322,7 +322,7 @@ async function scanMemory(
 }
 
 async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
-  const byPlace = (a: InvocationCursor, b: InvocationCursor): number => comparePositions(order, a, b);
+  const byPlace = (a: InvocationCursor, b: InvocationCursor): number => compareSortCursors(order, a, b);
   let found: SortedRow[] = [];
   let isCut = false;
   const keep = limit + 1;
@@ -376,7 +376,7 @@ async function rowsWithIds(
   const rows: SortedRow[] = [];
   for (const { id, columns } of await matchesAmong(engine, filter, ids)) {
     const position = sortPosition(order, id, columns);
-    if (position !== undefined && (after === undefined || comparePositions(order, position, after) > 0))
+    if (position !== undefined && (after === undefined || compareSortCursors(order, position, after) > 0))
       rows.push({ place: position, status: columns.status });
   }
   return { rows, end: undefined };
@@ -478,7 +478,7 @@ function matchesColumns(filter: SearchFilter, id: string, columns: InvocationCol
 }
 
 /** Returns true if the filter has conditions that need the whole row. */
-export function needsRow(filter: ParsedFilter): boolean {
+export function filterNeedsRow(filter: ParsedFilter): boolean {
   return Object.keys(ON_ROW).some((name) => filter[name as FilterName] !== undefined);
 }
 
@@ -514,7 +514,7 @@ function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor 
 }
 
 /** Validates a tag name in a request. Throws if it is invalid. */
-export function tagName(name: string, field: string): string {
+export function requireTagName(name: string, field: string): string {
   if (TAG_NAME_PATTERN.test(name)) return name;
   throw invalidRequest(`"${truncateText(name, 100)}" is not a valid tag name: ${TAG_NAME_RULE}`, { field });
 }
@@ -546,7 +546,7 @@ export function currentColumns(
 ): InvocationColumns {
   const columns = invocationColumns(row);
   const awaiting = awaited?.get(row.id);
-  return withCurrentReason(
+  return withCurrentWaitReason(
     awaiting === undefined ? columns : { ...columns, reason: deriveWaitReason(row, awaiting) },
     reachable,
   );

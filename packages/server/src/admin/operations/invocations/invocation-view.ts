@@ -19,7 +19,7 @@ import {
   type InvocationEvent,
   type InvocationSummary,
   type InvokedBy,
-  detectEngineStop,
+  detectKillOrCancel,
   type JournalEntryInfo,
 } from "@holdfast/protocol";
 
@@ -40,8 +40,8 @@ import {
   waitingFor,
   waitReason,
 } from "../../../runtime/index.ts";
+import { JournalDetailCollector } from "../journal/journal-detail-collector.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "../journal/journal-page.ts";
-import { JournalSummary } from "../journal/journal-summary.ts";
 import { previewValue } from "../values/value-preview.ts";
 
 /** The maximum length of each string, and the maximum number of waits shown. */
@@ -129,7 +129,7 @@ export async function invocationDetail(
     ...timeField("retentionUntil", Math.max(row.keptUntil, row.extras?.restartableUntil ?? 0)),
   };
   const { lastFailure } = summary;
-  const facts = new JournalSummary([lastFailure, ...events.map(({ failure }) => failure)]);
+  const facts = new JournalDetailCollector([lastFailure, ...events.map(({ failure }) => failure)]);
   const journal = await journalPage(engine, row, { from: 0, limit: PAGE_ENTRIES_MAX, see: facts.see });
   return {
     ...summary,
@@ -201,7 +201,7 @@ const CONFLICT = 409;
 
 export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
   if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT || hasTimedOut(row)) return {};
-  if (detectEngineStop(row.result.failure) === "killed") return { endedBy: "kill" };
+  if (detectKillOrCancel(row.result.failure) === "killed") return { endedBy: "kill" };
   // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
   return row.cancelledInAttempt > 0 || (neverReachedHandler(row) && endedByRequest(row))
     ? { endedBy: "cancel" }

@@ -3,7 +3,7 @@
  * invocations that are running or backing off.
  */
 
-import { estimateLimitWait, heldSlotBuckets, type Invocation } from "@holdfast/engine";
+import { estimateQueueWait, heldSlotBuckets, type Invocation } from "@holdfast/engine";
 import type { InvocationSummary } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
@@ -22,7 +22,7 @@ export async function slotHolders(
   row: Readonly<Invocation>,
 ): Promise<readonly InvocationSummary[]> {
   const { tables } = engine;
-  const wait = row.status === "ready" ? estimateLimitWait(tables, row, engine.now()) : undefined;
+  const wait = row.status === "ready" ? estimateQueueWait(tables, row, engine.now()) : undefined;
   if (wait?.isFull !== true || wait.rule.concurrency === 0) return [];
   const { service, scope = "" } = row.target;
   const among = wait.scope === undefined ? { service } : { scope };

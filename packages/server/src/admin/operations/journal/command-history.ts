@@ -16,20 +16,20 @@ import {
   decodeJournalMessage,
   hasRecordedOutcome,
   isCommandType,
-  isTicketUsed,
+  isTransactionTicketUsed,
   stepKeyName,
   MessageType,
   outcomeOfFailure,
   stepRole,
   StepKeys,
-  wasAborted,
+  wasStepAborted,
   type Command,
   type Failure,
 } from "@holdfast/protocol";
 
-import { passCost, readJournal } from "./cooperative-work.ts";
+import { journalScanCost, readJournal } from "./cooperative-work.ts";
 import type { Step, StepFailure } from "./journal-step.ts";
-import { setOutcomes } from "./step-outcomes.ts";
+import { setStepOutcomes } from "./step-outcomes.ts";
 
 export type { Step };
 
@@ -52,7 +52,10 @@ export type CommandHistory = {
   readonly cancelled: ReadonlyMap<string, Step>;
 };
 
-export function* readHistory(tables: Tables, current: Readonly<Invocation>): PausableWork<CommandHistory> {
+export function* readCommandHistory(
+  tables: Tables,
+  current: Readonly<Invocation>,
+): PausableWork<CommandHistory> {
   const row = { ...current, extras: current.extras && { ...current.extras } };
   const steps: Step[] = [];
   const cancels: number[] = [];
@@ -103,7 +106,7 @@ export function* readHistory(tables: Tables, current: Readonly<Invocation>): Pau
   if (isEndedByHandler) steps.pop();
   const ending = steps.find(endsCalls);
   const work = steps.slice(0, steps.findLastIndex((step) => !isPartOfUndo(step) && !endsCalls(step)) + 1);
-  yield* setOutcomes(row, steps, work.length);
+  yield* setStepOutcomes(row, steps, work.length);
   const history = { row, journal, steps, work, isEndedByHandler, ending, cancels, signals, cancelled };
   yield* markStopped(tables, history, waiting);
   return history;
@@ -153,7 +156,7 @@ function* markStopped(
     const loser = command.type === MessageType.CancelCalls ? byId.get(command.call) : undefined;
     if (loser !== undefined && (loser.failure !== undefined || loser.doneAt === Infinity)) loser.lostAt = at;
   }
-  yield passCost(steps);
+  yield journalScanCost(steps);
   for (const step of steps) {
     const { command, failure, callee = "", doneAt, lostAt } = step;
     if (command.type !== MessageType.Call || failure === undefined || lostAt !== undefined) continue;
@@ -174,8 +177,8 @@ function stepFailureOf(failure: Failure): StepFailure {
     ...(cancelReason && { cancelReason }),
     outcome: outcomeOfFailure(failure),
     hasRecordedOutcome: hasRecordedOutcome(failure),
-    isTicketUsed: isTicketUsed(failure),
-    mayHaveHappened: wasAborted(failure),
+    isTicketUsed: isTransactionTicketUsed(failure),
+    mayHaveHappened: wasStepAborted(failure),
   };
 }
 

@@ -7,10 +7,10 @@ import type { EngineAccess } from "../../../runtime/index.ts";
 const FIRST_COST = 50;
 const LATER_COST = 5;
 /** The number of bytes that cost as much as one journal entry. */
-export const BYTES_PER_COST = 4_096;
+export const BYTES_PER_WORK_UNIT = 4_096;
 
 /** Yield this cost after a pass over all commands that is too cheap to be split. */
-export function passCost({ length }: readonly unknown[]): number {
+export function journalScanCost({ length }: readonly unknown[]): number {
   return length;
 }
 
@@ -79,7 +79,7 @@ export function* readJournal(
     let cost = 0;
     for (const entry of entries.slice(journal.length - first, journalLength - first)) {
       journal.push(entry);
-      cost += 1 + entry.body.length / BYTES_PER_COST;
+      cost += 1 + entry.body.length / BYTES_PER_WORK_UNIT;
     }
     yield cost;
   }

@@ -2,15 +2,15 @@
 
 import { isAbortedRestart, type Invocation, type Tables, type PausableWork } from "@holdfast/engine";
 import {
-  KNOWN_OUTCOMES,
+  MANUAL_STEP_OUTCOMES,
   ProtocolError,
   type JournalEntryInfo,
   MessageType,
-  type KnownOutcome,
+  type ManualStepOutcome,
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { readHistory } from "./command-history.ts";
+import { readCommandHistory } from "./command-history.ts";
 import { withPauses } from "./cooperative-work.ts";
 import type { Step } from "./journal-step.ts";
 
@@ -20,7 +20,7 @@ const JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
 const CACHED_MAX = 16;
 
 /** The low bits of a command's code are its position in this list. */
-const OUTCOMES = [undefined, "unknown", ...KNOWN_OUTCOMES] as const;
+const OUTCOMES = [undefined, "unknown", ...MANUAL_STEP_OUTCOMES] as const;
 const RECORDED = 8;
 
 const caches = new WeakMap<Tables, Map<string, Promise<Uint8Array>>>();
@@ -33,7 +33,7 @@ export async function readSteps(engine: EngineAccess, id: string): Promise<reado
     if (row?.status !== "completed" || row.journalBytes > JOURNAL_BYTES_MAX) return [];
     // The handler never ran, so the copied steps have their outcomes in the original.
     if (isAbortedRestart(row)) return [];
-    return (yield* readHistory(tables, row)).steps;
+    return (yield* readCommandHistory(tables, row)).steps;
   }
   // Unlike a restart, this work is not urgent.
   const patient = { tables, pause: () => engine.pause(), whenDurable: engine.whenDurable.bind(engine) };
@@ -45,7 +45,7 @@ export async function readSteps(engine: EngineAccess, id: string): Promise<reado
   }
 }
 
-export async function withOutcomes(
+export async function withStepOutcomes(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   entries: readonly JournalEntryInfo[],
@@ -77,8 +77,8 @@ function codeOf(step: Step): number {
   return OUTCOMES.indexOf(step.outcome) + (step.isRecorded ? RECORDED : 0);
 }
 
-export function recordableOutcomes({ command, role }: Step): readonly KnownOutcome[] {
+export function recordableOutcomes({ command, role }: Step): readonly ManualStepOutcome[] {
   if (command.type === MessageType.Call || command.type === MessageType.OneWayCall) return ["undone"];
   if (role === undefined || role === "clock" || role === "ticket" || role === "undo-ticket") return [];
-  return role === "undo" ? ["no-effect", "done"] : KNOWN_OUTCOMES;
+  return role === "undo" ? ["no-effect", "done"] : MANUAL_STEP_OUTCOMES;
 }

@@ -8,7 +8,7 @@ import type { JournalEntryInfo } from "@holdfast/protocol";
 
 import { PAGE_BYTES_MAX } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { withOutcomes } from "./journal-outcomes.ts";
+import { withStepOutcomes } from "./journal-outcomes.ts";
 import { JournalView } from "./journal-view.ts";
 
 export const PAGE_ENTRIES_MAX = 1_000;
@@ -49,7 +49,7 @@ export async function journalPage(
     view.visitEarlier(entry, index);
     return true;
   });
-  return status === "completed" ? withOutcomes(engine, row, view.entries()) : view.entries();
+  return status === "completed" ? withStepOutcomes(engine, row, view.entries()) : view.entries();
 }
 
 class JournalWalk {

@@ -106,14 +106,14 @@ export function hasEffect({ command, role }: Step): boolean {
 }
 
 /** Returns true for a command that cancels other work. */
-export function stopsWork({ command }: Step): boolean {
+export function isCancelStep({ command }: Step): boolean {
   if (command.type === MessageType.SendSignal) return command.index === CANCEL_SIGNAL;
   return command.type === MessageType.CancelCalls || command.type === MessageType.EndCalls;
 }
 
 /** Returns true for an effect that can replace or reverse another one. */
-export function isAction(step: Step): boolean {
-  return hasEffect(step) && step.role !== "repeatable" && step.role !== "ticket" && !stopsWork(step);
+export function canReverseEffect(step: Step): boolean {
+  return hasEffect(step) && step.role !== "repeatable" && step.role !== "ticket" && !isCancelStep(step);
 }
 
 export function hasSucceeded({ doneAt, failure }: Step): boolean {
@@ -121,7 +121,7 @@ export function hasSucceeded({ doneAt, failure }: Step): boolean {
 }
 
 /** Returns true if the command has a result that a restart can keep. */
-export function isDone(step: Step): boolean {
+export function isStepDone(step: Step): boolean {
   return hasSucceeded(step) || step.outcome === "done";
 }
 
@@ -177,7 +177,7 @@ function fullChoiceNameOf(step: Step): string | undefined {
     case MessageType.CompleteAwakeable:
       return "awakeable";
     case MessageType.SendSignal:
-      return stopsWork(step) ? undefined : `signal ${command.signalName ?? command.index}`;
+      return isCancelStep(step) ? undefined : `signal ${command.signalName ?? command.index}`;
     default:
       return undefined;
   }

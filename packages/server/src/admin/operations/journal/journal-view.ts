@@ -24,7 +24,7 @@ import {
 import { toIso, truncateForList } from "../../../base/index.ts";
 import { failureInfo } from "../../../runtime/index.ts";
 import { previewValue } from "../values/value-preview.ts";
-import { describeExtension, formatExtensionResult } from "./extension-view.ts";
+import { describeExtension, formatExtensionResult } from "./extension-command-view.ts";
 import { executionsOf, stepKeysOf, type PositionedEntry } from "./step-executions.ts";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };

@@ -8,13 +8,13 @@ import {
   type StepOutcome,
 } from "@holdfast/protocol";
 
-import { passCost } from "./cooperative-work.ts";
+import { journalScanCost } from "./cooperative-work.ts";
 import type { Step } from "./journal-step.ts";
 
 type RunStep = Step & { readonly command: RunCommand };
 
 /** Sets the outcome fields and `ticket` of `steps`. The trailing undo steps begin at the index `workLength`. */
-export function* setOutcomes(
+export function* setStepOutcomes(
   row: Readonly<Invocation>,
   steps: readonly Step[],
   workLength: number,
@@ -29,14 +29,14 @@ export function* setOutcomes(
     if (value !== undefined) step.recordedValue = Buffer.from(value, "base64");
   }
   linkTickets(runs);
-  yield passCost(runs);
+  yield journalScanCost(runs);
   // The undo of a transaction consists of a ticket and a step, and repeats both if the ticket is lost. The last one decides.
   const linked = new Map(runs.map((undo) => [undo.command.undoes, undo]));
   for (const step of runs) {
     const undo = linked.get(step.command.completionId);
     if (undo !== undefined) applyUndo(step, outcomeOfUndo(undo, step));
   }
-  yield passCost(runs);
+  yield journalScanCost(runs);
   matchByName(runs, workLength, row.restateVersion > 0);
 }
 

@@ -8,7 +8,7 @@ import {
 } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import { failureOf, newestSuccessor, readHistory } from "../journal/command-history.ts";
+import { failureOf, newestSuccessor, readCommandHistory } from "../journal/command-history.ts";
 
 /** The failure messages that the engine sets when it ends an invocation without involving the handler. */
 const STOPPED: ReadonlySet<string> = new Set(["cancelled", "killed"]);
@@ -45,7 +45,7 @@ export function* cancelledReason(
       return `${next === id ? "it" : `${each.id}, which it called,`} was ${how}`;
     }
     if (failureOf(each) === undefined) continue;
-    const { steps, cancelled } = yield* readHistory(tables, each);
+    const { steps, cancelled } = yield* readCommandHistory(tables, each);
     for (const { command, callee = "" } of steps) {
       if (command.type !== MessageType.Call || cancelled.has(callee)) continue;
       yield ROW_READ_COST;
@@ -77,7 +77,7 @@ export class Sends {
     let sent = this.#bySender.get(sender);
     if (sent === undefined) {
       const row = this.#tables.invocations.get(sender);
-      const steps = row === undefined ? [] : (yield* readHistory(this.#tables, row)).steps;
+      const steps = row === undefined ? [] : (yield* readCommandHistory(this.#tables, row)).steps;
       sent = new Set(
         steps
           .filter(({ command }) => command.type === MessageType.OneWayCall)

@@ -2,7 +2,7 @@
 import type { PausableWork } from "@holdfast/engine";
 import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/protocol";
 
-import { isAction, isDone, stepLabel, type Step } from "../journal/journal-step.ts";
+import { canReverseEffect, isStepDone, stepLabel, type Step } from "../journal/journal-step.ts";
 import { tryParseJson } from "../values/json-edit.ts";
 import { eachScalar } from "./input-edit.ts";
 import { containsId, idsChangedByRestart } from "./restart-point.ts";
@@ -68,7 +68,8 @@ export function* commandMatching(
   const lastDependent = tail.findLast(isDependent)?.index ?? 0;
   const replaced = [...again, ...tail.filter(({ role }) => role === "clock" && !canKeep)];
   const mayChangePayload = payloadTest(replaced);
-  const isKeptAction = (step: Step): boolean => isAction(step) && isDone(step) && fates.get(step) === "keep";
+  const isKeptAction = (step: Step): boolean =>
+    canReverseEffect(step) && isStepDone(step) && fates.get(step) === "keep";
   const afterRace = firstAfterRace(tail);
   const contingent = tail.find(
     (step) => step.index >= afterRace && step.index < cause.end && isKeptAction(step),
@@ -91,18 +92,15 @@ export function* commandMatching(
       isRedeployed ||
       mayChangePayload(step) ||
       (step.callee === undefined && containsId(step, idsChangedByRestart(history.row)));
+    const source = isRedeployed ? "the deployment" : "a new result or ID";
     return (
-      !mayChange ||
-      keeps(
-        "changed-input",
-        `only its input identifies it, which may change with ${isRedeployed ? "the deployment" : "a new result or ID"}`,
-      )
+      !mayChange || keeps("changed-input", `only its input identifies it, which may change with ${source}`)
     );
   };
   const isFixed = ({ index, issuedAt, role }: Step): boolean =>
     canKeep && ((issuedAt < horizon && (role === "clock" || index < reread)) || index < lastDependent);
   const firstOpen =
-    [...fates].find(([step, decision]) => !isDone(step) && decision !== "keep")?.[0].index ?? cause.end;
+    [...fates].find(([step, decision]) => !isStepDone(step) && decision !== "keep")?.[0].index ?? cause.end;
   const isPathKnown = raced.size === 0 && edit === undefined && afterRace === Infinity;
   const isExpected = (step: Step): boolean =>
     isPathKnown &&
@@ -132,14 +130,14 @@ function* concurrencyOf({ history, fates }: RestartDecisions): PausableWork<{
 }
 
 function isFinishedSleep(step: Step): boolean {
-  return step.command.type === MessageType.Sleep && isDone(step);
+  return step.command.type === MessageType.Sleep && isStepDone(step);
 }
 
 /** Returns the index of the first command that followed a timeout: a sleep that won a recorded race, or left a step unfinished. */
 function firstAfterRace(tail: readonly Step[]): number {
   const sleeps = new Map(tail.filter(isFinishedSleep).map((sleep) => [sleep.doneAt + 0.5, sleep]));
   const unfinished = new Set(
-    tail.filter((step) => isAction(step) && step.doneAt === Infinity).map(({ issuedAt }) => issuedAt),
+    tail.filter((step) => canReverseEffect(step) && step.doneAt === Infinity).map(({ issuedAt }) => issuedAt),
   );
   const next = tail.find(({ issuedAt, command }) => {
     const sleep = sleeps.get(issuedAt);

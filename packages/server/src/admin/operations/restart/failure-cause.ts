@@ -5,8 +5,8 @@
 import type { PausableWork } from "@holdfast/engine";
 
 import type { CommandHistory } from "../journal/command-history.ts";
-import { filterWithPauses, passCost } from "../journal/cooperative-work.ts";
-import { hasEffect, isAction, stepLabel, type Step } from "../journal/journal-step.ts";
+import { filterWithPauses, journalScanCost } from "../journal/cooperative-work.ts";
+import { hasEffect, canReverseEffect, stepLabel, type Step } from "../journal/journal-step.ts";
 
 export type FailureCause = {
   readonly kind: "stopped" | "cancelled" | "failed" | "threw";
@@ -68,7 +68,7 @@ export function* findFailureCause(
   const failed = unwanted.filter(
     (step) => (answerFor(step) ?? (last?.has(step) === false ? "keep" : "rerun")) === "rerun",
   );
-  yield passCost(work);
+  yield journalScanCost(work);
   const [first] = failed;
   if (first === undefined)
     return cause("threw", [], Infinity, "the error came from the handler rather than a step");
@@ -96,7 +96,8 @@ function firstCleanupIndex({ ending, work }: CommandHistory): number {
  */
 function lastFailures(effects: readonly Step[], failures: readonly Step[]): ReadonlySet<Step> {
   const lastAt = failures.reduce((latest, { doneAt }) => Math.max(latest, doneAt), 0);
-  const actionAt = effects.findLast((step) => isAction(step) && step.issuedAt < lastAt)?.issuedAt ?? 0;
+  const actionAt =
+    effects.findLast((step) => canReverseEffect(step) && step.issuedAt < lastAt)?.issuedAt ?? 0;
   const fatal = new Set(failures.filter(({ doneAt }) => doneAt > actionAt));
   const isSequential = effects.every(({ issuedAt }, at) => issuedAt > (effects[at - 1]?.doneAt ?? 0));
   const tries = effects.filter(({ role, failure }) => role !== "ticket" || failure !== undefined);

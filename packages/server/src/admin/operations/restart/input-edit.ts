@@ -16,7 +16,7 @@ import {
   isSameJson,
   MessageType,
   truncateText,
-  type InputChange,
+  type RestartInputChange,
   type InputCommand,
 } from "@holdfast/protocol";
 
@@ -42,7 +42,7 @@ export class InputEdit {
   /** The encoded Input command. */
   readonly command: Uint8Array;
   /** The first changes, up to `CHANGES_SHOWN`. */
-  readonly changes: InputChange[] = [];
+  readonly changes: RestartInputChange[] = [];
   /** The old values that have changed, and the objects and lists that contained them. */
   readonly #outdated: Value[] = [];
   /**

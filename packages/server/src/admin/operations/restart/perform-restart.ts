@@ -1,5 +1,5 @@
 /** Performs an operator's restart: in one tick if it is small, and otherwise in slices. */
-import { isBeingStopped, type DocumentChange, type ApplyOutcome, type Tables } from "@holdfast/engine";
+import { isStopPropagating, type DocumentChange, type ApplyOutcome, type Tables } from "@holdfast/engine";
 import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
@@ -160,7 +160,7 @@ function hasPendingStop(tables: Tables, id: string): boolean {
   const row = tables.tasks.hasStops ? tables.invocations.get(id) : undefined;
   return (
     row?.status === "completed" &&
-    [row, newestSuccessor(tables, row)].some((each) => isBeingStopped(tables, each))
+    [row, newestSuccessor(tables, row)].some((each) => isStopPropagating(tables, each))
   );
 }
 

@@ -10,7 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { CommandHistory } from "../journal/command-history.ts";
-import { BYTES_PER_COST, filterWithPauses } from "../journal/cooperative-work.ts";
+import { BYTES_PER_WORK_UNIT, filterWithPauses } from "../journal/cooperative-work.ts";
 import { choiceNameOf } from "../journal/journal-step.ts";
 import { JournalView } from "../journal/journal-view.ts";
 import type { Restart } from "./restart-records.ts";
@@ -42,7 +42,7 @@ export function* describeRestartPlan({ history, record, keptLater }: Restart): P
   const journal: JournalEntryInfo[] = [];
   for (const [index, entry] of history.journal.entries()) {
     journal.push(view.add(entry, index));
-    yield 5 + entry.body.length / BYTES_PER_COST;
+    yield 5 + entry.body.length / BYTES_PER_WORK_UNIT;
   }
   const sameKeys = yield* withSameKeys(history, record);
   const kept: RestartStep[] = [];

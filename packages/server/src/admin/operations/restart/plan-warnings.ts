@@ -3,19 +3,21 @@ import type { RestartInheritance, RestartRecord } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { failureOf, type CommandHistory } from "../journal/command-history.ts";
-import { hasSucceeded, isAction, stepLabel, type Step } from "../journal/journal-step.ts";
-import type { StatePlan } from "./state-plan.ts";
+import { hasSucceeded, canReverseEffect, stepLabel, type Step } from "../journal/journal-step.ts";
+import type { RestartStatePlan } from "./state-plan.ts";
 import type { RestartDecisions } from "./step-decisions.ts";
 
 export function restartWarnings(
   { history: { work }, cause, fates, horizon }: RestartDecisions,
-  { read, rereads, expected }: StatePlan,
+  { read, rereads, expected }: RestartStatePlan,
   { state }: RestartInheritance,
   keptLater: ReadonlySet<Step>,
 ): readonly string[] {
   const stale = [...keptLater].find(
     (step) =>
-      (isAction(step) || step.role === "repeatable") && step.issuedAt > horizon && step.index < cause.end,
+      (canReverseEffect(step) || step.role === "repeatable") &&
+      step.issuedAt > horizon &&
+      step.index < cause.end,
   );
   const unknown = work
     .slice(read?.index ?? Infinity)

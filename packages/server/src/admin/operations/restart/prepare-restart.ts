@@ -4,7 +4,7 @@ import { latestRestartId, type Invocation, type PausableWork, type Tables } from
 import {
   HoldfastError,
   MessageType,
-  type InputChange,
+  type RestartInputChange,
   type InvocationActionResponse,
 } from "@holdfast/protocol";
 
@@ -16,7 +16,7 @@ import {
   isIdentifiedByKey,
   newestSuccessor,
   originalInvocation,
-  readHistory,
+  readCommandHistory,
   UnsafeRestart,
 } from "../journal/command-history.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
@@ -24,13 +24,13 @@ import { InputEdit } from "./input-edit.ts";
 import { OperatorChoices } from "./operator-choices.ts";
 import { outdatedRestartOf, rejectLostEdit } from "./outdated-restart.ts";
 import {
-  invalidPoint,
+  restartPointError,
   requireRestartable,
   restartFromCommand,
   type RestartOverrides,
   type RestartPlanner,
 } from "./restart-records.ts";
-import { TreePlanner, type RestartTree } from "./restart-tree.ts";
+import { RestartTreePlanner, type RestartTree } from "./restart-tree.ts";
 import { CALL_DEPTH_MAX } from "./step-decisions.ts";
 
 const HOW_TO_ANSWER =
@@ -42,7 +42,7 @@ const HOW_TO_REREAD =
   "Otherwise, choose a command before the read with --from N.";
 
 type Prepared = RestartTree & {
-  readonly changes: readonly InputChange[] | undefined;
+  readonly changes: readonly RestartInputChange[] | undefined;
   readonly choices: OperatorChoices;
 };
 
@@ -99,14 +99,14 @@ function* planRestart(
   { fromCommand = 0, result, repeat }: ActionRequest,
   how: RestartOverrides & { readonly choices: OperatorChoices },
 ): PausableWork<RestartTree> {
-  const planner = new TreePlanner(engine, how.choices);
+  const planner = new RestartTreePlanner(engine, how.choices);
   if (result !== undefined) {
     const { json, oversized } = toEncodedValue(result.value);
     const edited = { kind: "value", value: json } as const;
     const command =
       "command" in result ? result.command : yield* commandNamed(engine.tables, row, result.step);
     if (oversized.length > 0) {
-      const { steps } = yield* readHistory(engine.tables, row);
+      const { steps } = yield* readCommandHistory(engine.tables, row);
       const replaced = steps.find(({ index }) => index === command)?.value;
       checkLargeNumbers(engine.tables, row.target.service, oversized, [replaced]);
     }
@@ -116,7 +116,7 @@ function* planRestart(
   }
   if (typeof fromCommand === "number")
     return yield* planner.planCallees(yield* restartFromCommand(engine, row, { ...how, fromCommand }));
-  if (failureOf(row) === undefined) throw invalidPoint(row.id, "its failed step", "it did not fail");
+  if (failureOf(row) === undefined) throw restartPointError(row.id, "its failed step", "it did not fail");
   if (repeat !== true) yield* rejectSuperseded(engine, row);
   const earlier = repeat === true || outdatedRestartOf(row) !== undefined ? undefined : latestRestartId(row);
   if (earlier !== undefined && engine.tables.invocations.get(earlier) === undefined) {
@@ -138,7 +138,7 @@ function* rejectSuperseded({ tables }: RestartPlanner, row: Readonly<Invocation>
     const caller = tables.invocations.get(source.id);
     if (caller === undefined || failureOf(caller) === undefined) return;
     const restart = newestSuccessor(tables, caller);
-    const call = (yield* readHistory(tables, caller)).steps.find((step) => step.callee === id);
+    const call = (yield* readCommandHistory(tables, caller)).steps.find((step) => step.callee === id);
     if (call?.command.type !== MessageType.Call) return;
     callee = caller;
     if (restart.id === caller.id) continue;
@@ -148,19 +148,19 @@ function* rejectSuperseded({ tables }: RestartPlanner, row: Readonly<Invocation>
       restart.extras?.partial !== undefined
     )
       return;
-    const calls = [...(yield* readHistory(tables, restart)).steps, ...restart.inherited.calls];
+    const calls = [...(yield* readCommandHistory(tables, restart)).steps, ...restart.inherited.calls];
     if (calls.some((each) => each.callee === id)) return;
     throw new UnsafeRestart(`its caller was restarted as ${restart.id}, which continues its work`);
   }
 }
 
 function* commandNamed(tables: Tables, row: Readonly<Invocation>, name: string): PausableWork<number> {
-  const [only, other] = (yield* readHistory(tables, row)).steps.filter(
+  const [only, other] = (yield* readCommandHistory(tables, row)).steps.filter(
     ({ command }) => command.name === name,
   );
   if (only !== undefined && other === undefined) return only.index;
   const reason = only === undefined ? "it has no step with this name" : "several of its steps have this name";
-  throw invalidPoint(row.id, `step \`${truncateForList(name)}\``, reason);
+  throw restartPointError(row.id, `step \`${truncateForList(name)}\``, reason);
 }
 
 /**

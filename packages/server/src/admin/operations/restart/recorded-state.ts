@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import {
-  changedState,
+  diffStateKeys,
   digestStateValue,
   digestStateKeys,
   toObjectKey,
@@ -39,7 +39,7 @@ export function changedStateKeys(
 ): readonly string[] {
   return expected.size === 0
     ? []
-    : changedState(tables, tables.objects.get(toObjectKey(row.target)), [...expected.values()]);
+    : diffStateKeys(tables, tables.objects.get(toObjectKey(row.target)), [...expected.values()]);
 }
 
 export function* recordedStateOf(tables: Tables, history: CommandHistory): PausableWork<RecordedState> {

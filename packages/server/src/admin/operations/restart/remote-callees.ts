@@ -2,11 +2,11 @@
  * Plans restarts whose callees belong to other partitions. The plan reads copies of those callees. Each failed one is
  * restarted by its own partition before the caller is, and the caller's restart then waits for it.
  */
-import { rejectUnconfirmed, type Invocation, type PausableWork } from "@holdfast/engine";
+import { rejectIfRepliesPending, type Invocation, type PausableWork } from "@holdfast/engine";
 import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
 import { rejectionError } from "../../../ingress/index.ts";
-import { CopiedTables, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { RemoteTableOverlay, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
 import { withPauses } from "../journal/cooperative-work.ts";
 import type { RestartPlanner } from "./restart-records.ts";
 import { CALL_DEPTH_MAX } from "./step-decisions.ts";
@@ -29,14 +29,14 @@ export function withRemoteCallees<Result>(
 class RemotePlanning {
   readonly #planner: RestartPlanner;
   readonly #engine: EngineAccess;
-  readonly #copies: CopiedTables;
+  readonly #copies: RemoteTableOverlay;
   readonly #unconfirmed = new Map<string, Readonly<Invocation>>();
 
   constructor(engine: EngineAccess) {
     const { partitions } = engine.tables;
     this.#engine = engine;
-    this.#copies = new CopiedTables(engine, (row) => {
-      if (rejectUnconfirmed(row) !== undefined) this.#unconfirmed.set(row.id, row);
+    this.#copies = new RemoteTableOverlay(engine, (row) => {
+      if (rejectIfRepliesPending(row) !== undefined) this.#unconfirmed.set(row.id, row);
     });
     this.#planner = {
       tables: this.#copies.tables,
@@ -77,7 +77,7 @@ class RemotePlanning {
 
   async #load(until: number): Promise<void> {
     const [row] = this.#unconfirmed.values();
-    const rejection = row && rejectUnconfirmed(row);
+    const rejection = row && rejectIfRepliesPending(row);
     if (rejection !== undefined && this.#engine.now() > until)
       throw rejectionError({ ok: false, ...rejection });
     if (rejection !== undefined) await this.#engine.delay(POLL_MS);

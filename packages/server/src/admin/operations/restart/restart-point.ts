@@ -13,10 +13,16 @@ import {
 import { MessageType } from "@holdfast/protocol";
 
 import { failureOf, isIdentifiedByKey, type CommandHistory } from "../journal/command-history.ts";
-import { BYTES_PER_COST, findWithPauses, passCost } from "../journal/cooperative-work.ts";
-import { isAction, isDone, isObsoleteFailure, stepLabel, type Step } from "../journal/journal-step.ts";
+import { BYTES_PER_WORK_UNIT, findWithPauses, journalScanCost } from "../journal/cooperative-work.ts";
+import {
+  canReverseEffect,
+  isStepDone,
+  isObsoleteFailure,
+  stepLabel,
+  type Step,
+} from "../journal/journal-step.ts";
 import { cleanupStart } from "./failure-cause.ts";
-import type { StatePlan } from "./state-plan.ts";
+import type { RestartStatePlan } from "./state-plan.ts";
 import type { RestartDecisions } from "./step-decisions.ts";
 
 export type RestartPoint = {
@@ -36,7 +42,7 @@ export type RestartPoint = {
 export function* restartPointOf(
   tables: Tables,
   decisions: RestartDecisions,
-  state: StatePlan,
+  state: RestartStatePlan,
   isLocked: boolean,
 ): PausableWork<RestartPoint> {
   const { history, cause, fates, again, horizon, edit } = decisions;
@@ -49,7 +55,7 @@ export function* restartPointOf(
     again.has(step)
       ? step.role === "at-most-once" ||
         fates.get(step) === "keep" ||
-        (step.role === undefined && isDone(step))
+        (step.role === undefined && isStepDone(step))
       : step.doneAt === Infinity && (step.role === "at-most-once" || step.outcome === "done");
   const limits = [
     { step: kept.find(needsNewCommand), why: "" },
@@ -82,7 +88,7 @@ export function* restartPointOf(
   const loser = firstUndecidedLoser(work, before, horizon);
   if (loser !== undefined)
     [before, limit] = [loser.index, `, and ${stepLabel(loser)} is part of a race that runs again`];
-  yield passCost(work);
+  yield journalScanCost(work);
   const results = [...again].map(({ doneAt }) => doneAt).filter((at) => at < Infinity);
   const cancels = history.cancels.filter((at) => cause.kind === "cancelled" || at > cleanupStart(history));
   return {
@@ -108,8 +114,8 @@ export function staleSignals({ history, cause, fates, choices }: RestartDecision
     (step) =>
       fates.get(step) === "repeat" &&
       step.index < cause.end &&
-      isAction(step) &&
-      (isDone(step) || step.outcome === "undone"),
+      canReverseEffect(step) &&
+      (isStepDone(step) || step.outcome === "undone"),
   );
   if (gone === undefined) return [];
   const ask = (name: string, what: string, answers: ReadonlyArray<"keep" | "rerun">): string =>
@@ -127,7 +133,7 @@ export function staleSignals({ history, cause, fates, choices }: RestartDecision
   if (event !== undefined) ask("received events", stepLabel(event), ["keep"]);
   const stale = signals.filter((at) => at > gone.issuedAt);
   const isRequested = work.some(
-    (step) => isAction(step) && fates.get(step) !== "repeat" && step.issuedAt < (stale.at(-1) ?? 0),
+    (step) => canReverseEffect(step) && fates.get(step) !== "repeat" && step.issuedAt < (stale.at(-1) ?? 0),
   );
   return isRequested &&
     ask("received signals", "a signal or an awakeable result", ["keep", "rerun"]) === "keep"
@@ -223,7 +229,7 @@ export function* firstStepWithId(
 ): PausableWork<Step | undefined> {
   for (const step of steps) {
     if (step.index > 0 && containsId(step, ids)) return step;
-    yield 1 + step.body.length / BYTES_PER_COST;
+    yield 1 + step.body.length / BYTES_PER_WORK_UNIT;
   }
   return undefined;
 }

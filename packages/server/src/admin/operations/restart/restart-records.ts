@@ -6,7 +6,7 @@ import {
   buildRestartJournal,
   toObjectKey,
   checkRestart,
-  rejectUnseeded,
+  rejectUnseededRestart,
   latestRestartId,
   ROW_READ_COST,
   type RestartInheritance,
@@ -27,16 +27,21 @@ import {
 
 import { rejectionError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { failureOf, readHistory, UnsafeRestart, type CommandHistory } from "../journal/command-history.ts";
+import {
+  failureOf,
+  readCommandHistory,
+  UnsafeRestart,
+  type CommandHistory,
+} from "../journal/command-history.ts";
 import { filterWithPauses, findWithPauses } from "../journal/cooperative-work.ts";
 import { hasEffect, hasSucceeded, stepLabel, type Step } from "../journal/journal-step.ts";
-import { planInheritance, NO_INHERITANCE, unknownOutcomesOf } from "./inheritance.ts";
+import { planInheritance, NO_INHERITANCE, unknownOutcomesOf } from "./inherited-results.ts";
 import type { InputEdit } from "./input-edit.ts";
 import type { OperatorChoices } from "./operator-choices.ts";
 import { restartWarnings } from "./plan-warnings.ts";
 import type { RecordedState } from "./recorded-state.ts";
 import { firstStepWithId, idsChangedByRestart, restartPointOf } from "./restart-point.ts";
-import { keptStateOf, planState } from "./state-plan.ts";
+import { keptStateOf, planRestartState } from "./state-plan.ts";
 import {
   askOperator,
   decideSteps,
@@ -108,7 +113,7 @@ export function requireRestartable(tables: Tables, row: Readonly<Invocation>, de
   requireAccepted(record, checkRestart(tables, row, record));
 }
 
-export function invalidPoint(invocationId: string, from: string, reason: string): HoldfastError {
+export function restartPointError(invocationId: string, from: string, reason: string): HoldfastError {
   return new HoldfastError("restart-point-invalid", { invocationId, from, reason });
 }
 
@@ -154,14 +159,15 @@ export function* restartFromCommand(
   const { fromCommand, result, edit, choices } = options;
   const { tables } = engine;
   const record = { ...fromInput(engine, row, options), fromCommand, ...(result && { result }) };
-  const history = yield* readHistory(tables, row);
+  const history = yield* readCommandHistory(tables, row);
   const kept = history.steps.slice(0, fromCommand + 1);
   // The check of the journal stops at the first missing callee. Looking up all of them now requests their copies together.
   for (const { callee, doneAt } of engine.isRemote === undefined ? [] : kept) {
     if (callee !== undefined && doneAt === Infinity) tables.invocations.get(callee);
     yield ROW_READ_COST;
   }
-  const rejection = (reason: string): HoldfastError => invalidPoint(row.id, `command ${fromCommand}`, reason);
+  const rejection = (reason: string): HoldfastError =>
+    restartPointError(row.id, `command ${fromCommand}`, reason);
   const own = result === undefined ? undefined : yield* firstStepWithId(kept, idsChangedByRestart(row));
   if (own !== undefined)
     throw rejection(
@@ -219,7 +225,7 @@ export function* restartFromFailure(
   const { tables } = engine;
   const previous = latestRestartId(row) ?? "";
   const record = fromInput(engine, row, options);
-  const history = yield* readHistory(tables, row);
+  const history = yield* readCommandHistory(tables, row);
   if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
     return {
       ...(yield* checked(tables, history, record)),
@@ -229,10 +235,11 @@ export function* restartFromFailure(
   const decisions = yield* decideSteps(tables, history, options);
   const isExclusive = row.target.kind === "exclusive";
   const isLocked = isExclusive && tables.objects.get(toObjectKey(row.target))?.holder !== undefined;
-  const state = yield* planState(tables, decisions, isLocked || options.isClaimed);
+  const state = yield* planRestartState(tables, decisions, isLocked || options.isClaimed);
   const point = yield* restartPointOf(tables, decisions, state, isLocked && !options.sharesLock);
   // Up to version 5 of Restate's protocol, the random numbers depend on the invocation's ID, so no command can be copied.
-  const isFresh = hasLeftNothing(decisions) || rejectUnseeded(row.id, row.restateVersion) !== undefined;
+  const isFresh =
+    hasLeftNothing(decisions) || rejectUnseededRestart(row.id, row.restateVersion) !== undefined;
   const [before, calls] = isFresh ? [1, []] : [point.before, point.calls];
   const cut = { before, newId: record.newId, budget: { entries: 0, bytes: 0 } };
   // With new random numbers, any command may differ from the original.

@@ -16,7 +16,7 @@ import {
   rejectRemovedRestart,
   UnsafeRestart,
 } from "../journal/command-history.ts";
-import { BYTES_PER_COST } from "../journal/cooperative-work.ts";
+import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
 import { stepLabel } from "../journal/journal-step.ts";
 import { choicesForCallees, type OperatorChoices } from "./operator-choices.ts";
 import { changedStateKeys } from "./recorded-state.ts";
@@ -52,11 +52,11 @@ export type PrecedingRestarts = {
 
 /** Returns the size of a journal, in entries. A large entry counts as several. */
 export function journalSize({ journalLength, journalBytes }: Readonly<Invocation>): number {
-  return journalLength + journalBytes / BYTES_PER_COST;
+  return journalLength + journalBytes / BYTES_PER_WORK_UNIT;
 }
 
 /** Plans one tree. Without `preceding`, it checks every callee. Otherwise, it stops as soon as the tree is known to be large. */
-export class TreePlanner {
+export class RestartTreePlanner {
   readonly #engine: RestartPlanner;
   readonly #choices: OperatorChoices;
   readonly #preceding: PrecedingRestarts | undefined;

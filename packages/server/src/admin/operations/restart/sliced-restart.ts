@@ -14,7 +14,7 @@ import {
   type JournalEntry,
   type ApplyOutcome,
   type RecordBody,
-  type RestartPart,
+  type RestartJournalPart,
   type Tables,
   type PausableWork,
 } from "@holdfast/engine";
@@ -22,7 +22,7 @@ import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { newestSuccessor, UnsafeRestart } from "../journal/command-history.ts";
-import { BYTES_PER_COST, readJournal, withPauses } from "../journal/cooperative-work.ts";
+import { BYTES_PER_WORK_UNIT, readJournal, withPauses } from "../journal/cooperative-work.ts";
 import { OperatorChoices } from "./operator-choices.ts";
 import { withRemoteCallees } from "./remote-callees.ts";
 import type { RestartPlanner } from "./restart-records.ts";
@@ -30,7 +30,7 @@ import {
   ENTRIES_PER_UNIT,
   journalSize,
   type RestartTree,
-  TreePlanner,
+  RestartTreePlanner,
   withPreconditions,
 } from "./restart-tree.ts";
 
@@ -75,7 +75,7 @@ type Slice = {
   skipped: number;
 };
 
-type Planned = { readonly slice: Slice; readonly part: RestartPart };
+type Planned = { readonly slice: Slice; readonly part: RestartJournalPart };
 
 /** Resumes the restarts that an earlier process did not finish. */
 export function resumeRestarts(engine: EngineAccess, onInternalError: (error: unknown) => void): void {
@@ -216,7 +216,7 @@ class SlicedRestart {
       if (entry === undefined) break;
       const wait = source.waits.get(entry);
       slice.units +=
-        (1 + entry.body.length / BYTES_PER_COST) / ENTRIES_PER_UNIT + (wait === undefined ? 0 : 1);
+        (1 + entry.body.length / BYTES_PER_WORK_UNIT) / ENTRIES_PER_UNIT + (wait === undefined ? 0 : 1);
       if (wait?.callee !== undefined) {
         const callee = yield* this.#calleeFor(planner, source, slice, wait);
         calls.push([wait.completionId, callee]);
@@ -251,7 +251,7 @@ class SlicedRestart {
     const { ids, after } = this.#created;
     const isNew = ({ id, createdAt }: Readonly<Invocation>): boolean => ids.has(id) || createdAt > after;
     const choices = new OperatorChoices(source.given, source.takesAll);
-    const planner = new TreePlanner(engine, choices, { ...slice, isNew });
+    const planner = new RestartTreePlanner(engine, choices, { ...slice, isNew });
     try {
       return planner.successorOf(newest) ?? addTree(slice, yield* planner.plan(newest, {}));
     } catch (error) {

@@ -19,7 +19,7 @@ import { inheritsWork, isKeptWork, type RestartDecisions } from "./step-decision
 /** The state machine filters the earlier values at each write, so their number must be small. */
 const EARLIER_MAX = 1_000;
 
-export type StatePlan = RecordedState & {
+export type RestartStatePlan = RecordedState & {
   /** The index of the last kept work. The reads before it must be validated. */
   readonly lastKept: number;
   /** The entries whose old values the operator has chosen to keep. */
@@ -46,11 +46,11 @@ function entryName(name: string): string {
 }
 
 /** `mayWait` is true if another invocation may get the lock first. */
-export function* planState(
+export function* planRestartState(
   tables: Tables,
   decisions: RestartDecisions,
   mayWait: boolean,
-): PausableWork<StatePlan> {
+): PausableWork<RestartStatePlan> {
   const { history, cause, choices, canKeep } = decisions;
   const recorded = withUnknownEntries(yield* recordedStateOf(tables, history), cause.end);
   const { uses, expected, changed } = recorded;
@@ -180,7 +180,7 @@ export type StateInheritance = {
 /** Plans the state operations that the handler issues again, from the index `before` on. */
 export function* stateInheritanceOf(
   decisions: RestartDecisions,
-  plan: StatePlan,
+  plan: RestartStatePlan,
   before: number,
 ): PausableWork<StateInheritance> {
   const { history, choices, canKeep, cause, edit } = decisions;
@@ -237,7 +237,7 @@ export function* stateInheritanceOf(
 /** Returns the writes that are skipped if their entry has changed. */
 function writesToSkip(
   { history, choices, canKeep }: RestartDecisions,
-  plan: StatePlan,
+  plan: RestartStatePlan,
   name: string,
   applied: readonly InheritedWrite[],
 ): readonly InheritedWrite[] {

@@ -6,18 +6,18 @@ import {
   failureOf,
   isIdentifiedByKey,
   newestSuccessor,
-  readHistory,
+  readCommandHistory,
   UnsafeRestart,
   type CommandHistory,
 } from "../journal/command-history.ts";
 import {
   choiceNameOf,
   hasEffect,
-  isAction,
-  isDone,
+  canReverseEffect,
+  isStepDone,
   isStateRead,
   stepLabel,
-  stopsWork,
+  isCancelStep,
   type Step,
 } from "../journal/journal-step.ts";
 import { findFailureCause, type FailureCause } from "./failure-cause.ts";
@@ -72,7 +72,7 @@ function answerFor({ choices, history }: QuestionContext, step: Step): "keep" | 
   const name = choiceNameOf(step);
   if (name === undefined) return undefined;
   const isVoid = step.outcome === "undone" || step.outcome === "no-effect";
-  const unasked = isDone(step) ? (isVoid ? "keep" : "rerun") : undefined;
+  const unasked = isStepDone(step) ? (isVoid ? "keep" : "rerun") : undefined;
   return choices.named({ invocationId: history.row.id, commandIndex: step.index, name }, unasked);
 }
 
@@ -88,7 +88,7 @@ export function* decideSteps(
   const cause = yield* findFailureCause(history, options.choices.takesAll, (step) =>
     answerFor(context, step),
   );
-  const lastAction = work.slice(0, cause.end).findLast(isAction)?.index ?? 0;
+  const lastAction = work.slice(0, cause.end).findLast(canReverseEffect)?.index ?? 0;
   const fates = new Map<Step, StepDecision>();
   for (const step of work) {
     yield 1;
@@ -126,12 +126,12 @@ function decideStep(context: QuestionContext, cause: FailureCause, step: Step): 
   if (step.isUndoUnknown) {
     const reason = `the undo of ${stepLabel(step)} may or may not have taken effect`;
     if (askOperator(context, step, "undo-unknown", reason) === "rerun") return "repeat";
-    return isDone(step) ? "keep" : "retry";
+    return isStepDone(step) ? "keep" : "retry";
   }
   const cancelledAt =
     command.type === MessageType.OneWayCall ? context.history.cancelled.get(callee)?.issuedAt : undefined;
   if (outcome === "undone" || outcome === "no-effect" || (cancelledAt ?? 0) > cause.since)
-    return answer === "keep" && isDone(step) ? "keep" : "repeat";
+    return answer === "keep" && isStepDone(step) ? "keep" : "repeat";
   const isRegular = context.choices.takesAll && command.isCleanup !== true;
   const isInQuestion = isAfter && !cause.failed.has(step) && !isRegular && role !== "repeatable";
   const isRerun =
@@ -143,7 +143,7 @@ function decideStep(context: QuestionContext, cause: FailureCause, step: Step): 
           `the handler continued with ${stepLabel(step)} after ${describeEnding(cause)}`,
         ) === "rerun"
       : answer === "rerun" || (isAfter && command.type === MessageType.WriteStream);
-  if (isDone(step)) return isRerun ? "repeat" : "keep";
+  if (isStepDone(step)) return isRerun ? "repeat" : "keep";
   if (role !== "at-most-once") return "retry";
   return askAboutAtMostOnce(context, step) === "keep" ? "keep" : "retry";
 }
@@ -163,7 +163,9 @@ function askAboutReversal(
   cause: FailureCause,
   fates: RestartDecisions["fates"],
 ): void {
-  const steps = [...fates].filter(([step]) => isAction(step) && (isDone(step) || step.outcome === "unknown"));
+  const steps = [...fates].filter(
+    ([step]) => canReverseEffect(step) && (isStepDone(step) || step.outcome === "unknown"),
+  );
   const kept = steps.find(([step, decision]) => step.index < cause.end && decision !== "repeat")?.[0];
   const handling = steps.find(
     ([step, decision]) =>
@@ -199,15 +201,15 @@ function rejectRepeatedKey(tables: Tables, step: Step): void {
 /** Returns true if the command leaves a result that may depend on state that the handler read earlier. */
 export function* isKeptWork(tables: Tables, step: Step, depth: number): PausableWork<boolean> {
   const { command, role, outcome, index } = step;
-  if (role !== undefined) return outcome === "done" && isAction(step);
-  if (command.type !== MessageType.Call || isDone(step))
-    return index > 0 && !isStateRead(step) && isDone(step) && !stopsWork(step);
+  if (role !== undefined) return outcome === "done" && canReverseEffect(step);
+  if (command.type !== MessageType.Call || isStepDone(step))
+    return index > 0 && !isStateRead(step) && isStepDone(step) && !isCancelStep(step);
   yield ROW_READ_COST;
   const called = tables.invocations.get(step.callee ?? "");
   if (called === undefined || isIdentifiedByKey(called) || depth > CALL_DEPTH_MAX) return true;
   const callee = newestSuccessor(tables, called);
   if (failureOf(callee) === undefined || (callee.journalLength === 0 && callee.attempt > 0)) return true;
-  const { work, signals } = yield* readHistory(tables, callee);
+  const { work, signals } = yield* readCommandHistory(tables, callee);
   for (const each of work) if (yield* isKeptWork(tables, each, depth + 1)) return true;
   return signals.length > 0 || inheritsWork(callee.inherited);
 }

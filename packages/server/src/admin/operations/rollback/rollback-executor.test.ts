@@ -5,7 +5,7 @@ import { finalVerdict } from "@holdfast/protocol";
 
 import { service } from "../../../../../engine/src/testing/manifest-builders.ts";
 import { World } from "../../../../../engine/src/testing/test-world.ts";
-import { invocationCase } from "../check/replay-cases.ts";
+import { toReplayCase } from "../check/replay-cases.ts";
 import { RollbackTally } from "./rollback-executor.ts";
 
 test("if the target's SDK replays but cannot look ahead, failing and running invocations move, and those that wait for a signal stay", () => {
@@ -20,7 +20,7 @@ test("if the target's SDK replays but cannot look ahead, failing and running inv
   const tally = new RollbackTally({ tables: w.tables } as never, "old", false);
   const takes = (id: string): boolean => {
     const row = w.tables.invocations.get(id) ?? assert.fail();
-    const { subject } = invocationCase({ tables: w.tables } as never, row, true);
+    const { subject } = toReplayCase({ tables: w.tables } as never, row, true);
     return tally.takes(row, finalVerdict({ kind: "goes-on" }, undefined, subject));
   };
   assert.deepEqual([failing, running, sleeping, waiting].map(takes), [true, true, true, false]);

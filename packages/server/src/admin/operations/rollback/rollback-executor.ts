@@ -10,7 +10,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import {
-  checkDeployment,
+  checkCanContinueOn,
   releaseHistory,
   deployedRelease,
   type Invocation,
@@ -19,7 +19,7 @@ import {
 } from "@holdfast/engine";
 import {
   type AuditEntry,
-  CheckReportBuilder,
+  VerdictAggregator,
   HoldfastError,
   isUncheckable,
   type ReplayFinding,
@@ -39,11 +39,11 @@ import {
   type PartitionJob,
   runJobOnAll,
 } from "../../../runtime/index.ts";
-import { changeAction } from "../access/operator-actions.ts";
+import { changeLogEntry } from "../access/operator-action-log.ts";
 import type { Operator } from "../access/operator-auth.ts";
 import type { BulkDeps } from "../bulk/bulk-actions.ts";
 import { checkedInvocation, checkInvocations, type CheckOptions } from "../check/compatibility-check.ts";
-import { mergeGroups, mergeTags } from "../check/merge-reports.ts";
+import { mergeCheckGroups, mergeTags } from "../check/merge-reports.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 import { moveInvocations } from "../versions/move-invocations.ts";
 import { isPausedByOperator } from "../versions/unserved-invocations.ts";
@@ -111,7 +111,7 @@ export class RollbackTally {
    * rollback itself suspends a running invocation to move it.
    */
   readonly #active: Set<string>;
-  readonly #staying = new CheckReportBuilder();
+  readonly #staying = new VerdictAggregator();
   readonly #tags = new TagCounter();
   readonly #going = { count: 0, waiting: 0, running: 0, held: 0, unchecked: 0 };
   /** The IDs of the invocations whose replay check got no response. */
@@ -150,7 +150,7 @@ export class RollbackTally {
     // Drop the suggested code edit. It is only useful for code that is still in development.
     const { edit: _edit, ...finding } = verdict;
     if (!isUncheckable(verdict)) return finding;
-    const rejection = checkDeployment(this.#engine.tables, this.#to, row);
+    const rejection = checkCanContinueOn(this.#engine.tables, this.#to, row);
     if (rejection?.ok === false) return { kind: "stops", cause: "handler-gone", reason: rejection.message };
     if (verdict.replays === true && row.status !== "suspended") this.#active.add(row.id);
     // SDK 0.1.0 cannot give a full verdict, so move an active invocation if its journal replays. Otherwise every failing
@@ -193,7 +193,7 @@ function mergeVerdicts(parts: readonly RollbackVerdicts[]): RollbackVerdicts {
       unchecked: sum("unchecked"),
       tags: mergeTags(parts.flatMap(({ going }) => going.tags)),
     },
-    staying: mergeGroups(parts.flatMap(({ staying }) => staying)),
+    staying: mergeCheckGroups(parts.flatMap(({ staying }) => staying)),
   };
 }
 
@@ -293,7 +293,7 @@ export class RollbackExecutor {
         throw error;
       });
     if (!outcome.ok) throw rejectionError(outcome, { url: engine.tables.deployments.get(to)?.url ?? "" });
-    onAction(changeAction(entry));
+    onAction(changeLogEntry(entry));
     return order;
   }
 

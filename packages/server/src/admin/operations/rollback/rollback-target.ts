@@ -203,7 +203,7 @@ function requireRegistered(history: ServiceReleases, target: RatedRelease): void
 }
 
 /** Runs discovery on the target's address. Throws if the address does not respond, or if it now serves different code. */
-export async function verifyServed(
+export async function verifyReleaseServed(
   engine: EngineAccess,
   history: ServiceReleases,
   target: RatedRelease,

@@ -19,10 +19,10 @@ import { countInvocations } from "../invocations/invocation-counts.ts";
 import { activePauses } from "../limits/limit-rule-usage.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 import { compareTriggers } from "../triggers/compare.ts";
-import { renamedRuleWarnings, triggerRenames } from "../triggers/renamed-rules.ts";
+import { renamedRuleWarnings, triggerRenames } from "../triggers/rename-warnings.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
 import { previewRollback, type RollbackExecutor, type RollbackSpec } from "./rollback-executor.ts";
-import { chooseRollbackTarget, verifyServed } from "./rollback-target.ts";
+import { chooseRollbackTarget, verifyReleaseServed } from "./rollback-target.ts";
 import { remainingWorkWarnings, rollbackWarnings } from "./rollback-warnings.ts";
 import {
   rolledBackRelease,
@@ -108,7 +108,7 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
   return await deployments.change(
     () => requireDeployment(tables, chosen.info.deployment),
     async (to) => {
-      const found = await verifyServed(engine, asked, chosen);
+      const found = await verifyReleaseServed(engine, asked, chosen);
       return async () => {
         // Check again, because the history may have changed during discovery. No other deployment change can start now.
         const history = requireReleases(usage, asked.service);

@@ -1,15 +1,15 @@
 /** Decides which occurrences a backfill runs. */
 
 import {
-  coveredPeriods,
+  scheduleRunPeriods,
   isOccurrenceCovered,
-  SCHEDULE_ENTRIES_MAX,
+  SCHEDULE_HISTORY_MAX,
   SCHEDULE_RUNS_MAX,
   scheduleSettings,
-  waitingPeriods,
-  type CoveredPeriod,
+  queuedRunPeriods,
+  type ScheduleRunPeriod,
   type DueOccurrence,
-  type ScheduleEntryRow,
+  type ScheduleHistoryRow,
   type ScheduleRow,
   type Tables,
 } from "@holdfast/engine";
@@ -17,7 +17,7 @@ import { HoldfastError, OVERLAP_POLICIES, type Overlap } from "@holdfast/protoco
 
 import { boolean, type FieldParser, oneOf, required, toIso } from "../../../base/index.ts";
 import { Calendar, coveredPeriod, dayBounds, instantField, isDate } from "../../../runtime/index.ts";
-import type { RelatedPeriod } from "./related-schedules.ts";
+import type { ScheduleOverlap } from "./overlapping-schedules.ts";
 
 /** An instant or, for a date without a time, the wall-clock time at which that day starts. */
 type Bound = { readonly time: number; readonly isDate: boolean };
@@ -53,7 +53,7 @@ export function planBackfill(
   tables: Tables,
   row: Readonly<ScheduleRow>,
   request: Request,
-  related: readonly RelatedPeriod[],
+  related: readonly ScheduleOverlap[],
   now: number,
 ): { readonly occurrences: readonly Occurrence[]; readonly total: number } {
   const all = occurrencesIn(row, request, now);
@@ -103,12 +103,12 @@ function firstPending({ next, earlier, ended, since }: Readonly<ScheduleRow>): n
  */
 function requireKnown(
   row: Readonly<ScheduleRow>,
-  history: ReadonlyArray<Readonly<ScheduleEntryRow>>,
+  history: ReadonlyArray<Readonly<ScheduleHistoryRow>>,
   occurrences: readonly Occurrence[],
-  related: readonly RelatedPeriod[],
+  related: readonly ScheduleOverlap[],
   now: number,
 ): void {
-  const isComplete = row.entries <= SCHEDULE_ENTRIES_MAX;
+  const isComplete = row.entries <= SCHEDULE_HISTORY_MAX;
   // All entries that were trimmed from the history are older than the oldest remaining regular entry.
   const listedFrom = isComplete
     ? 0
@@ -117,11 +117,11 @@ function requireKnown(
   // because earlier timings are no longer known.
   const isLegacyListed = isComplete && row.since === row.createdAt;
   const periods = [
-    ...coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),
-    ...waitingPeriods(row),
+    ...scheduleRunPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),
+    ...queuedRunPeriods(row),
   ];
   const unknown = occurrences.flatMap(({ due }) => {
-    const contains = ({ from, until }: CoveredPeriod): boolean => from <= due && due < until;
+    const contains = ({ from, until }: ScheduleRunPeriod): boolean => from <= due && due < until;
     const period = due > row.since && due >= listedFrom ? undefined : periods.find(contains);
     const reason = period === undefined ? related.find(contains)?.reason : whyUnknown(period, isComplete);
     return reason === undefined ? [] : { due, reason };
@@ -137,7 +137,7 @@ function requireKnown(
   });
 }
 
-function whyUnknown({ calendar, isLegacy }: CoveredPeriod, isHistoryComplete: boolean): string {
+function whyUnknown({ calendar, isLegacy }: ScheduleRunPeriod, isHistoryComplete: boolean): string {
   if (calendar !== undefined) return "the schedule ran with different settings in that period";
   return isLegacy === true && isHistoryComplete
     ? "the schedule may have run with different settings in that period"

@@ -4,7 +4,7 @@ import {
   newScheduleRow,
   scheduleSettings,
   updatedScheduleOverrides,
-  type OutcomeDetail,
+  type ApplyOutcomeDetail,
   type ScheduleChange,
   type ScheduleRow,
 } from "@holdfast/engine";
@@ -37,7 +37,7 @@ import {
   Calendar,
   checkScheduleOptions,
   dateWarnings,
-  dueTime,
+  dueOccurrence,
   earlyRunWarning,
   type EngineAccess,
   requireUnambiguous,
@@ -48,7 +48,7 @@ import {
 } from "../../../runtime/index.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 import { BACKFILL_FIELDS, planBackfill } from "./backfill-plan.ts";
-import { relatedPeriods, duplicateWarnings } from "./related-schedules.ts";
+import { scheduleOverlaps, duplicateWarnings } from "./overlapping-schedules.ts";
 import { scheduleInfo, scheduleStatus } from "./schedule-view.ts";
 
 const NEXT_SHOWN = 10;
@@ -184,7 +184,7 @@ export class ScheduleOperations {
 
   async run(name: string, request: unknown): Promise<ScheduleTime> {
     const input = readFields(request, { overlap });
-    const time = dueTime(this.#engine, this.#row(name), this.#engine.now());
+    const time = dueOccurrence(this.#engine, this.#row(name), this.#engine.now());
     await this.#propose(name, { op: "run", times: [time], ...input });
     const isSent = (): boolean | undefined =>
       this.#engine.tables.schedules.get(name)?.running.some((run) => run.isSent && run.due === time.due);
@@ -203,7 +203,7 @@ export class ScheduleOperations {
   async backfill(name: string, request: unknown): Promise<BackfillResponse> {
     const input = readFields(request, BACKFILL_FIELDS);
     const isChecked = input.again !== true && input.includeUnknown !== true;
-    const related = isChecked ? await relatedPeriods(this.#engine, this.#row(name)) : [];
+    const related = isChecked ? await scheduleOverlaps(this.#engine, this.#row(name)) : [];
     // The row may have changed during the scan.
     const row = this.#row(name);
     const { occurrences, total } = planBackfill(this.#engine.tables, row, input, related, this.#engine.now());
@@ -211,7 +211,7 @@ export class ScheduleOperations {
     if (input.dryRun !== true && dues.length > 0) {
       const detail = await this.#propose(name, {
         op: "backfill",
-        times: occurrences.map((each) => ({ ...dueTime(this.#engine, row, each.due), ...each })),
+        times: occurrences.map((each) => ({ ...dueOccurrence(this.#engine, row, each.due), ...each })),
         overlap: input.overlap ?? "queue",
         ...(input.again === true ? {} : { once: true }),
       });
@@ -242,7 +242,7 @@ export class ScheduleOperations {
     return row;
   }
 
-  async #propose(name: string, change: ScheduleChange): Promise<OutcomeDetail | undefined> {
+  async #propose(name: string, change: ScheduleChange): Promise<ApplyOutcomeDetail | undefined> {
     if (change.op !== "create") this.#row(name);
     const outcome = await this.#engine.propose({ kind: "change-schedule", name, change });
     if (!outcome.ok) throw rejectionError(outcome, { name });

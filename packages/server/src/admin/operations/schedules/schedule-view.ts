@@ -4,7 +4,7 @@ import {
   SCHEDULE_RUNS_MAX,
   scheduleSettings,
   type NotRunReason,
-  type ScheduleEntryRow,
+  type ScheduleHistoryRow,
   type ScheduleRow,
 } from "@holdfast/engine";
 import type { ScheduleFields, ScheduleInfo, ScheduleTime } from "@holdfast/protocol";
@@ -32,7 +32,7 @@ export function scheduleStatus({ ended, paused }: Readonly<ScheduleRow>): Schedu
 
 export function scheduleInfo(
   row: Readonly<ScheduleRow>,
-  history: ReadonlyArray<Readonly<ScheduleEntryRow>>,
+  history: ReadonlyArray<Readonly<ScheduleHistoryRow>>,
   nextCount: number,
 ): ScheduleInfo {
   const { lastMissedAt, ...counts } = row.counts;
@@ -82,7 +82,7 @@ function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
   return times;
 }
 
-function timeInfo(entry: Readonly<ScheduleEntryRow>): ScheduleTime {
+function timeInfo(entry: Readonly<ScheduleHistoryRow>): ScheduleTime {
   const { due, at, outcome, why, detail, by, id, result, several } = entry;
   return {
     due: toIso(due),

@@ -1,20 +1,20 @@
 /** Searches invocations by id and idempotency key. */
 
 import { parseAwakeableId, type Identity } from "@holdfast/protocol";
-import type { FoundLabels } from "@holdfast/storage";
+import type { TagAndKeyMatches } from "@holdfast/storage";
 
 import { LISTED_LENGTH_MAX } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { redactPayloads } from "../access/payload-redaction.ts";
 import { invocationSummary, waitContextOf } from "../invocations/invocation-view.ts";
-import { prefixRank, SEARCH_RESULTS_MAX, type SearchMatch } from "./match.ts";
+import { prefixRank, SEARCH_RESULTS_MAX, type SearchMatch } from "./match-ranking.ts";
 
 /** All ids share their first characters, so a prefix must be longer. */
 const ID_START = /^inv_1./;
 const WAITS_MAX = 5;
 
 type Candidate = { readonly id: string; readonly rank: number; readonly matchedBy: "id" | "idempotencyKey" };
-type Found = { readonly ids: readonly string[]; readonly labels: readonly FoundLabels[] };
+type Found = { readonly ids: readonly string[]; readonly labels: readonly TagAndKeyMatches[] };
 
 export async function matchInvocations(
   engine: EngineAccess,
@@ -77,8 +77,8 @@ function byId({ store }: EngineAccess, text: string, unstored: readonly string[]
 async function byDerivedId(
   engine: EngineAccess,
   idempotencyKey: string,
-): Promise<FoundLabels["invocations"]> {
-  const found: Array<FoundLabels["invocations"][number]> = [];
+): Promise<TagAndKeyMatches["invocations"]> {
+  const found: Array<TagAndKeyMatches["invocations"][number]> = [];
   for (const [service, { handlers }] of engine.tables.services) {
     for (const [handler, { kind }] of handlers) {
       if (kind !== "plain") continue;

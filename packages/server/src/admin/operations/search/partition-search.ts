@@ -2,12 +2,12 @@
 
 import { objectKey, latestWorkflowRun, splitObjectKey, type ObjectName, type Tables } from "@holdfast/engine";
 import type { Identity } from "@holdfast/protocol";
-import { type FoundLabels, type KeyQuery, LabelMatches } from "@holdfast/storage";
+import { type TagAndKeyMatches, type KeyPrefixQuery, TagAndKeyMatcher } from "@holdfast/storage";
 
 import { truncateForList } from "../../../base/index.ts";
 import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
 import { matchInvocations } from "./invocations.ts";
-import { MATCH_RANKS, SEARCH_RESULTS_MAX, type SearchMatch } from "./match.ts";
+import { MATCH_RANKS, SEARCH_RESULTS_MAX, type SearchMatch } from "./match-ranking.ts";
 
 // Searches the invocations in memory, which the store may not have yet. Checkpoints limit their number.
 
@@ -19,13 +19,13 @@ type InMemoryMatches = {
   readonly ids: readonly string[];
   /** One invocation for each matching key. */
   readonly keyed: readonly string[];
-  readonly labels: FoundLabels;
+  readonly labels: TagAndKeyMatches;
 };
 
 async function searchInMemory(
   engine: EngineAccess,
   text: string,
-  keyQueries: readonly KeyQuery[],
+  keyQueries: readonly KeyPrefixQuery[],
 ): Promise<InMemoryMatches> {
   const { invocations } = engine.tables;
   const all: string[] = [];
@@ -43,7 +43,7 @@ async function searchInMemory(
     }
   });
   for (const _step of steps) await engine.pause();
-  const labels = new LabelMatches(text);
+  const labels = new TagAndKeyMatcher(text);
   for (const id of all.slice(-DECODED_MAX).reverse()) {
     await engine.pause();
     const row = invocations.peek(id);
@@ -55,7 +55,7 @@ async function searchInMemory(
 type OwnMatches = {
   readonly invocations: readonly SearchMatch[];
   readonly keys: readonly SearchMatch[];
-  readonly labels: readonly FoundLabels[];
+  readonly labels: readonly TagAndKeyMatches[];
 };
 
 export const SEARCH_PARTITION: Procedure<{ readonly text: string; readonly operator: Identity }, OwnMatches> =
@@ -81,7 +81,7 @@ const LAST_KEY = "\uffff\uffff";
 const STORED_ROWS_MAX = 200;
 
 /** A key can contain a slash, so `cart/ada` is both a key prefix of any service and a key prefix of the service `cart`. */
-function keyQueriesOf(tables: Tables, text: string): readonly KeyQuery[] {
+function keyQueriesOf(tables: Tables, text: string): readonly KeyPrefixQuery[] {
   const ofAll = { prefix: text, limit: SEARCH_RESULTS_MAX };
   const service = text.slice(0, Math.max(0, text.indexOf("/")));
   if (keyedKind(tables, service) === undefined) return [ofAll];
@@ -91,7 +91,7 @@ function keyQueriesOf(tables: Tables, text: string): readonly KeyQuery[] {
 /** `unstored` lists invocations with matching keys that the store may not have yet. */
 async function matchKeys(
   engine: EngineAccess,
-  queries: readonly KeyQuery[],
+  queries: readonly KeyPrefixQuery[],
   unstored: readonly string[],
 ): Promise<readonly SearchMatch[]> {
   const { tables, store } = engine;
@@ -119,7 +119,7 @@ async function matchKeys(
  * Finds unscoped keys whose state may have outlived their invocations. `Table.each` would be simpler, but it sorts all
  * matching keys in memory in one tick.
  */
-async function keysWithState(engine: EngineAccess, query: KeyQuery): Promise<readonly ObjectName[]> {
+async function keysWithState(engine: EngineAccess, query: KeyPrefixQuery): Promise<readonly ObjectName[]> {
   const { tables, store } = engine;
   const { objects } = tables;
   const starts = (query.service === undefined ? [...tables.services.keys()] : [query.service])

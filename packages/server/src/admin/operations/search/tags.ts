@@ -2,11 +2,11 @@
 
 import type { Tables } from "@holdfast/engine";
 import { isTagValue, splitTag, type TagInfo } from "@holdfast/protocol";
-import type { FoundLabels } from "@holdfast/storage";
+import type { TagAndKeyMatches } from "@holdfast/storage";
 
-import { DEPLOYMENT_ID_START } from "./definitions.ts";
 import { idPrefixOf } from "./invocations.ts";
-import { bestMatches, MATCH_RANKS, SEARCH_RESULTS_MAX, type SearchMatch } from "./match.ts";
+import { bestMatches, MATCH_RANKS, SEARCH_RESULTS_MAX, type SearchMatch } from "./match-ranking.ts";
+import { DEPLOYMENT_ID_START } from "./registry-search.ts";
 
 /** The maximum number of tag names that are suggested for a value. */
 const NAMES_MAX = 3;
@@ -14,7 +14,7 @@ const NAMES_MAX = 3;
 export function matchTags(
   tables: Tables,
   text: string,
-  labels: readonly FoundLabels[],
+  labels: readonly TagAndKeyMatches[],
 ): readonly SearchMatch[] {
   const tags = labels.flatMap((each) => each.tags);
   const matches = tags.map(({ name, value }): SearchMatch => {

@@ -16,8 +16,8 @@ import {
   type Trigger,
 } from "./inventory.ts";
 import {
-  keyWarning,
-  leftBehindWarning,
+  triggerKeyWarning,
+  orphanTriggerWarning,
   removedTriggerWarning,
   reactivatedWarning,
   sharedSourceWarning,
@@ -204,7 +204,7 @@ function kept(comparison: Comparison, old: Trigger, trigger: Trigger): TriggerCh
       changeOf(
         trigger,
         twin === undefined ? "left-behind" : "doubled",
-        leftBehindWarning(trigger, deployment, twin),
+        orphanTriggerWarning(trigger, deployment, twin),
       ),
     ];
   }
@@ -247,5 +247,5 @@ function newKeyWarning({ before, after, oldTriggers }: Comparison, trigger: Trig
     each.kind === "event" && each.name === trigger.name && routedHandler(routing, each)?.kind !== "plain";
   if (before.size === 0 || !needsKey(after, trigger) || oldTriggers.some((each) => needsKey(before, each)))
     return undefined;
-  return keyWarning(trigger);
+  return triggerKeyWarning(trigger);
 }

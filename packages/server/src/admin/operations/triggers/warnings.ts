@@ -58,7 +58,11 @@ function renameAdvice(former: Trigger, current: Trigger): string {
 }
 
 /** `twin` is the trigger of the release that has the same source. */
-export function leftBehindWarning(trigger: Trigger, deployment: string, twin: Trigger | undefined): string {
+export function orphanTriggerWarning(
+  trigger: Trigger,
+  deployment: string,
+  twin: Trigger | undefined,
+): string {
   const fact = `${subjectOf(trigger)} keeps running on ${deployment}, which still serves ${trigger.service}.`;
   if (trigger.kind === "webhook")
     return `${fact} If that service was removed or renamed, change the URL at the provider, and then remove the deployment.`;
@@ -100,7 +104,7 @@ export function duplicateTriggerWarning({ name }: Trigger, declared: Trigger): s
   return `The schedules ${name} and ${declared.name} have the same handler, timing and input, so each occurrence runs twice. Pause or delete one of them.`;
 }
 
-export function keyWarning(trigger: Trigger): string {
+export function triggerKeyWarning(trigger: Trigger): string {
   return (
     `The event "${trigger.name}" will require a key, because ${handlerName(trigger)} belongs to an object or a workflow. ` +
     "An event without a key is then rejected for all subscribers, so make sure that every sender provides one."

@@ -8,9 +8,9 @@ import {
   EVENTS_HEADER,
   HoldfastError,
   isJsonObject,
-  joinBatch,
+  joinEventBatch,
   MessageType,
-  splitBatch,
+  splitEventBatch,
   type EventHeader,
   type InputCommand,
 } from "@holdfast/protocol";
@@ -55,7 +55,7 @@ function editBatch(old: InputCommand, edit: Edit): BatchEdit | undefined {
   });
   if (remaining.length === 0) throw invalidBatchEdit("the patch removes every event of the batch");
   const headers = old.headers.with(at, [EVENTS_HEADER, JSON.stringify(remaining.map(({ event }) => event))]);
-  const command = { ...old, headers, value: joinBatch(remaining.map(({ value }) => value)) };
+  const command = { ...old, headers, value: joinEventBatch(remaining.map(({ value }) => value)) };
   return { command, before, after, movesEvents: remaining.some(({ index }, now) => index !== now) };
 }
 
@@ -89,7 +89,8 @@ function valuesOf(input: Uint8Array, events: readonly EventHeader[]): readonly U
   const lengths = events.map(([, , , bytes = 0]) => bytes);
   // Older servers edited the input without updating the lengths in the header.
   return (
-    splitBatch(input, lengths) ?? [tryParseJson(input) ?? []].flat().map((item) => toEncodedValue(item).json)
+    splitEventBatch(input, lengths) ??
+    [tryParseJson(input) ?? []].flat().map((item) => toEncodedValue(item).json)
   );
 }
 

@@ -3,7 +3,7 @@
 import type { Tables } from "@holdfast/engine";
 import { oversizedNumbers } from "@holdfast/protocol";
 
-import { rejectOversized } from "../../../base/index.ts";
+import { rejectLargeNumbers } from "../../../base/index.ts";
 import { deploymentsOf } from "../deployments/deployment-lookup.ts";
 
 /** The names that the SDKs of languages with 64-bit integers report during discovery. */
@@ -28,5 +28,5 @@ export function checkLargeNumbers(
   if (oversized.length === 0 || acceptsLargeNumbers(tables, service)) return;
   const decoder = new TextDecoder();
   const existing = new Set([...replaced].flatMap((value) => oversizedNumbers(decoder.decode(value))));
-  rejectOversized(oversized.find((number) => !existing.has(number)));
+  rejectLargeNumbers(oversized.find((number) => !existing.has(number)));
 }

@@ -7,7 +7,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { Invocation } from "@holdfast/engine";
-import { HoldfastError, type CheckReport, type Verdict } from "@holdfast/protocol";
+import { HoldfastError, type CompatibilityReport, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { checkInvocations, type CheckOptions } from "../check/compatibility-check.ts";
@@ -29,7 +29,7 @@ export type MoveOptions = CheckOptions & {
 
 export type MoveResults = {
   /** The verdicts of the first pass. Incompatible invocations are left unchanged. */
-  readonly report: CheckReport;
+  readonly report: CompatibilityReport;
   readonly moved: number;
   /**
    * Compatible invocations that could not be moved, because they were executing a step each time a move was attempted. A

@@ -5,11 +5,11 @@
 
 import { IN_PROCESS_SCHEME, newestFailure, type Invocation, type Tables } from "@holdfast/engine";
 import {
-  CheckReportBuilder,
+  VerdictAggregator,
   missingHandlerFinding,
   UNSERVED_CAUSES,
   unservedHeadline,
-  type CheckReport,
+  type CompatibilityReport,
   type ReplayFinding,
   type UnservedCause,
 } from "@holdfast/protocol";
@@ -147,7 +147,10 @@ export type UnservedCandidates = {
   readonly listsUnreachable: boolean;
 };
 
-export async function findUnserved(engine: EngineAccess, suspects: UnservedCandidates): Promise<CheckReport> {
+export async function findUnserved(
+  engine: EngineAccess,
+  suspects: UnservedCandidates,
+): Promise<CompatibilityReport> {
   const { missing, incompatible, away, listsUnreachable } = suspects;
   const filters: ParsedFilter[] = [
     ...missing.map(({ deployment, ...target }) => (deployment === "" ? target : { ...target, deployment })),
@@ -155,7 +158,7 @@ export async function findUnserved(engine: EngineAccess, suspects: UnservedCandi
     ...(incompatible.size > 0 ? [{ ids: [...incompatible.keys()] }] : []),
     ...(engine.health().stopped === 0 ? [] : [{ status: ["paused", "backing-off"] } as const]),
   ];
-  const tally = new CheckReportBuilder();
+  const tally = new VerdictAggregator();
   const found = new Set<string>();
   for (const filter of filters) {
     for await (const row of eachOpenInvocation(engine, filter)) {
@@ -195,7 +198,7 @@ function unservedReason(
 }
 
 /** Counts unserved invocations by cause. `unreachable` is the number of invocations on unreachable deployments. */
-export function countUnserved(report: CheckReport | undefined, unreachable: number): UnservedCounts {
+export function countUnserved(report: CompatibilityReport | undefined, unreachable: number): UnservedCounts {
   const counts = { removed: 0, unreachable, "handler-gone": 0, mismatch: 0 };
   for (const { cause, count } of report?.groups ?? [])
     counts[cause === "deployment-removed" ? "removed" : cause === "handler-gone" ? cause : "mismatch"] +=

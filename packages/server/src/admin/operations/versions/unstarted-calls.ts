@@ -1,11 +1,17 @@
 /**
- * Keeps delayed and queued calls off a new deployment with which they are incompatible. `checkStart` enforces this when a call
+ * Keeps delayed and queued calls off a new deployment with which they are incompatible. `checkUnstartedCall` enforces this when a call
  * starts. `pinIncompatibleCalls` decides earlier, so that a deployment that these calls need does not appear drained.
  *
  * A replay runs the handler's code outside of steps. Unless the release was registered with a check, only its manifest is
  * consulted.
  */
-import { toObjectKey, checkDeployment, releaseHistory, type Invocation, type Tables } from "@holdfast/engine";
+import {
+  toObjectKey,
+  checkCanContinueOn,
+  releaseHistory,
+  type Invocation,
+  type Tables,
+} from "@holdfast/engine";
 import {
   finalVerdict,
   decodeMessage,
@@ -26,9 +32,9 @@ import {
   type StartRejection,
   storeDocuments,
 } from "../../../runtime/index.ts";
-import { eachOpenInvocation, HTTP_CHECKS_MAX } from "../check/compatibility-check.ts";
+import { eachOpenInvocation, HTTP_REPLAYS_MAX } from "../check/compatibility-check.ts";
 import { ReplayBaselines } from "../check/replay-baselines.ts";
-import { invocationCase, runReplayCheck } from "../check/replay-cases.ts";
+import { toReplayCase, runReplayCheck } from "../check/replay-cases.ts";
 import { isUnresponsive } from "../deployments/deployment-probe.ts";
 
 /** The calls that the background pass has replayed against `release` and accepted, with their `replayInputs`. */
@@ -90,7 +96,7 @@ async function firstReachable(
 type Probes = Map<string, Promise<boolean>>;
 
 /** Implements `StartCheck`. */
-export async function checkStart(
+export async function checkUnstartedCall(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   checker: ReplayChecker,
@@ -118,10 +124,10 @@ async function checkCall(
   const code = tables.deployments.get(tables.service(service)?.deployment ?? "");
   if (code === undefined) return undefined;
   const earlier = earlierDeployments(tables, service, acceptedAt(row)).filter(
-    (id) => checkDeployment(tables, id, row) === undefined,
+    (id) => checkCanContinueOn(tables, id, row) === undefined,
   );
   // An attempt that is being held back has not run.
-  const call = invocationCase(engine, { ...row, attempt: 0 }, true);
+  const call = toReplayCase(engine, { ...row, attempt: 0 }, true);
   const known = verdictOfManifest(code.manifest, {
     ...call.subject,
     ...(isBatch(tables, row) && { isBatch: true }),
@@ -204,7 +210,7 @@ export async function pinIncompatibleCalls(
       await engine.propose({ kind: "move", id, deployment, revision, journalLength, resumes: false });
     }
   };
-  const results = await Promise.allSettled(Array.from({ length: HTTP_CHECKS_MAX }, work));
+  const results = await Promise.allSettled(Array.from({ length: HTTP_REPLAYS_MAX }, work));
   checker.close();
   baselines.close();
   for (const result of results) if (result.status === "rejected") throw result.reason;

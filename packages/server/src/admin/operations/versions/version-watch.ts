@@ -4,17 +4,17 @@
  * serves.
  *
  * Its state is derived from the tables and from verdicts, so it starts over after a crash or on another server. It persists
- * only the `CheckedRelease` of an embedded engine. It runs while the engine is idle.
+ * only the `ReplayCheckCache` of an embedded engine. It runs while the engine is idle.
  */
 
 import {
   IN_PROCESS_SCHEME,
-  checkDeployment,
+  checkCanContinueOn,
   releaseHistory,
   deployedRelease,
   type Invocation,
 } from "@holdfast/engine";
-import { HoldfastError, type CheckReport } from "@holdfast/protocol";
+import { HoldfastError, type CompatibilityReport } from "@holdfast/protocol";
 
 import type { MetricSample, ServerProblem } from "../../../base/index.ts";
 import { type Engine, storeDocuments } from "../../../runtime/index.ts";
@@ -111,7 +111,7 @@ export class VersionWatch {
    * has tried them.
    */
   #silent: ReadonlySet<string> = new Set();
-  #found: CheckReport | undefined = undefined;
+  #found: CompatibilityReport | undefined = undefined;
 
   constructor(engine: Engine, options: VersionWatchOptions) {
     this.#engine = engine;
@@ -133,7 +133,7 @@ export class VersionWatch {
   }
 
   /** Runs all pending checks and moves, then returns the invocations that no deployment serves. */
-  async unserved(): Promise<CheckReport> {
+  async unserved(): Promise<CompatibilityReport> {
     this.#probeAt = 0;
     // Concurrent callers share a round that has not started yet.
     await (this.#roundsAhead > 1 ? this.#round : this.#nextRound());
@@ -141,7 +141,7 @@ export class VersionWatch {
   }
 
   /** Returns the results of the last round. The report omits the invocations on unreachable deployments. */
-  known(): { readonly away: ReadonlySet<string>; readonly report: CheckReport | undefined } {
+  known(): { readonly away: ReadonlySet<string>; readonly report: CompatibilityReport | undefined } {
     return { away: this.away(), report: this.#found };
   }
 
@@ -175,7 +175,7 @@ export class VersionWatch {
     return deployments.reduce((sum, id) => sum + (this.#engine.tables.deployments.get(id)?.live ?? 0), 0);
   }
 
-  #find(listsUnreachable: boolean): Promise<CheckReport> {
+  #find(listsUnreachable: boolean): Promise<CompatibilityReport> {
     return findUnserved(this.#engine, {
       missing: this.#missingHandlers,
       incompatible: this.#incompatible,
@@ -391,7 +391,7 @@ export class VersionWatch {
         filter: handler,
         isReplayOnly: true,
         // Skip moves that the state machine would reject. They would otherwise be proposed again in every round.
-        isLeftOut: (row) => hasProgressed(row) || checkDeployment(tables, to, row) !== undefined,
+        isLeftOut: (row) => hasProgressed(row) || checkCanContinueOn(tables, to, row) !== undefined,
         isStopped: () => this.#isClosed || moveTargetOf(tables, handler) !== to,
         takes: (_row, verdict) => verdict.kind !== "stops",
         resumes: (row) => !isPausedByOperator(row),

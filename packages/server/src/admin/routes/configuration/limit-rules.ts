@@ -38,7 +38,13 @@ import {
   unmatchedRuleWarning,
 } from "../../../runtime/index.ts";
 import { READ_RULE_USAGE, ruleInfo } from "../../operations/limits/limit-rule-usage.ts";
-import { jsonBody, queryCount, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import {
+  jsonBody,
+  queryCount,
+  readQuery,
+  type AdminResponse,
+  type AdminExchange,
+} from "../request-context.ts";
 
 const VERSION_MAX = Number.MAX_SAFE_INTEGER;
 

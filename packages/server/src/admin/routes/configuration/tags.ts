@@ -10,9 +10,9 @@ import {
 
 import { invalidRequest, readFields, record, required, text } from "../../../base/index.ts";
 import { findHandler, findService, rejectionError } from "../../../ingress/index.ts";
-import { tagName } from "../../operations/invocations/invocation-search.ts";
+import { requireTagName } from "../../operations/invocations/invocation-search.ts";
 import { tagInfos } from "../../operations/search/tags.ts";
-import { jsonBody, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { jsonBody, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
 
 const DISPLAY_LENGTH = 100;
 
@@ -34,7 +34,7 @@ export async function putTags(exchange: AdminExchange): Promise<AdminResponse> {
       throw invalidRequest(`"${truncateText(path, DISPLAY_LENGTH)}" is not ${JSON_PATH_RULE}`, {
         field: "paths",
       });
-    return [tagName(name, "paths"), formatJsonPath(parsed)] as const;
+    return [requireTagName(name, "paths"), formatJsonPath(parsed)] as const;
   });
   if (paths.length === 0) throw invalidRequest('"paths" must contain at least one tag', { field: "paths" });
   return change(exchange, service, handler, Object.fromEntries(paths));

@@ -1,13 +1,13 @@
 /** The routes for deployments, rollbacks, invocations without compatible code, and the names of `ctx.since`. */
 
-import { IN_PROCESS_SCHEME, type ReleaseRequest } from "@holdfast/engine";
-import { type CheckReport, isReleaseName, RELEASE_NAME_RULE } from "@holdfast/protocol";
+import { IN_PROCESS_SCHEME, type ReleaseOptions } from "@holdfast/engine";
+import { type CompatibilityReport, isReleaseName, RELEASE_NAME_RULE } from "@holdfast/protocol";
 
 import { boolean, invalidRequest, readFields, record, required, text } from "../../../base/index.ts";
 import { rejectionError } from "../../../ingress/index.ts";
 import { type EngineAccess, type PartitionJob, runJobOnAll } from "../../../runtime/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
-import { mergeReports } from "../../operations/check/merge-reports.ts";
+import { mergeCheckReports } from "../../operations/check/merge-reports.ts";
 import { allDeployments, requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
 import {
   deploymentUsage,
@@ -22,8 +22,8 @@ import {
 } from "../../operations/deployments/registration.ts";
 import { restateDeployment } from "../../operations/restate-views/deployment-view.ts";
 import { rollBack } from "../../operations/rollback/rollback.ts";
-import { sinceNames } from "../../operations/versions/since-names.ts";
 import { findUnserved, missingHandlers } from "../../operations/versions/unserved-invocations.ts";
+import { versionMarkerUsage } from "../../operations/versions/version-markers.ts";
 import type { AdminSettings } from "../admin-settings.ts";
 import { descriptionField } from "../configuration/limit-rules.ts";
 import {
@@ -33,7 +33,7 @@ import {
   param,
   queryBoolean,
   readQuery,
-} from "../exchange.ts";
+} from "../request-context.ts";
 
 export async function listDeployments(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
@@ -72,7 +72,7 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
   const address = readUrl(required(url, "url"));
   if (label !== undefined && !isReleaseName(label))
     throw invalidRequest(RELEASE_NAME_RULE, { field: "release" });
-  const release: ReleaseRequest = {
+  const release: ReleaseOptions = {
     ...(label !== undefined && { label }),
     ...(checkCalls === true && { checksCalls: true }),
   };
@@ -112,8 +112,8 @@ export async function removeDeployment(exchange: AdminExchange): Promise<AdminRe
   return { body: { id: row.id, removed: true, invocationsLeft: usage.live(row) } };
 }
 
-export function unservedJob(settings: AdminSettings): PartitionJob<undefined, CheckReport> {
-  const run = async (engine: EngineAccess): Promise<CheckReport> =>
+export function unservedJob(settings: AdminSettings): PartitionJob<undefined, CompatibilityReport> {
+  const run = async (engine: EngineAccess): Promise<CompatibilityReport> =>
     await (settings.versions?.unserved() ??
       findUnserved(engine, {
         missing: await missingHandlers(engine),
@@ -127,7 +127,7 @@ export function unservedJob(settings: AdminSettings): PartitionJob<undefined, Ch
 export async function getUnserved(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine, settings, operator } = exchange;
   readQuery(exchange);
-  const report = mergeReports(await runJobOnAll(engine, unservedJob(settings), undefined));
+  const report = mergeCheckReports(await runJobOnAll(engine, unservedJob(settings), undefined));
   if (maySeePayloads(operator)) return { body: report };
   // The detail may contain payload values from an invocation.
   const groups = report.groups.map(({ detail: _detail, ...group }) => group);
@@ -136,7 +136,9 @@ export async function getUnserved(exchange: AdminExchange): Promise<AdminRespons
 
 export async function listSinceNames(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  return { body: { items: await sinceNames(exchange.engine, { isStopped: () => exchange.res.destroyed }) } };
+  return {
+    body: { items: await versionMarkerUsage(exchange.engine, { isStopped: () => exchange.res.destroyed }) },
+  };
 }
 
 const ROLLBACK_FIELDS = {

@@ -25,7 +25,7 @@ import {
 import { deploymentUsage, type DeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
 import { restateService } from "../../operations/restate-views/service-view.ts";
 import { acceptsLargeNumbers } from "../../operations/values/large-numbers.ts";
-import { param, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { param, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
 
 export async function listServices(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);

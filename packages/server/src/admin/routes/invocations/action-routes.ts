@@ -16,13 +16,13 @@ import {
   oneOf,
   pathNotFound,
   readFields,
-  rejectOversized,
+  rejectLargeNumbers,
   required,
 } from "../../../base/index.ts";
 import { callAllPartitions, PING } from "../../../runtime/index.ts";
 import { performActionById } from "../../operations/actions/move-verdicts.ts";
 import { actionShape, readAction, type ActionRequest } from "../../operations/invocations/action-request.ts";
-import { requireInvocation, resolveFilter } from "../../operations/invocations/invocation-lookup.ts";
+import { requireInvocation, expandFilterIds } from "../../operations/invocations/invocation-lookup.ts";
 import { readFilter } from "../../operations/invocations/invocation-search.ts";
 import { acceptsLargeNumbers } from "../../operations/values/large-numbers.ts";
 import {
@@ -33,7 +33,7 @@ import {
   type AdminResponse,
   type AdminExchange,
   requireRole,
-} from "../exchange.ts";
+} from "../request-context.ts";
 
 const BULK_LIMIT_DEFAULT = 1_000_000;
 
@@ -84,7 +84,7 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminResponse>
   const action = required(named.action, "action");
   requireRole(exchange.operator, actionInfo(action).role);
   const input = readFields(value, { ...BULK_FIELDS, ...actionShape(action, "many") } as typeof BULK_FIELDS);
-  const filter = await resolveFilter(exchange.engine, required(input.filter, "filter"));
+  const filter = await expandFilterIds(exchange.engine, required(input.filter, "filter"));
   if (Object.keys(filter).length === 0) {
     throw invalidRequest(
       '"filter" must have at least one condition, to prevent acting on all invocations by mistake',
@@ -115,7 +115,7 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminResponse>
   const [oversized] = oversizedNumbers(JSON.stringify(request));
   const services = filter.service === undefined ? [...tables.services.keys()] : [filter.service];
   if (oversized !== undefined && !services.some((service) => acceptsLargeNumbers(tables, service)))
-    rejectOversized(oversized);
+    rejectLargeNumbers(oversized);
   const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = input;
   // Reject the request if a partition is already unavailable. A job that has started waits for it instead.
   await callAllPartitions(exchange.engine, PING, undefined);

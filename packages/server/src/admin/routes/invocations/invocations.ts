@@ -26,13 +26,12 @@ import { callAllPartitions, callPartition, type Procedure } from "../../../runti
 import { redactDetail, redactPayloads } from "../../operations/access/payload-redaction.ts";
 import { callTree } from "../../operations/call-tree/call-tree.ts";
 import { blockedBy } from "../../operations/invocations/blocking-chain.ts";
-import { openDecisions, LIST_DECISIONS } from "../../operations/invocations/decisions.ts";
 import { LIST_NEXT_STARTS } from "../../operations/invocations/delayed-invocations.ts";
 import { failureReport } from "../../operations/invocations/failure-groups.ts";
 import { countAllBy, countAllByTag, tagCountsOf } from "../../operations/invocations/invocation-counts.ts";
 import {
   requireInvocation,
-  resolveFilter,
+  expandFilterIds,
   requireInvocationId,
 } from "../../operations/invocations/invocation-lookup.ts";
 import {
@@ -42,16 +41,17 @@ import {
   readQueryFilter,
   type PageRequest,
   readQueryTags,
-  tagName,
+  requireTagName,
 } from "../../operations/invocations/invocation-search.ts";
 import {
   invocationDetail,
   invocationSummary,
   waitContextOf,
 } from "../../operations/invocations/invocation-view.ts";
+import { awaitedDecisions, LIST_DECISIONS } from "../../operations/invocations/pending-decisions.ts";
 import { slotHolders } from "../../operations/invocations/slot-holders.ts";
 import { READ_STEP_OUTPUT } from "../../operations/invocations/step-output.ts";
-import { extensionPayload } from "../../operations/journal/extension-view.ts";
+import { extensionPayload } from "../../operations/journal/extension-command-view.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "../../operations/journal/journal-page.ts";
 import { mergeByText, type PartitionPage } from "../../operations/pagination/merge-pages.ts";
 import {
@@ -62,7 +62,7 @@ import {
   queryBoolean,
   queryCount,
   readQuery,
-} from "../exchange.ts";
+} from "../request-context.ts";
 
 const PAGE_DEFAULT = 50;
 
@@ -76,7 +76,7 @@ export async function listInvocations(exchange: AdminExchange): Promise<AdminRes
     "order",
     ...FILTER_NAMES,
   );
-  const filter = await resolveFilter(engine, readQueryFilter(query));
+  const filter = await expandFilterIds(engine, readQueryFilter(query));
   const pageSize = pageSizeOf(limit, PAGE_DEFAULT);
   const by = oneOf(...INVOCATION_SORTS)(sort ?? "created", "sort");
   if (by === "start") {
@@ -118,7 +118,7 @@ export async function getInvocation(exchange: AdminExchange): Promise<AdminRespo
   const context = await waitContextOf(engine, [requireInvocation(engine, id)]);
   // Read the row again, because it may have changed in the meantime.
   const row = requireInvocation(engine, id);
-  const decisions = openDecisions(context, row);
+  const decisions = awaitedDecisions(context, row);
   const body: InvocationDetail = {
     ...redactDetail(exchange.operator, await invocationDetail(engine, context, row)),
     ...(blocked === undefined ? {} : { blockedBy: blocked }),
@@ -182,12 +182,12 @@ export async function getInvocationCounts(exchange: AdminExchange): Promise<Admi
   const { engine } = exchange;
   const { by: input, ...query } = readQuery(exchange, "by", ...FILTER_NAMES);
   if (input?.startsWith(TAG_GROUP_PREFIX) === true) {
-    const name = tagName(input.slice(TAG_GROUP_PREFIX.length), "by");
-    const filter = await resolveFilter(engine, readQueryFilter(query));
+    const name = requireTagName(input.slice(TAG_GROUP_PREFIX.length), "by");
+    const filter = await expandFilterIds(engine, readQueryFilter(query));
     return { body: tagCountsOf(name, await countAllByTag(engine, filter, name)) };
   }
   const by = oneOf(...COUNT_GROUP_FIELDS)(input ?? "status", "by");
-  const filter = await resolveFilter(engine, readQueryFilter(query));
+  const filter = await expandFilterIds(engine, readQueryFilter(query));
   return { body: await countAllBy(engine, filter, by) };
 }
 

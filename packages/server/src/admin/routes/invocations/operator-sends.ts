@@ -3,8 +3,8 @@ import { IngressHeader, parseQueueing } from "@holdfast/protocol";
 
 import { newRequestId } from "../../../base/index.ts";
 import { operatorSend, type OperatorSend } from "../../../ingress/index.ts";
-import { param, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
 import { forwardToPartition } from "../partition-routing.ts";
+import { param, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
 
 /** `POST /services/{service}/handlers/{handler}/send`: the body is the input. */
 export async function sendToHandler(exchange: AdminExchange): Promise<AdminResponse | undefined> {

@@ -3,7 +3,7 @@
 import { instant, invalidRequest } from "../../../base/index.ts";
 import { isAuditId } from "../../../runtime/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
-import { type AdminExchange, type AdminResponse, pageSizeOf, readQuery } from "../exchange.ts";
+import { type AdminExchange, type AdminResponse, pageSizeOf, readQuery } from "../request-context.ts";
 
 const PAGE_DEFAULT = 50;
 

@@ -13,13 +13,13 @@ import { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "@holdfast/protoco
 
 import { callPartition, type EngineAccess, type Procedure, SHORT_TIMEOUT } from "../../../runtime/index.ts";
 import { requireInvocationId } from "../../operations/invocations/invocation-lookup.ts";
-import { readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
 
 const POLL_MS = 500;
 /** The refresh interval for changes outside the invocation's own row, such as its queue position or its callee's step. */
 const OTHERS_MS = 5_000;
 
-export async function getChanges(exchange: AdminExchange): Promise<AdminResponse | undefined> {
+export async function getChangeFeed(exchange: AdminExchange): Promise<AdminResponse | undefined> {
   const { engine, res, settings } = exchange;
   const { invocation: input } = readQuery(exchange, "invocation");
   const id = input === undefined ? undefined : await requireInvocationId(engine, input);

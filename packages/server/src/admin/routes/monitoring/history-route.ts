@@ -4,14 +4,14 @@ import {
   HoldfastError,
   parseDuration,
   parseInstant,
-  SERIES_KINDS,
+  METRIC_SERIES_KINDS,
   type HistoryInfo,
 } from "@holdfast/protocol";
 
 import { invalidRequest, oneOf, sendBytes } from "../../../base/index.ts";
 import type { HistoryQuery } from "../../operations/history/history-query.ts";
 import { HISTORY_RETENTION_MS } from "../../operations/history/resolution-tiers.ts";
-import { readQuery, type AdminExchange } from "../exchange.ts";
+import { readQuery, type AdminExchange } from "../request-context.ts";
 
 const PARAMETERS = ["last", "from", "to", "points", "kinds", "service", "handler", "key", "by"] as const;
 
@@ -23,7 +23,7 @@ export async function getHistory(exchange: AdminExchange): Promise<undefined> {
   const query: HistoryQuery = {
     ...periodOf(parameters, exchange.engine.now()),
     points: points === undefined ? undefined : pointsOf(points),
-    kinds: kinds?.split(",").map((kind) => oneOf(...SERIES_KINDS)(kind, "kinds")),
+    kinds: kinds?.split(",").map((kind) => oneOf(...METRIC_SERIES_KINDS)(kind, "kinds")),
     by: oneOf("handler", "service", "server")(by, "by"),
     service,
     handler,

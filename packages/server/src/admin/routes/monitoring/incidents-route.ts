@@ -4,7 +4,7 @@ import {
   type AcknowledgeRequest,
   HoldfastError,
   type IncidentDetail,
-  REASON_LENGTH_MAX,
+  AUDIT_REASON_LENGTH_MAX,
 } from "@holdfast/protocol";
 
 import { count, invalidRequest, readFields, text } from "../../../base/index.ts";
@@ -17,7 +17,7 @@ import {
   param,
   readQuery,
   withAuditEntry,
-} from "../exchange.ts";
+} from "../request-context.ts";
 
 export async function getIncidents(exchange: AdminExchange): Promise<AdminResponse> {
   return { body: await incidentsOf(exchange).report() };
@@ -32,8 +32,8 @@ export async function getIncident(exchange: AdminExchange): Promise<AdminRespons
 export function acknowledgeIncident(exchange: AdminExchange): Promise<AdminResponse> {
   const { note: input, calls } = readFields(jsonBody(exchange), { note: text, calls: count });
   const note = (input ?? exchange.operator.reason ?? "").trim().toWellFormed();
-  if (note.length > REASON_LENGTH_MAX)
-    throw invalidRequest(`"note" is longer than ${REASON_LENGTH_MAX} characters`, { field: "note" });
+  if (note.length > AUDIT_REASON_LENGTH_MAX)
+    throw invalidRequest(`"note" is longer than ${AUDIT_REASON_LENGTH_MAX} characters`, { field: "note" });
   return change(exchange, { ...(note === "" ? {} : { note }), ...(calls === undefined ? {} : { calls }) });
 }
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { assertProblem } from "../../../ingress/testing/ingress-harness.ts";
-import { QueryHost } from "../../../sql/query-host.ts";
+import { QueryPool } from "../../../sql/query-process-pool.ts";
 import { QueryHarness } from "../../../sql/testing/query-harness.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
 
@@ -13,7 +13,7 @@ const limits = { timeMs: 50, rowsMax: 10, resultBytesMax: MIB, memoryBytesMax: 2
 
 /** Starts an admin API whose store path points to a missing file. */
 async function withoutStore(t, options = {}): Promise<AdminHarness> {
-  const queries = new QueryHost({ limits, runningMax: 1, waitingMax: 1, ...options });
+  const queries = new QueryPool({ limits, runningMax: 1, waitingMax: 1, ...options });
   const harness = await AdminHarness.start({ queries });
   t.after(() => harness.close());
   t.after(() => queries.close());

@@ -1,12 +1,12 @@
 /** `POST /query`: runs one SELECT over the documented views. It sees everything accepted before the request. */
 
-import { HoldfastError, findRoundedInteger } from "@holdfast/protocol";
+import { HoldfastError, findLossyInteger } from "@holdfast/protocol";
 
 import {
   invalidRequest,
   list,
   readFields,
-  rejectOversized,
+  rejectLargeNumbers,
   required,
   sendBytes,
   text,
@@ -23,7 +23,7 @@ import {
 } from "../../../sql/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
 import type { AdminSettings } from "../admin-settings.ts";
-import { jsonBody, readQuery, type AdminExchange } from "../exchange.ts";
+import { jsonBody, readQuery, type AdminExchange } from "../request-context.ts";
 
 const JSON_TYPE = "application/json";
 /** A format with the column names and one array per row, for `holdfast sql`. */
@@ -39,7 +39,7 @@ export async function handleQuery(exchange: AdminExchange): Promise<undefined> {
   readQuery(exchange);
   const { engine, res, settings } = exchange;
   const input = readFields(jsonBody(exchange), { query: text, parameters: list(parameter) });
-  rejectOversized(findRoundedInteger(exchange.body));
+  rejectLargeNumbers(findLossyInteger(exchange.body));
   const sql = required(input.query, "query");
   const parameters = input.parameters ?? [];
   // Check the size before the query is queued, because it takes up memory while it waits.

@@ -3,11 +3,11 @@
 import { SEARCH_LENGTH_MAX, type SearchResults } from "@holdfast/protocol";
 
 import { callAllPartitions } from "../../../runtime/index.ts";
-import { matchDeployments, matchSchedules, matchServices } from "../../operations/search/definitions.ts";
-import { bestMatches } from "../../operations/search/match.ts";
+import { bestMatches } from "../../operations/search/match-ranking.ts";
 import { SEARCH_PARTITION } from "../../operations/search/partition-search.ts";
+import { matchDeployments, matchSchedules, matchServices } from "../../operations/search/registry-search.ts";
 import { matchTags } from "../../operations/search/tags.ts";
-import { readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
 
 /** Matches a string without the whitespace and quotes around it. */
 const UNQUOTED = /[^\s"'`“”‘’](?:.*[^\s"'`“”‘’])?/su;

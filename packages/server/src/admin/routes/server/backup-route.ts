@@ -6,7 +6,7 @@ import { pipeline } from "node:stream/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { auditExport, readQuery, type AdminExchange } from "../exchange.ts";
+import { auditExport, readQuery, type AdminExchange } from "../request-context.ts";
 
 /**
  * How long the client may go without reading. An unfinished backup blocks other backups, and makes changed store pages take

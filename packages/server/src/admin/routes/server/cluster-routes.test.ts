@@ -1,11 +1,16 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
-import { REASON_HEADER, type AuditEntry, type ClusterInfo, type ClusterServerInfo } from "@holdfast/protocol";
+import {
+  AUDIT_REASON_HEADER,
+  type AuditEntry,
+  type ClusterInfo,
+  type ClusterServerInfo,
+} from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { assertProblem } from "../../../ingress/testing/ingress-harness.ts";
-import type { OperatorAction } from "../../operations/access/operator-actions.ts";
+import type { OperatorAction } from "../../operations/access/operator-action-log.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
 
 function serverNamed(name: string, role: ClusterServerInfo["role"]): ClusterServerInfo {
@@ -41,7 +46,7 @@ describe("servers that share a log", () => {
       "POST",
       "/cluster/hand-over",
       {},
-      { headers: { [REASON_HEADER]: "new disk" } },
+      { headers: { [AUDIT_REASON_HEADER]: "new disk" } },
     );
     assert.deepEqual([response.status, response.json], [202, info()]);
     await until(() => handedOver === 1);

@@ -3,7 +3,7 @@
 import { HoldfastError, type ClusterInfo, type ClusterServerInfo } from "@holdfast/protocol";
 
 import type { ClusterAccess } from "../admin-settings.ts";
-import { type AdminExchange, type AdminResponse, readQuery, withAuditEntry } from "../exchange.ts";
+import { type AdminExchange, type AdminResponse, readQuery, withAuditEntry } from "../request-context.ts";
 
 export async function getCluster(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);

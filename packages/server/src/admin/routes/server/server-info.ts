@@ -25,7 +25,7 @@ import {
 import { COUNT_GROUPS } from "../../operations/invocations/invocation-counts.ts";
 import { activePauses } from "../../operations/limits/limit-rule-usage.ts";
 import { sumBy } from "../../operations/pagination/merge-pages.ts";
-import { queryBoolean, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { queryBoolean, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
 
 type Sources = Pick<AdminExchange, "engine" | "settings">;
 

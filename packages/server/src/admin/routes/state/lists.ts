@@ -20,9 +20,15 @@ import {
   type PartitionPage,
 } from "../../operations/pagination/merge-pages.ts";
 import { previewValue } from "../../operations/values/value-preview.ts";
-import { type AdminExchange, type AdminResponse, pageSizeOf, queryCount, readQuery } from "../exchange.ts";
+import {
+  type AdminExchange,
+  type AdminResponse,
+  pageSizeOf,
+  queryCount,
+  readQuery,
+} from "../request-context.ts";
 import { cursorOf, LAST_KEY, scanRange, scanRows, type ScanRange } from "../row-scan.ts";
-import { changeState, requireAddress, versionInQuery } from "./state.ts";
+import { changeState, requireObjectName, versionInQuery } from "./state.ts";
 
 type Filter = { readonly prefix: string; readonly scope: string | undefined };
 
@@ -58,7 +64,7 @@ export const SCAN_LISTS: Procedure<ScanRange & Filter, PartitionPage<string, Lis
 /** The name is a query parameter, because a path cannot represent names such as "..". */
 export function getListItems(exchange: AdminExchange): AdminResponse {
   const query = readQuery(exchange, "name", "scope", "limit", "cursor");
-  const [, list] = requireList(exchange, requireAddress(exchange, query), query.name);
+  const [, list] = requireList(exchange, requireObjectName(exchange, query), query.name);
   let index = queryCount(query.cursor, "cursor", 0, Number.MAX_SAFE_INTEGER);
   const to = Math.min(list.next, index + pageSizeOf(query.limit));
   const items: ListItem[] = [];
@@ -77,7 +83,7 @@ export function getListItems(exchange: AdminExchange): AdminResponse {
 
 export function deleteList(exchange: AdminExchange): Promise<AdminResponse> {
   const query = readQuery(exchange, "name", "scope", "expectedVersion");
-  const address = requireAddress(exchange, query);
+  const address = requireObjectName(exchange, query);
   const [name] = requireList(exchange, address, query.name);
   const change = { expectedVersion: versionInQuery(query.expectedVersion), edits: new Uint8Array(0) };
   return changeState(exchange, address, change, "patch", [name]);

@@ -8,15 +8,15 @@ import { blockedByHolder } from "../../operations/invocations/blocking-chain.ts"
 import { invocationSummary, waitContextOf } from "../../operations/invocations/invocation-view.ts";
 import { compareStrings } from "../../operations/pagination/merge-pages.ts";
 import { FIND_OBJECTS, firstInQueue } from "../../operations/search/object-search.ts";
-import { type AdminExchange, type AdminResponse, pageSizeOf, readQuery } from "../exchange.ts";
-import { requireAddress, requireState } from "./state.ts";
+import { type AdminExchange, type AdminResponse, pageSizeOf, readQuery } from "../request-context.ts";
+import { requireObjectName, requireStateful } from "./state.ts";
 
 /** Lists the objects with the longest queues first, followed by the others in name order. */
 export async function listObjects(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const { service, prefix = "", limit } = readQuery(exchange, "service", "prefix", "limit");
   const most = pageSizeOf(limit);
-  if (service !== undefined) requireState(exchange, service);
+  if (service !== undefined) requireStateful(exchange, service);
   // Omit workflows by default. Every workflow run has its own key, and most have neither state nor a queue.
   const services =
     service === undefined
@@ -37,7 +37,7 @@ export async function listObjects(exchange: AdminExchange): Promise<AdminRespons
 export async function getQueue(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const { scope, limit } = readQuery(exchange, "scope", "limit");
-  const address = requireAddress(exchange, { scope });
+  const address = requireObjectName(exchange, { scope });
   const most = pageSizeOf(limit);
   const key = toObjectKey(address);
   const holder = engine.tables.objects.get(key)?.holder;

@@ -2,7 +2,7 @@
 
 import {
   declaredPromises,
-  unclaimedExpiryTime,
+  promiseExpiryTime,
   toObjectKey,
   type ObjectName,
   type Tables,
@@ -22,7 +22,7 @@ import {
 import { failureInfo } from "../../../runtime/index.ts";
 import { redactPayloads } from "../../operations/access/payload-redaction.ts";
 import { previewValue } from "../../operations/values/value-preview.ts";
-import { param, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { param, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
 
 const BRIEF_LENGTH_MAX = 200;
 
@@ -69,7 +69,7 @@ function promiseInfo(tables: Tables, address: PromiseAddress, isBrief = false): 
   const result = row?.result;
   const waiting = row?.waiters.map(({ id }) => id) ?? [];
   if (row === undefined || result === undefined) return { ...address, status: "pending", waiting };
-  const unclaimedUntil = unclaimedExpiryTime(tables, address, row);
+  const unclaimedUntil = promiseExpiryTime(tables, address, row);
   const rest = {
     completedAt: toIso(row.settledAt),
     ...(unclaimedUntil === undefined ? {} : { unclaimedUntil: toIso(unclaimedUntil) }),

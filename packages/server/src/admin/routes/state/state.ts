@@ -36,7 +36,7 @@ import {
   param,
   queryCount,
   readQuery,
-} from "../exchange.ts";
+} from "../request-context.ts";
 
 type Entry = readonly [name: string, value: Uint8Array];
 
@@ -65,7 +65,7 @@ export async function listState(exchange: AdminExchange): Promise<AdminResponse>
   const body = mergePages(pages, pageSize, ({ key }) => key);
   // The keys of a removed service are listed too.
   if (cursor === undefined && body.items.every(({ version }) => version === 0))
-    requireState(exchange, service);
+    requireStateful(exchange, service);
   return { body };
 }
 
@@ -86,7 +86,7 @@ export const LIST_STATE_KEYS: Procedure<KeyRange, Page<StateKeyInfo>> = {
 
 /** Sends the values as they are stored, because parsing them would multiply their size in memory. */
 export async function getState(exchange: AdminExchange): Promise<undefined> {
-  const address = requireAddress(exchange, readQuery(exchange, "scope"));
+  const address = requireObjectName(exchange, readQuery(exchange, "scope"));
   const row = stateRow(exchange, address);
   const lists = Array.from(objectLists(exchange.engine.tables, row), ([name, { next, bytes }]) => ({
     name,
@@ -123,7 +123,7 @@ export function patchState(exchange: AdminExchange): Promise<AdminResponse> {
 
 async function changeFromBody(exchange: AdminExchange, mode: Mode): Promise<AdminResponse> {
   const { engine, body, req } = exchange;
-  const address = requireAddress(exchange, readQuery(exchange, "scope"));
+  const address = requireObjectName(exchange, readQuery(exchange, "scope"));
   const contentType = req.headers["content-type"];
   const input = await engine.bodies.runOrReject("readStateChange", body, {
     contentType,
@@ -169,7 +169,7 @@ export async function editedEntries(
 
 export function clearState(exchange: AdminExchange): Promise<AdminResponse> {
   const { expectedVersion, scope } = readQuery(exchange, "expectedVersion", "scope");
-  const address = requireAddress(exchange, { scope });
+  const address = requireObjectName(exchange, { scope });
   const change = { expectedVersion: versionInQuery(expectedVersion), edits: new Uint8Array(0) };
   return changeState(exchange, address, change, "clear");
 }
@@ -210,7 +210,7 @@ export async function changeState(
   }
 }
 
-export function requireAddress(
+export function requireObjectName(
   exchange: AdminExchange,
   { scope }: { readonly scope?: string | undefined },
 ): ObjectName {
@@ -218,12 +218,12 @@ export function requireAddress(
   const key = param(exchange, "key");
   // State outlives its service, and must remain visible and erasable.
   const version = exchange.engine.tables.objects.get(objectKey(service, key, scope))?.stateVersion ?? 0;
-  if (version === 0) requireState(exchange, service);
+  if (version === 0) requireStateful(exchange, service);
   requireKey(service, key, exchange.settings.keyBytesMax);
   return { service, key, ...requireScope(scope) };
 }
 
-export function requireState(exchange: AdminExchange, service: string): void {
+export function requireStateful(exchange: AdminExchange, service: string): void {
   if (findService(exchange.engine.tables, service).manifest.kind !== "service") return;
   throw new HoldfastError("state-not-allowed", { service, reason: "it is a plain service" });
 }

@@ -30,7 +30,7 @@ import {
   mergePartitionPages,
   type PartitionPage,
 } from "../../operations/pagination/merge-pages.ts";
-import { jsonBody, readQuery, type AdminResponse, type AdminExchange } from "../exchange.ts";
+import { jsonBody, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
 import { cursorOf, LAST_KEY, scanRange, scanRows, type ScanRange } from "../row-scan.ts";
 
 export async function listStreams(exchange: AdminExchange): Promise<AdminResponse> {

@@ -2,11 +2,11 @@
 
 import {
   hasReceivedEvent,
-  knownRecipients,
+  knownEventRecipients,
   EVENT_POSITIONS_PER_MS,
   splitTopicKey,
   type EventPointer,
-  type OutcomeDetail,
+  type ApplyOutcomeDetail,
   type RecordBody,
 } from "@holdfast/engine";
 import {
@@ -27,7 +27,7 @@ import {
   forgetExpiredEvents,
   type Procedure,
 } from "../../../runtime/index.ts";
-import { changeAction } from "../../operations/access/operator-actions.ts";
+import { changeLogEntry } from "../../operations/access/operator-action-log.ts";
 import { redactPayloads } from "../../operations/access/payload-redaction.ts";
 import {
   findBatchedEvents,
@@ -44,7 +44,7 @@ import {
   pageSizeOf,
   queryBoolean,
   readQuery,
-} from "../exchange.ts";
+} from "../request-context.ts";
 
 const PAGE_DEFAULT = 50;
 /** The number of events, and the bytes of their payloads, that a request changes in one tick. */
@@ -88,7 +88,7 @@ function pointerOf(cursor: string): EventPointer {
 }
 
 function infoOf({ topic, row }: FoundEvent, isBrief: boolean): EventInfo {
-  const deliveredTo = knownRecipients(row);
+  const deliveredTo = knownEventRecipients(row);
   return {
     name: topic.name,
     key: topic.key,
@@ -234,7 +234,7 @@ function describe(filter: object): string {
 }
 
 type AuditedChange = {
-  propose(body: RecordBody): Promise<OutcomeDetail>;
+  propose(body: RecordBody): Promise<ApplyOutcomeDetail>;
   /** Adds the totals to the audit entry, if anything has changed. */
   finish(detail: string): Promise<void>;
 };
@@ -258,7 +258,7 @@ function auditedChange(exchange: AdminExchange, action: string, target: string):
       if (!hasChanged) return;
       const done = { ...entry, detail, outcome: "done" };
       await engine.propose({ kind: "keep-documents" }, [auditDocument(done)]);
-      settings.onAction?.(changeAction(done));
+      settings.onAction?.(changeLogEntry(done));
     },
   };
 }

@@ -5,7 +5,7 @@
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
-import { record, required, text, known } from "../../../base/index.ts";
+import { record, required, text, knownFields } from "../../../base/index.ts";
 import type { AuditChange, Kafka } from "../../../ingress/index.ts";
 import {
   type AdminExchange,
@@ -15,7 +15,7 @@ import {
   queryBoolean,
   queryText,
   withAuditEntry,
-} from "../exchange.ts";
+} from "../request-context.ts";
 
 function kafkaOf({ settings }: AdminExchange): Kafka {
   if (settings.kafka !== undefined) return settings.kafka;
@@ -53,7 +53,7 @@ export function getSubscription(exchange: AdminExchange): Promise<AdminResponse>
 }
 
 export async function createSubscription(exchange: AdminExchange): Promise<AdminResponse> {
-  const input = known({ source: text, sink: text, options: properties })(jsonBody(exchange), "");
+  const input = knownFields({ source: text, sink: text, options: properties })(jsonBody(exchange), "");
   const request = {
     source: required(input.source, "source"),
     sink: required(input.sink, "sink"),
@@ -64,7 +64,7 @@ export async function createSubscription(exchange: AdminExchange): Promise<Admin
 }
 
 export async function updateSubscription(exchange: AdminExchange): Promise<AdminResponse> {
-  const update = known({ sink: text, options: properties })(jsonBody(exchange), "");
+  const update = knownFields({ sink: text, options: properties })(jsonBody(exchange), "");
   const id = param(exchange, "id");
   return { body: await audited(exchange, (kafka, audit) => kafka.updateSubscription(id, update, audit)) };
 }
@@ -90,14 +90,14 @@ export function getKafkaCluster(exchange: AdminExchange): Promise<AdminResponse>
 }
 
 export async function createKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {
-  const input = known({ name: text, properties })(jsonBody(exchange), "");
+  const input = knownFields({ name: text, properties })(jsonBody(exchange), "");
   const [name, values] = [required(input.name, "name"), required(input.properties, "properties")];
   const body = await audited(exchange, (kafka, audit) => kafka.createCluster(name, values, audit));
   return { status: 201, body, headers: ["location", `kafka-clusters/${name}`] };
 }
 
 export async function updateKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {
-  const values = required(known({ properties })(jsonBody(exchange), "").properties, "properties");
+  const values = required(knownFields({ properties })(jsonBody(exchange), "").properties, "properties");
   const name = param(exchange, "name");
   return { body: await audited(exchange, (kafka, audit) => kafka.updateCluster(name, values, audit)) };
 }

@@ -17,7 +17,7 @@ import {
   readQuery,
   type AdminExchange,
   type AdminRoute,
-} from "../exchange.ts";
+} from "../request-context.ts";
 
 type ScheduleAction = (
   operations: ScheduleOperations,

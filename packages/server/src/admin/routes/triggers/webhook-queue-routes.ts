@@ -21,7 +21,7 @@ import {
   queryCount,
   readQuery,
   withAuditEntry,
-} from "../exchange.ts";
+} from "../request-context.ts";
 
 type ListRequest = { readonly filter: WebhookQueueFilter; readonly cursor: string; readonly limit: number };
 type ChangeRequest = {

@@ -2,7 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 
 import type { HandlerEndpoint, Servable } from "@holdfast/protocol";
-import { LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
+import { MemoryLogData, MemoryLog, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
@@ -12,7 +12,7 @@ import { Engine } from "../../../runtime/engine/engine.ts";
 import { createEndpoints } from "../../../runtime/invoker/in-process-endpoints.ts";
 import { AuditLog } from "../../operations/audit/audit-log.ts";
 import { auditedEngine } from "../../operations/audit/audited-engine.ts";
-import { EngineHistory } from "../../operations/history/engine-history.ts";
+import { MetricsHistory } from "../../operations/history/metrics-history.ts";
 import { longestQueuesOf } from "../../operations/search/object-search.ts";
 
 const HOUR_MS = 3_600_000;
@@ -23,11 +23,11 @@ export class Past {
   readonly clock: VirtualClock;
   engine!: Engine;
   client!: LocalClient;
-  history!: EngineHistory;
+  history!: MetricsHistory;
   /** The engine limits, which take effect at the next call to `release`. */
   limits: Partial<EngineLimits> = {};
   readonly #dir: string | undefined;
-  readonly #memory = { log: new LogMemory(), store: new StoreMemory() };
+  readonly #memory = { log: new MemoryLogData(), store: new MemoryStoreData() };
   readonly #disk: () => { freeBytes: number; usedBytes: number };
   readonly #endpoints = new Map<string, HandlerEndpoint>();
   #opened = new AsyncDisposableStack();
@@ -63,7 +63,7 @@ export class Past {
       onWarning: console.warn,
     });
     const longestQueues = (most) => longestQueuesOf(engine, most);
-    const history = new EngineHistory(engine, { clock, disk: this.#disk, longestQueues });
+    const history = new MetricsHistory(engine, { clock, disk: this.#disk, longestQueues });
     this.engine = engine;
     this.history = history;
     this.client = new LocalClient(engine);

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 
-import type { Invocation, OutcomeDetail, RecordBody } from "@holdfast/engine";
+import type { Invocation, ApplyOutcomeDetail, RecordBody } from "@holdfast/engine";
 import { decodeMessage, type Message } from "@holdfast/protocol";
 import { handler, service, type Context } from "@holdfast/sdk";
 
@@ -29,7 +29,7 @@ export function journalOf(engine: TestEngine, id: string): Message[] {
 }
 
 /** Proposes a record in the same way as the admin API and the ingress, and asserts that it is accepted. */
-export async function request(engine: TestEngine, body: RecordBody): Promise<OutcomeDetail> {
+export async function request(engine: TestEngine, body: RecordBody): Promise<ApplyOutcomeDetail> {
   const outcome = await engine.engine.propose(body);
   assert.ok(outcome.ok, JSON.stringify(outcome));
   return outcome.detail ?? {};

@@ -1,5 +1,5 @@
 /** Reads streams and sends events in a test engine, through the same code as the ingress. */
-import { checkTables, type NewEvent, type OutcomeDetail } from "@holdfast/engine";
+import { checkTables, type NewEvent, type ApplyOutcomeDetail } from "@holdfast/engine";
 import { decodeValue, encodeValue, type StreamEvent } from "@holdfast/protocol";
 
 import { sequenceAndEventRows } from "../../../../../engine/src/testing/dump-tables.ts";
@@ -42,7 +42,7 @@ export function emit(
   key: string,
   payload: unknown,
   more: Pick<NewEvent, "id" | "scope"> = {},
-): Promise<OutcomeDetail> {
+): Promise<ApplyOutcomeDetail> {
   return request(
     engine,
     eventRecord(engine.engine, { name, key, value: encodeValue(payload, "event"), ...more }),

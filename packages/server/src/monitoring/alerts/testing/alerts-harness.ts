@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 import { VirtualClock } from "../../../base/virtual-clock.ts";
 import type { Alert } from "../alert.ts";
 import { Alerts } from "../alerts.ts";
-import { readReceivers, type AlertReceiver } from "../receivers.ts";
+import { readAlertReceivers, type AlertReceiver } from "../receivers.ts";
 
 export function alertOf(
   incident: string,
@@ -32,7 +32,7 @@ export function alertOf(
 }
 
 export function receiversOf(...entries: string[]): AlertReceiver[] {
-  return readReceivers("", entries);
+  return readAlertReceivers("", entries);
 }
 
 export class AlertsHarness {

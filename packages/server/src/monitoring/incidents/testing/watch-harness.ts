@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { TestContext } from "node:test";
 
-import { HOUR, MINUTE, type CheckReport } from "@holdfast/protocol";
+import { HOUR, MINUTE, type CompatibilityReport } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { Past } from "../../../admin/testing/shop-week/past.ts";
 import type { ServerProblem } from "../../../base/server-problem.ts";
 import { Alerts } from "../../alerts/alerts.ts";
-import { readReceivers } from "../../alerts/receivers.ts";
+import { readAlertReceivers } from "../../alerts/receivers.ts";
 import { IncidentWatch } from "../incident-watch.ts";
 
 export const START = Date.parse("2030-01-07T09:00:00Z");
@@ -27,7 +27,7 @@ export class WatchHarness {
   asked = 0;
   problems: ServerProblem[] = [];
   away = new Set<string>();
-  unserved: CheckReport | undefined;
+  unserved: CompatibilityReport | undefined;
   freeBytes = () => 1e12;
   past: Past;
   watch: IncidentWatch;
@@ -62,7 +62,7 @@ export class WatchHarness {
     await this.past.release(name, services);
     const { engine, history } = this.past;
     const consoleUrl = "https://ops.example/holdfast/";
-    const receivers = readReceivers(this.#url, []);
+    const receivers = readAlertReceivers(this.#url, []);
     this.alerts = new Alerts(engine, {
       receivers,
       consoleUrl,

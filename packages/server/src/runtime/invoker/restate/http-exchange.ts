@@ -13,7 +13,7 @@ export const CLUSTER_HEADERS: Readonly<Record<string, string>> = { "x-restate-cl
 /** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
 export const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
 /** The overhead counted for each message in addition to its body, which may be empty. */
-export const MESSAGE_BYTES = 512;
+export const MESSAGE_OVERHEAD = 512;
 
 export type ExchangeRequest = {
   readonly method: "GET" | "POST";

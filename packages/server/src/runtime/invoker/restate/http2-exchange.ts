@@ -11,7 +11,7 @@ import {
 } from "./http-exchange.ts";
 
 /** The stream events that the connection tracks. */
-export type StreamWatcher = {
+export type Http2StreamListener = {
   /** Called when the engine resets the stream. Endpoints may close a connection after many resets. */
   readonly reset: () => void;
   /** Called when the response starts. */
@@ -28,7 +28,7 @@ export class Http2Exchange implements HttpExchange {
   readonly #listener: ExchangeListener;
   readonly #givenUp: () => void;
   #stream: ClientHttp2Stream | undefined;
-  #watcher: StreamWatcher | undefined;
+  #watcher: Http2StreamListener | undefined;
   #hasHead = false;
   #error: Error | undefined;
   #isOver = false;
@@ -40,7 +40,7 @@ export class Http2Exchange implements HttpExchange {
     this.#givenUp = givenUp;
   }
 
-  begin(session: ClientHttp2Session, watcher: StreamWatcher): void {
+  begin(session: ClientHttp2Session, watcher: Http2StreamListener): void {
     this.#watcher = watcher;
     let stream: ClientHttp2Stream;
     try {

@@ -14,7 +14,7 @@ import {
   type SdkMessage,
 } from "@holdfast/protocol";
 
-import type { EncodedMessage } from "../bounded-failure.ts";
+import type { EncodedMessage } from "../truncate-failure.ts";
 import { UNKNOWN_TO_RESTATE } from "./outgoing-journal.ts";
 import { hasFutures } from "./protocol-versions.ts";
 import type { RestateFrame } from "./restate-frame.ts";

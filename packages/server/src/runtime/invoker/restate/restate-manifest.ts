@@ -13,7 +13,7 @@ import {
 
 import { incompatibleError, restateIncompatibleError } from "../discovery-errors.ts";
 import { formatValue, type JsonObject } from "../manifest-check.ts";
-import { readInputRule, isPresent, readOutputRule, RuleProblem } from "./manifest-rules.ts";
+import { readInputRule, isPresent, readOutputRule, RuleProblem } from "./content-type-rules.ts";
 import { PROTOCOL_VERSION_MIN } from "./protocol-versions.ts";
 
 export const RESTATE_MANIFEST_TYPES: readonly string[] = [1, 2, 3, 4].map(

@@ -32,7 +32,7 @@ import {
   type ExchangeRequest,
   type HttpExchange,
   type HttpTransport,
-  MESSAGE_BYTES,
+  MESSAGE_OVERHEAD,
   UNCONSUMED_BYTES_MAX,
 } from "./http-exchange.ts";
 import { isAdvisory, readAwaitingOn, decodeIncoming, WANTS_ACK } from "./incoming-message.ts";
@@ -263,7 +263,7 @@ export class RestateSession implements Session, ExchangeListener {
       this.#wantAck.add(message.completionId);
     }
     this.#steps.received(message.type);
-    const bytes = MESSAGE_BYTES + body.length;
+    const bytes = MESSAGE_OVERHEAD + body.length;
     this.#unconsumed += bytes;
     if (endsAttempt(message)) this.#drain();
     this.#listener.onMessage(message, body, bytes);

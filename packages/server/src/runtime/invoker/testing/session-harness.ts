@@ -5,11 +5,11 @@ import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 
-import type { ApplySettings, Invocation, OutcomeDetail, RecordBody } from "@holdfast/engine";
+import type { ApplySettings, Invocation, ApplyOutcomeDetail, RecordBody } from "@holdfast/engine";
 import { defaultApplySettings } from "@holdfast/engine";
 import { decodeMessage, type EndpointManifest, type Message, type Servable } from "@holdfast/protocol";
 import { fetchHandler, serve, toNodeHandler, type NodeRequest, type NodeResponse } from "@holdfast/sdk";
-import { LogMemory, MemoryStore, StoreMemory } from "@holdfast/storage";
+import { MemoryLogData, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
 import { systemClock, type Clock } from "../../../base/clock.ts";
 import { listen } from "../../../base/http/testing/loopback.ts";
@@ -88,8 +88,8 @@ export class SessionWorld {
   readonly failures: Error[] = [];
   readonly #reach: HandlerConnection;
   readonly #options: WorldOptions;
-  readonly #logMemory = new LogMemory();
-  readonly #storeMemory = new StoreMemory();
+  readonly #logMemory = new MemoryLogData();
+  readonly #storeMemory = new MemoryStoreData();
 
   private constructor(reach: HandlerConnection, options: WorldOptions) {
     this.#reach = reach;
@@ -121,19 +121,19 @@ export class SessionWorld {
     this.client = new LocalClient(this.engine);
   }
 
-  async register(url: string, manifest?: EndpointManifest, force = false): Promise<OutcomeDetail> {
+  async register(url: string, manifest?: EndpointManifest, force = false): Promise<ApplyOutcomeDetail> {
     const found = manifest ?? (await this.engine.discover(url, {}));
     return this.request({ ...registration(this.engine.deploymentId(), url, found), breaking: true, force });
   }
 
   /** Sends a signal. `to` is the name of a signal or the index of an awakeable. */
-  signal(id: string, to: string | number, json: unknown): Promise<OutcomeDetail> {
+  signal(id: string, to: string | number, json: unknown): Promise<ApplyOutcomeDetail> {
     const [name, index] = typeof to === "string" ? [to, undefined] : [undefined, to];
     const value = new TextEncoder().encode(JSON.stringify(json));
     return this.request({ kind: "signal", id, index, name, result: { kind: "value", value }, cause: "test" });
   }
 
-  async request(body: RecordBody): Promise<OutcomeDetail> {
+  async request(body: RecordBody): Promise<ApplyOutcomeDetail> {
     const outcome = await this.engine.propose(body);
     assert.ok(outcome.ok, JSON.stringify(outcome));
     return outcome.detail ?? {};

@@ -15,16 +15,16 @@ import {
   type LogBatch,
   type NewBatch,
   type PartitionLog,
-  LogMemory,
+  MemoryLogData,
   MemoryLog,
   MemoryStore,
-  StoreMemory,
+  MemoryStoreData,
   type CheckpointStore,
   type RowWrite,
 } from "@holdfast/storage";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
-import { defaultCheckpoints } from "../checkpointer.ts";
+import { checkpointDefaults } from "../checkpointer.ts";
 import type { ProcessorOptions } from "../processor-options.ts";
 import { PartitionProcessor } from "../processor.ts";
 
@@ -50,7 +50,7 @@ export function registration(
 
 /** A memory log whose appends wait until the test releases them or makes them fail. */
 export class StagedLog implements PartitionLog {
-  readonly memory: LogMemory;
+  readonly memory: MemoryLogData;
   readonly appended: LogBatch[] = [];
   /** True if other processes may take over the log. */
   isShared = false;
@@ -64,12 +64,12 @@ export class StagedLog implements PartitionLog {
   readonly #log: MemoryLog;
   #held: Array<() => void> = [];
 
-  private constructor(log: MemoryLog, memory: LogMemory) {
+  private constructor(log: MemoryLog, memory: MemoryLogData) {
     this.#log = log;
     this.memory = memory;
   }
 
-  static async open(memory = new LogMemory()): Promise<StagedLog> {
+  static async open(memory = new MemoryLogData()): Promise<StagedLog> {
     const staged: { log?: StagedLog } = {};
     const defer = (run: () => void): void => {
       if (staged.log?.isHeld === true) staged.log.#held.push(run);
@@ -137,7 +137,7 @@ export class StagedLog implements PartitionLog {
 
 /** A memory store whose commits can be made to fail. */
 export async function failingStore(
-  memory: StoreMemory,
+  memory: MemoryStoreData,
   failures: { left: number },
 ): Promise<CheckpointStore> {
   const store = await MemoryStore.open({ memory });
@@ -152,7 +152,7 @@ export async function failingStore(
 
 /** A memory store whose commits can be made to wait for `release`, or to fail. */
 export async function slowStore(
-  memory: StoreMemory,
+  memory: MemoryStoreData,
 ): Promise<{ readonly store: CheckpointStore; hold(): void; release(failure?: Error): void }> {
   const store = await MemoryStore.open({ memory });
   const { commit } = store;
@@ -185,8 +185,8 @@ export const harnessManifest: EndpointManifest = {
 };
 
 export type HarnessOptions = Partial<ProcessorOptions> & {
-  readonly logMemory?: LogMemory;
-  readonly storeMemory?: StoreMemory;
+  readonly logMemory?: MemoryLogData;
+  readonly storeMemory?: MemoryStoreData;
   /** Runs while the partition is starting. */
   readonly whileStarting?: (harness: PartitionHarness) => Promise<void>;
 };
@@ -194,7 +194,7 @@ export type HarnessOptions = Partial<ProcessorOptions> & {
 export class PartitionHarness {
   clock!: VirtualClock;
   log!: StagedLog;
-  storeMemory!: StoreMemory;
+  storeMemory!: MemoryStoreData;
   processor!: PartitionProcessor;
   /** Effects for the invoker, in the order they were performed. */
   readonly performed: Effect[] = [];
@@ -210,13 +210,13 @@ export class PartitionHarness {
     const harness = new PartitionHarness();
     harness.clock = (options.clock as VirtualClock | undefined) ?? new VirtualClock(START_TIME);
     harness.log = await StagedLog.open(options.logMemory);
-    harness.storeMemory = options.storeMemory ?? new StoreMemory();
+    harness.storeMemory = options.storeMemory ?? new MemoryStoreData();
     harness.processor = await PartitionProcessor.recover({
       clock: harness.clock,
       log: harness.log,
       store: await MemoryStore.open({ memory: harness.storeMemory }),
       settings: defaultApplySettings,
-      checkpoints: defaultCheckpoints,
+      checkpoints: checkpointDefaults,
       batchBytesMax: 1024 * 1024,
       pendingBytesMax: 64 * 1024 * 1024,
       afterCrash: { crashesMax: 20, holdMs: 30_000 },

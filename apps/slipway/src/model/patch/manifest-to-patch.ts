@@ -1,0 +1,297 @@
+/** Translates one Kubernetes object, as kubectl would accept it, into a document of the patch. The input is not validated yet. */
+
+import { isJsonObject } from "../as-record.ts";
+import { FALLBACK_USER_ID } from "../image-user.ts";
+import {
+  APP_CONTAINER,
+  IMAGE_PLACEHOLDER,
+  CONTAINER_ANNOTATION,
+  objectAt,
+  type JsonObject,
+  objectItems,
+  omit,
+} from "./cluster-patch.ts";
+
+// Handles pod annotations that refer to the application's container by its original name.
+
+/** Annotation keys that contain a container name, captured as the second group. */
+const NAME_IN_KEY = [
+  /^(ad\.datadoghq\.com\/)([^.]+)(\..+)$/,
+  /^(co\.elastic\.(?:logs|metrics|monitor)\.)([^/]+)(\/.+)$/,
+];
+/** Annotations whose value is a comma-separated list of container names. */
+const NAMES_IN_VALUE = [
+  /^instrumentation\.opentelemetry\.io\/([\w-]+-)?container-names$/,
+  /^vault\.hashicorp\.com\/agent-(inject-containers|copy-volume-mounts)$/,
+];
+
+/** Replaces the container name `name` with `APP_CONTAINER` in the annotations that have a known format. */
+function withAnnotationsRenamed(annotations: JsonObject, name: unknown): JsonObject {
+  const renamed = (each: string): string => (each.trim() === name ? APP_CONTAINER : each);
+  const entries = Object.entries(annotations).map(([key, value]) => {
+    const [, before, middle, after] = NAME_IN_KEY.map((each) => each.exec(key)).find(Boolean) ?? [];
+    if (middle !== undefined) return [`${before}${renamed(middle)}${after}`, value];
+    const hasNames = key === CONTAINER_ANNOTATION || NAMES_IN_VALUE.some((each) => each.test(key));
+    return [key, hasNames && typeof value === "string" ? value.split(",").map(renamed).join(",") : value];
+  });
+  return Object.fromEntries(entries) as JsonObject;
+}
+
+/** The keys of the annotations that appear to contain the name. */
+function findAnnotations(annotations: JsonObject, name: string): readonly string[] {
+  return Object.entries(annotations)
+    .filter(([key, value]) => {
+      const [prefix = "", rest = ""] = key.includes("/") ? key.split("/") : ["", key];
+      const isInKey =
+        prefix.endsWith(`.${name}`) || rest.split(".").some((part) => `-${part}`.endsWith(`-${name}`));
+      const isInValue =
+        /container/i.test(key) &&
+        String(value)
+          .split(/[^\w-]+/)
+          .includes(name);
+      return prefix !== "checksum" && (isInKey || isInValue);
+    })
+    .map(([key]) => key);
+}
+
+/** The problems and warnings for one document, as complete sentences. */
+export interface PatchFindings {
+  readonly problems: string[];
+  readonly warnings: string[];
+}
+
+/**
+ * Metadata fields that the API server sets. They are removed, because they describe only the object that the manifest was
+ * exported from.
+ */
+const RECORDED = "uid resourceVersion generation creationTimestamp managedFields selfLink".split(" ");
+const RECORDED_ANNOTATION =
+  /^(deployment\.kubernetes\.io\/|kubectl\.kubernetes\.io\/last-applied-configuration$|meta\.helm\.sh\/)/;
+const REPLACED_IN_SPEC = ["selector", "strategy", "revisionHistoryLimit", "progressDeadlineSeconds"];
+/**
+ * Field values that Slipway's pods already have, and that can therefore be dropped from a patch. "File" is listed because
+ * Slipway's `terminationMessagePolicy` is a superset of it.
+ */
+const IMPLIED: Readonly<Record<"spec" | "pod" | "container", Readonly<Record<string, readonly unknown[]>>>> =
+  {
+    spec: { paused: [false] },
+    pod: { restartPolicy: ["Always"], hostNetwork: [false], hostPID: [false], hostIPC: [false] },
+    container: { terminationMessagePolicy: ["File", "FallbackToLogsOnError"], stdin: [false], tty: [false] },
+  };
+
+/**
+ * Returns whether the document is a complete Deployment rather than a partial patch. Kubernetes requires a selector in every
+ * Deployment, whereas a partial patch does not need one.
+ */
+export function isCompleteManifest(document: JsonObject): boolean {
+  return document["kind"] === "Deployment" && objectAt(document, "spec")["selector"] !== undefined;
+}
+
+/** The last path segment of an image name, without tag and digest. */
+export function imageBaseName(image: unknown): string | undefined {
+  return typeof image === "string" ? image.split("@")[0]?.split("/").at(-1)?.split(":")[0] : undefined;
+}
+
+/** Translates one object. `sidecars` holds the names of the containers that have an image in any document. */
+export function translateManifest(
+  input: JsonObject,
+  sidecars: ReadonlySet<unknown>,
+  findings: PatchFindings,
+): JsonObject {
+  // In a patch, null removes a field. In a complete object, it means that the field is not set.
+  const source = isCompleteManifest(input) ? (mapObjects(input, withoutNulls) as JsonObject) : input;
+  const document = omit(source, ["status"]);
+  const { kind, metadata, spec } = document;
+  if (objectAt(metadata)["namespace"] !== undefined)
+    findings.warnings.push("metadata.namespace is ignored. Each region has its own namespace.");
+  const head = isJsonObject(metadata)
+    ? { ...document, metadata: translateMetadata(metadata, ["namespace"]) }
+    : document;
+  if (!isJsonObject(spec)) return head;
+  if (kind === "HorizontalPodAutoscaler") return { ...head, spec: autoscalerSpec(spec) };
+  if (kind === "PodDisruptionBudget") return { ...head, spec: omit(spec, ["selector"]) };
+  const template = translateTemplate(source, sidecars, findings);
+  const own = kind === "Deployment" ? deploymentSpec(spec, findings) : spec;
+  return { ...head, spec: { ...own, ...(template !== undefined && { template }) } };
+}
+
+function translateMetadata(metadata: JsonObject, dropped: readonly string[]): JsonObject {
+  const { annotations } = metadata;
+  const kept = omit(metadata, [...RECORDED, ...dropped]);
+  if (!isJsonObject(annotations)) return kept;
+  const recorded = Object.keys(annotations).filter((name) => RECORDED_ANNOTATION.test(name));
+  return { ...kept, annotations: omit(annotations, recorded) };
+}
+
+function deploymentSpec(spec: JsonObject, { warnings }: PatchFindings): JsonObject {
+  const replaced = REPLACED_IN_SPEC.filter((name) => spec[name] !== undefined).map((name) => `spec.${name}`);
+  if (replaced.length > 0)
+    warnings.push(`Slipway replaces ${replaced.join(", ")}, because each version gets its own Deployment.`);
+  if (objectAt(spec, "strategy")["type"] === "Recreate")
+    warnings.push(
+      'The strategy Recreate has no effect. To stop the live version before the next one starts, set "keepsFiles": true in slipway.json.',
+    );
+  return withoutImplied(omit(spec, REPLACED_IN_SPEC), IMPLIED.spec);
+}
+
+/** Translates a HorizontalPodAutoscaler spec. Also accepts the autoscaling/v1 format. */
+function autoscalerSpec(spec: JsonObject): JsonObject {
+  const { scaleTargetRef: _, targetCPUUtilizationPercentage: averageUtilization, ...others } = spec;
+  if (averageUtilization === undefined) return others;
+  const resource = { name: "cpu", target: { type: "Utilization", averageUtilization } };
+  return { ...others, metrics: [{ type: "Resource", resource }] };
+}
+
+function translateTemplate(
+  document: JsonObject,
+  sidecars: ReadonlySet<unknown>,
+  findings: PatchFindings,
+): unknown {
+  const { template } = objectAt(document, "spec");
+  if (!isJsonObject(template)) return template;
+  const { metadata, spec } = template;
+  const app = findAppContainer(document, sidecars, findings);
+  const translated = {
+    ...template,
+    ...(isJsonObject(metadata) && { metadata: translateMetadata(metadata, ["name", "namespace"]) }),
+    ...(isJsonObject(spec) && { spec: translatePod(spec, app, isCompleteManifest(document), findings) }),
+  };
+  const name = app?.["name"];
+  const renamed = renameAppContainer(translated, name);
+  if (typeof name !== "string" || name === APP_CONTAINER) return renamed;
+  const stale = findAnnotations(objectAt(renamed, "metadata", "annotations"), name);
+  if (stale.length > 0)
+    findings.warnings.push(
+      `These annotations may refer to the container ${JSON.stringify(name)}: ${stale.map((key) => JSON.stringify(key)).join(", ")}. If they do, change the name in them to "${APP_CONTAINER}".`,
+    );
+  return renamed;
+}
+
+/** Updates the fields that refer to the application's container by its original name. */
+export function renameAppContainer(value: unknown, name: unknown): unknown {
+  if (name === undefined || name === APP_CONTAINER) return value;
+  const holders = { resourceFieldRef: "containerName", containerResource: "container" };
+  return mapObjects(value, (fields, holder) => {
+    if (holder === "annotations") return withAnnotationsRenamed(fields, name);
+    const key = Object.entries(holders).find(([at]) => at === holder)?.[1];
+    return key !== undefined && fields[key] === name ? { ...fields, [key]: APP_CONTAINER } : fields;
+  });
+}
+
+/** Returns the application's container, or undefined if the document has only sidecars. */
+export function findAppContainer(
+  document: JsonObject,
+  sidecars: ReadonlySet<unknown>,
+  findings?: PatchFindings,
+): JsonObject | undefined {
+  const template = objectAt(document, "spec", "template");
+  const containers = objectItems(objectAt(template, "spec")["containers"]);
+  const named = containers.find(({ name }) => name === APP_CONTAINER);
+  if (named !== undefined || containers.length === 0) return named;
+  const sole = (matches: (container: JsonObject) => boolean): JsonObject | undefined => {
+    const found = containers.filter(matches);
+    return found.length === 1 ? found[0] : undefined;
+  };
+  // A sidecar needs an image, so a container that has no image in any document must be the application.
+  if (!isCompleteManifest(document))
+    return sole(({ name }) => typeof name === "string" && !sidecars.has(name));
+  const title = objectAt(document, "metadata")["name"];
+  const isTitle = (name: unknown): boolean =>
+    typeof name === "string" && typeof title === "string" && `-${title}`.endsWith(`-${name}`);
+  const app =
+    sole(() => true) ??
+    sole(({ name }) => name === objectAt(template, "metadata", "annotations")[CONTAINER_ANNOTATION]) ??
+    sole(({ name, image }) => isTitle(name) || isTitle(imageBaseName(image)));
+  if (app === undefined)
+    findings?.problems.push(
+      `Slipway cannot tell which container is the application. Rename that container to "${APP_CONTAINER}". The others run as sidecars.`,
+    );
+  return app;
+}
+
+function translatePod(
+  input: JsonObject,
+  app: JsonObject | undefined,
+  isComplete: boolean,
+  findings: PatchFindings,
+): JsonObject {
+  const { serviceAccount, ...others } = withoutImplied(input, IMPLIED.pod);
+  const account = others["serviceAccountName"] ?? serviceAccount;
+  // A pod without a service account name uses the default account. Drop an explicit "default", because naming any account
+  // requires a grant.
+  const isDefault = isComplete && (account === "default" || account === "");
+  const pod = {
+    ...omit(others, ["serviceAccountName"]),
+    ...(account !== undefined && !isDefault && { serviceAccountName: account }),
+  };
+  const translateContainer = (container: unknown): unknown => {
+    if (!isJsonObject(container)) return container;
+    const kept = withoutImplied(container, IMPLIED.container);
+    if (container === app) return asApp(kept, findings);
+    return isComplete ? asSidecar(kept, app, input, findings) : kept;
+  };
+  const lists = ["containers", "initContainers"].flatMap((field) => {
+    const list = input[field];
+    return Array.isArray(list) ? [[field, list.map(translateContainer)] as const] : [];
+  });
+  return { ...pod, ...Object.fromEntries(lists) };
+}
+
+function asApp({ name, image, ...others }: JsonObject, { warnings }: PatchFindings): JsonObject {
+  const changes = [
+    ...(name === APP_CONTAINER ? [] : [`renames it to "${APP_CONTAINER}"`]),
+    ...(image === undefined ? [] : ["replaces its image with the deployed image"]),
+  ];
+  if (changes.length > 0)
+    warnings.push(
+      `The container ${JSON.stringify(name)} is the application. Slipway ${changes.join(" and ")}.`,
+    );
+  return { name: APP_CONTAINER, ...others };
+}
+
+function asSidecar(
+  container: JsonObject,
+  app: JsonObject | undefined,
+  pod: JsonObject,
+  { warnings }: PatchFindings,
+): JsonObject {
+  const { name, image, securityContext = {} } = container;
+  const subject = `The container ${JSON.stringify(name)}`;
+  if (image !== undefined && image === app?.["image"]) {
+    warnings.push(`${subject} has the application's image, so it also runs the deployed image.`);
+    return { ...container, image: IMAGE_PLACEHOLDER };
+  }
+  const { runAsUser, runAsNonRoot } = { ...objectAt(pod, "securityContext"), ...objectAt(securityContext) };
+  if (runAsUser !== undefined || runAsNonRoot === true || !isJsonObject(securityContext)) return container;
+  // The sidecar's image may run as root, in which case the kubelet would not start it.
+  warnings.push(
+    `${subject} runs as user ${FALLBACK_USER_ID}. To use another user, set its securityContext.runAsUser.`,
+  );
+  return { ...container, securityContext: { ...securityContext, runAsUser: FALLBACK_USER_ID } };
+}
+
+function withoutImplied(
+  fields: JsonObject,
+  implied: Readonly<Record<string, readonly unknown[]>>,
+): JsonObject {
+  return omit(
+    fields,
+    Object.keys(implied).filter((name) => implied[name]?.includes(fields[name])),
+  );
+}
+
+function withoutNulls(fields: JsonObject): JsonObject {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null));
+}
+
+/** Applies `change` to every object in a value, innermost first. `holder` is the name of the field that holds the object. */
+export function mapObjects(
+  value: unknown,
+  change: (fields: JsonObject, holder: string) => JsonObject,
+  holder = "",
+): unknown {
+  if (Array.isArray(value)) return value.map((item) => mapObjects(item, change, holder));
+  if (!isJsonObject(value)) return value;
+  const entries = Object.entries(value).map(([name, each]) => [name, mapObjects(each, change, name)]);
+  return change(Object.fromEntries(entries) as JsonObject, holder);
+}

@@ -1,0 +1,113 @@
+/**
+ * Loads a data directory and reports what a start would do. A rehearsal opens no platform, region, store or edge proxy, and
+ * neither locks nor migrates the database.
+ */
+
+import { join } from "node:path";
+
+import { DirectoryLockedError, loadConfig, rehearse, type Rehearsal } from "@holdfast/server";
+
+import { migrations } from "../../database/migrations.ts";
+import { formatMysqlAddress } from "../../database/mysql/address.ts";
+import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import { errorReason } from "../../model/error-reason.ts";
+import { checkKeyFile } from "../../secrets/key-file.ts";
+import { BackupError } from "../backup-error.ts";
+import type { Config } from "../config.ts";
+import { SQLITE_FILE } from "../database/database-location.ts";
+import { requireDatabaseKind } from "../database/open-database.ts";
+import { rejectPartialRestore } from "../restore-markers.ts";
+import { openReadSnapshot } from "./sqlite-copy.ts";
+
+export interface StartupDryRun extends Pick<Rehearsal, "lastRecordAt" | "invocations" | "problems"> {
+  /** The deployments that are running or in flight. */
+  readonly deployments: ReadonlyArray<{
+    readonly project: string;
+    readonly environment: string;
+    readonly number: number;
+    readonly status: string;
+  }>;
+  readonly deletions: ReadonlyArray<{ readonly project: string; readonly dueAt: string }>;
+  readonly kubernetes: ReadonlyArray<{ readonly name: string; readonly namespace: string }>;
+  readonly destinations: Rehearsal["destinations"];
+}
+
+type Select = (text: string) => Promise<ReadonlyArray<Readonly<Record<string, unknown>>>>;
+
+/** These statements use only columns that every schema version has. */
+const DEPLOYMENTS =
+  "SELECT p.name AS project, e.name AS environment, d.number, d.status FROM deployment d " +
+  "JOIN environment e ON e.id = d.environment_id JOIN project p ON p.id = e.project_id " +
+  `WHERE d.status IN ('${[...RUNNING_STATUSES, ...IN_FLIGHT_STATUSES].join("', '")}') ORDER BY 1, 2, 3`;
+const DELETIONS =
+  "SELECT project_name, due_at FROM deletion WHERE state IN ('scheduled', 'purging') ORDER BY due_at";
+
+export async function dryRunStartup(config: Config): Promise<StartupDryRun> {
+  const { dataDirectory, database, store, backups, registry } = config;
+  rejectPartialRestore(dataDirectory);
+  if (requireDatabaseKind(config).kind === "nowhere")
+    throw failed(`${dataDirectory} contains no Slipway data.`);
+  const { lastRecordAt, invocations, problems } = await rehearseEngine(dataDirectory);
+  checkKeyFile(join(dataDirectory, "secrets.key"), config.secretsKey);
+  await using opened = new AsyncDisposableStack();
+  const select = await openReader(config, opened);
+  const applied = await select("SELECT name FROM kysely_migration");
+  if (applied.some(({ name }) => !Object.hasOwn(migrations, String(name))))
+    throw failed(`A newer version of Slipway wrote the data in ${dataDirectory}. Upgrade Slipway.`);
+  const addresses = {
+    database: database && formatMysqlAddress(database),
+    store: store?.address,
+    backupTo: backups?.to.address,
+    registry,
+  };
+  return {
+    lastRecordAt,
+    invocations,
+    problems,
+    deployments: (await select(DEPLOYMENTS)).map(({ project, environment, number, status }) => ({
+      project: String(project),
+      environment: String(environment),
+      number: Number(number),
+      status: String(status),
+    })),
+    deletions: (await select(DELETIONS)).map((row) => ({
+      project: String(row["project_name"]),
+      dueAt: new Date(Number(row["due_at"])).toISOString(),
+    })),
+    kubernetes: config.kubernetes.map(({ name, namespace }) => ({ name, namespace })),
+    destinations: Object.entries(addresses).flatMap(([setting, address]) =>
+      address === undefined ? [] : [{ setting, address }],
+    ),
+  };
+}
+
+async function rehearseEngine(directory: string): Promise<Rehearsal> {
+  try {
+    return await rehearse(loadConfig({ environment: {}, arguments: { data: join(directory, "engine") } }));
+  } catch (error) {
+    throw failed(
+      error instanceof DirectoryLockedError
+        ? `Slipway is running on ${directory}. Restore a backup into another directory, and rehearse that directory.`
+        : errorReason(error),
+    );
+  }
+}
+
+async function openReader(config: Config, opened: AsyncDisposableStack): Promise<Select> {
+  if (config.database === undefined) {
+    const file = opened.use(openReadSnapshot(join(config.dataDirectory, SQLITE_FILE)));
+    return (text) => Promise.resolve(file.prepare(text).all());
+  }
+  const { checkDatabase } = await import("../database/check-database.ts");
+  const check = await checkDatabase(config, false);
+  if (!check.isFine) throw failed(check.text);
+  const { MysqlSession } = await import("../../database/mysql/session.ts");
+  const session = opened.adopt(new MysqlSession(config.database), (each) => each.end());
+  await session.begin();
+  await session.run("START TRANSACTION READ ONLY");
+  return async (text) => (await session.run(text)).rows;
+}
+
+function failed(message: string): BackupError {
+  return new BackupError("rehearsal_failed", message);
+}

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { MultiRegionEdge } from "./multi-region-edge.ts";
+import { PublicServer } from "./public-server.ts";
+
+const { signal } = new AbortController();
+const regionWith = (name, edge) => ({
+  name,
+  edge: { isExclusive: true, ...edge },
+  list: () => [{ deployment: "v1", index: 0, status: "healthy" }],
+});
+
+it("visits through a region whose replicas respond", async () => {
+  const visit = async () => ({ status: 204, deployment: "v1" });
+  const regions = [
+    regionWith("eu", { isResponsive: false }),
+    regionWith("us", { isResponsive: true, visit }),
+  ];
+  const edge = new MultiRegionEdge(regions, new PublicServer(), {});
+  assert.equal((await edge.visit("shop", signal, "v1")).status, 204);
+});
+
+it("holds no requests after a drain while any edge proxy still has a long request", async (t) => {
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const durations = [60_000, 3_000, 100, 100];
+  const staysOpen = [];
+  const whenDrained = async (_deployment, _signal, options) => {
+    staysOpen.push(options.staysOpen === true);
+    now += durations.shift();
+  };
+  const edge = new MultiRegionEdge([regionWith("eu", { whenDrained })], new PublicServer(), {});
+  await edge.whenDrained("v1", signal, { isLive: true });
+  assert.deepEqual(staysOpen, [true, true, true, false]);
+});
+
+it("adds up the traffic of all replicas", () => {
+  const traffic = () => [5, 9].map((lastVisit) => ({ host: "shop", requests: 2, lastVisit }));
+  const edge = new MultiRegionEdge(
+    [regionWith("eu", { traffic, lastVisit: () => 9 })],
+    new PublicServer(),
+    {},
+  );
+  assert.deepEqual(
+    [edge.traffic(), edge.lastVisit("shop")],
+    [[{ host: "shop", requests: 4, lastVisit: 9 }], 9],
+  );
+});

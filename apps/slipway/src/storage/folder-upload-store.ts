@@ -1,0 +1,130 @@
+import { createHash, randomBytes } from "node:crypto";
+import { constants } from "node:fs";
+import { copyFile, mkdir, open, readdir, rm, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import type { UploadUrlOptions, ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
+import type { Secrets } from "../model/interfaces/secrets.ts";
+import { requireFreeSpace } from "./free-space.ts";
+import { renameWithRetry } from "./rename-with-retry.ts";
+import { TREE_BYTES_MAX } from "./tar-writer.ts";
+
+const SEALED_FOR = "upload";
+const PRIVATE = 0o700;
+/** The suffix of files that are still being written. No key has this suffix. */
+const PART = ".part";
+const SEPARATOR = "~";
+const SUFFIX_BYTES = 4;
+
+/**
+ * Stores objects as files named `key~sha256` in a directory. An object gets its final name once it is complete and durable.
+ * The first write wins: later uploads with the same key are discarded.
+ */
+export class FolderUploadStore implements ObjectStore {
+  readonly #directory: string;
+  readonly #secrets: Secrets;
+  readonly #now: () => number;
+
+  constructor(directory: string, secrets: Secrets, now: () => number) {
+    this.#directory = directory;
+    this.#secrets = secrets;
+    this.#now = now;
+  }
+
+  addressFor(key: string, { expiresAt, api }: UploadUrlOptions): Promise<string> {
+    const pass = this.#secrets.seal(JSON.stringify({ key, expiresAt }), SEALED_FOR);
+    return Promise.resolve(`${api}/v1/uploads/${key}?pass=${encodeURIComponent(pass)}`);
+  }
+
+  /** Accepts a client's upload to a URL from `addressFor`. */
+  async accept(key: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<ObjectInfo> {
+    this.#check(key, pass);
+    const known = await this.#readInfo(key);
+    if (known !== undefined) return known;
+    await mkdir(this.#directory, { recursive: true, mode: PRIVATE });
+    const part = join(this.#directory, `${key}.${randomBytes(SUFFIX_BYTES).toString("hex")}${PART}`);
+    try {
+      const info = await writeUpload(part, content);
+      await renameWithRetry(part, join(this.#directory, key + SEPARATOR + info.sha256));
+      return info;
+    } finally {
+      await rm(part, { force: true });
+    }
+  }
+
+  async has(key: string): Promise<boolean> {
+    return (await this.#findName(key)) !== undefined;
+  }
+
+  async #readInfo(key: string): Promise<ObjectInfo | undefined> {
+    const name = await this.#findName(key);
+    if (name === undefined) return undefined;
+    const { size: bytes } = await stat(join(this.#directory, name));
+    return { bytes, sha256: name.slice(key.length + SEPARATOR.length) };
+  }
+
+  async fetch(key: string, file: string): Promise<ObjectInfo> {
+    const info = await this.#readInfo(key);
+    if (info === undefined) throw new Error(`The object ${key} does not exist.`);
+    const path = join(this.#directory, key + SEPARATOR + info.sha256);
+    await copyFile(path, file, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+    return info;
+  }
+
+  async delete(key: string): Promise<void> {
+    for (const name of await this.#names()) {
+      const isOurs = name.startsWith(key + SEPARATOR) || (name.startsWith(`${key}.`) && name.endsWith(PART));
+      if (isOurs) await rm(join(this.#directory, name), { force: true });
+    }
+  }
+
+  #check(key: string, pass: string): void {
+    let sealed: { readonly key?: unknown; readonly expiresAt?: unknown } = {};
+    try {
+      sealed = JSON.parse(this.#secrets.open(pass, SEALED_FOR)) as typeof sealed;
+    } catch {
+      // Treat a forged upload token like a missing one.
+    }
+    if (sealed.key !== key)
+      throw new TerminalError("The upload URL is invalid.", { code: "not_found", status: 404 });
+    if (Number(sealed.expiresAt) > this.#now()) return;
+    throw new TerminalError("The upload URL has expired.", { code: "upload_expired", status: 410 });
+  }
+
+  async #findName(key: string): Promise<string | undefined> {
+    return (await this.#names()).find((name) => name.startsWith(key + SEPARATOR));
+  }
+
+  async #names(): Promise<readonly string[]> {
+    try {
+      return await readdir(this.#directory);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+      throw error;
+    }
+  }
+}
+
+/** Writes an upload to a new file, enforcing the source size limit and the free space limit. */
+export async function writeUpload(part: string, content: AsyncIterable<Uint8Array>): Promise<ObjectInfo> {
+  const hash = createHash("sha256");
+  let bytes = 0;
+  await using file = await open(part, "wx", 0o600);
+  for await (const chunk of content) {
+    bytes += chunk.length;
+    requireUploadSize(bytes);
+    await requireFreeSpace(dirname(part), chunk.length);
+    hash.update(chunk);
+    await file.writeFile(chunk);
+  }
+  await file.sync();
+  return { bytes, sha256: hash.digest("hex") };
+}
+
+export function requireUploadSize(bytes: number): void {
+  if (bytes <= TREE_BYTES_MAX) return;
+  const message = `The upload exceeds ${TREE_BYTES_MAX} bytes.`;
+  throw new TerminalError(message, { code: "upload_too_large", status: 413 });
+}

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { setImmediate as nextTick } from "node:timers/promises";
+
+import { parsePlan } from "../model/run-plan.ts";
+import { TestSlipway } from "../testing/test-slipway.ts";
+import { preflightVersion } from "./preflight-check.ts";
+
+/** Whether the first of two regions may be skipped when it is unreachable and when it is full, after the second has responded. */
+async function isSkipped(ready, release, problems = []) {
+  await using world = await TestSlipway.open();
+  const { machine } = world;
+  machine.builder.settings = { regions: ["fra", "iad"], ready };
+  const id = await world.deploy();
+  await machine.database.change(async (change) => {
+    const { plan } = await change.selectFrom("deployment").select("plan").executeTakeFirstOrThrow();
+    const withImage = JSON.stringify({ ...parsePlan(plan), image: "shop:1", release });
+    await change.updateTable("deployment").set({ plan: withImage, status: "building" }).execute();
+  });
+  let answers;
+  machine.regions[1].check = async () => ({ problems, warnings: [] });
+  machine.regions[0].check = async ({ isDispensable }) => {
+    assert.equal(isDispensable("full"), false);
+    await nextTick();
+    answers = [isDispensable("unreachable"), isDispensable("full")];
+    return { problems: [], warnings: [] };
+  };
+  const result = preflightVersion(machine, id, new AbortController().signal);
+  await (problems.length === 0 ? result : assert.rejects(result, { code: "cluster_refused" }));
+  return answers;
+}
+
+describe("the dry run of a region", () => {
+  it("is required by default", async () => assert.deepEqual(await isSkipped("all"), [false, false]));
+
+  it('is optional with "all but one"', async () =>
+    assert.deepEqual(await isSkipped("all but one"), [true, true]));
+
+  it("is required before the release command runs there", async () =>
+    assert.deepEqual(await isSkipped("all but one", "migrate"), [false, true]));
+
+  it("is optional once another region has rejected the version", async () =>
+    assert.deepEqual(await isSkipped("all", "migrate", ["invalid"]), [true, true]));
+});

@@ -1,0 +1,120 @@
+/** The idempotent steps that remove a preview. */
+
+import { dispatchEvent } from "../database/environment-state.ts";
+import { appendEvent } from "../database/event-log.ts";
+import { findRow, updateRoute } from "../database/queries.ts";
+import { transitionStatus } from "../database/status-transition.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import type { Dependencies } from "./dependencies.ts";
+
+/**
+ * Deletes the preview's branch, removes its route, and stops its deployments. Returns those deployments and the workflow
+ * invocations that are still working on them.
+ */
+export async function endPreview(
+  { database, desired, clock }: Dependencies,
+  environment: string,
+  actor: string,
+) {
+  const at = clock.now();
+  const ended = await database.change(async (change) => {
+    const rows = await change
+      .selectFrom("deployment")
+      .select(["id", "status", "liveAt", "invocationId"])
+      .where("environmentId", "=", environment)
+      .execute();
+    await updateRoute(change, environment, {
+      branch: null,
+      liveId: null,
+      replacingId: null,
+      isHandingOver: 0,
+    });
+    await dispatchEvent(change, environment, "cancelRequests", undefined, at);
+    const failure = {
+      code: "cancelled_by_user",
+      message: `The environment was removed by ${actor}.`,
+    } as const;
+    for (const { id: deployment, status, liveAt } of rows) {
+      if (status === "ready" || (liveAt !== null && IN_FLIGHT_STATUSES.includes(status)))
+        await transitionStatus(change, { deployment, from: [status], to: "stopped", at });
+      else
+        await transitionStatus(change, {
+          deployment,
+          from: IN_FLIGHT_STATUSES,
+          to: "cancelled",
+          at,
+          failure,
+        });
+    }
+    return {
+      deployments: rows.map(({ id }) => id),
+      calls: rows.flatMap(({ status, invocationId }) =>
+        invocationId !== null && IN_FLIGHT_STATUSES.includes(status) ? [invocationId] : [],
+      ),
+    };
+  });
+  await desired.apply();
+  return ended;
+}
+
+/** Returns true if a workflow is still working on any of these deployments. `MaintenanceLoop` records when a workflow completes. */
+export async function hasActiveWorkflow(
+  { database }: Dependencies,
+  deployments: readonly string[],
+): Promise<boolean> {
+  if (deployments.length === 0) return false;
+  const row = await database.read
+    .selectFrom("deployment")
+    .select("id")
+    .where("id", "in", deployments)
+    .where("invocationId", "is not", null)
+    .limit(1)
+    .executeTakeFirst();
+  return row !== undefined;
+}
+
+export async function deleteDeployment(
+  { regions, store, workspace }: Dependencies,
+  deployment: string,
+): Promise<void> {
+  await Promise.all(regions.map((region) => region.whenStopped(deployment)));
+  await store.release(deployment);
+  await workspace.remove(deployment);
+}
+
+/**
+ * Deletes the preview's rows. If a new deployment was created for the preview during the removal, keeps the environment and
+ * returns false.
+ */
+export async function deletePreview(
+  { database, desired, clock }: Dependencies,
+  environment: string,
+  deployments: readonly string[],
+): Promise<boolean> {
+  const isGone = await database.change(async (change) => {
+    if (deployments.length > 0) {
+      await change.deleteFrom("step").where("deploymentId", "in", deployments).execute();
+      await change.deleteFrom("activation").where("environmentId", "=", environment).execute();
+      await change.deleteFrom("deployment").where("id", "in", deployments).execute();
+    }
+    const other = await change
+      .selectFrom("deployment")
+      .select("id")
+      .where("environmentId", "=", environment)
+      .limit(1)
+      .executeTakeFirst();
+    if (other !== undefined) return false;
+    const row = await findRow(change, "environment", environment, ["projectId", "name"]);
+    // An earlier execution of this step has already deleted the environment.
+    if (row === undefined) return true;
+    for (const table of ["variable", "domain"] as const)
+      await change.deleteFrom(table).where("environmentId", "=", environment).execute();
+    await change.deleteFrom("environment").where("id", "=", environment).execute();
+    const { projectId, name } = row;
+    const detail = { removed: true, name };
+    await appendEvent(change, { at: clock.now(), projectId, kind: "environment", detail });
+    return true;
+  });
+  await desired.apply();
+  return isGone;
+}

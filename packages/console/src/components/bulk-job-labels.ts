@@ -1,0 +1,65 @@
+/** Formats a job's action and progress as text. */
+import type { BulkProgress } from "@holdfast/client";
+import { actionInfo, countNoun } from "@holdfast/protocol";
+import { formatCount, type BadgeState } from "@holdfast/ui";
+
+import type { BarSegment } from "./stacked-bar.tsx";
+
+/** Returns a heading such as "Cancel 412 invocations". */
+export function jobHeading({ action, matched }: BulkProgress): string {
+  return `${actionInfo(action).title} ${countNoun(matched, "invocation")}`;
+}
+
+export function jobProgressText({ finished, stopped, failedCount, done, matched }: BulkProgress): string {
+  const progress = `Applied to ${formatCount(done)} of ${countNoun(matched, "invocation")}${failedCount === 0 ? "" : `, ${formatCount(failedCount)} rejected`}`;
+  if (stopped === undefined) return progress;
+  return finished ? `${progress}. Ended early: ${stopped}` : `${progress}. Stopping`;
+}
+
+export function jobBadge({ finished, stopped, failedCount }: BulkProgress): BadgeState {
+  if (!finished) return { word: "Running", mark: "run" };
+  if (stopped !== undefined) return { word: "Stopped", mark: "stopped" };
+  return failedCount === 0 ? { word: "Completed", mark: "done" } : { word: "Incomplete", mark: "warn" };
+}
+
+export function jobRequester({ by }: BulkProgress): string {
+  return by?.name ?? by?.role ?? "an anonymous user";
+}
+
+/** Splits a job's invocations by outcome, for its progress bar. */
+export function jobBarSegments({
+  action,
+  matched,
+  done,
+  failedCount,
+  leftOutCount,
+  finished,
+}: BulkProgress): readonly BarSegment[] {
+  const rest = Math.max(0, matched - done - failedCount - leftOutCount);
+  const parts: readonly BarSegment[] = [
+    { title: "Succeeded", fill: "done", amount: done },
+    { title: "Rejected", fill: "stop", amount: failedCount },
+    {
+      title:
+        action === "move"
+          ? "Already on the target deployment"
+          : "Skipped: cancelled, killed, or would duplicate work",
+      fill: "call",
+      amount: leftOutCount,
+    },
+    { title: finished ? "Not processed" : "Remaining", fill: "rest", amount: rest },
+  ];
+  return parts.filter(({ amount }) => amount > 0);
+}
+
+/** Describes what can still go wrong after a bulk restart. Each sentence ends with a space. */
+export function restartWarnings({ waitingForLock, skippedCallees }: BulkProgress): string {
+  return (
+    (waitingForLock === undefined
+      ? ""
+      : `${formatCount(waitingForLock)} had to wait for a lock, and may still stop if the state has changed. `) +
+    (skippedCallees === undefined
+      ? ""
+      : `Callees that changed during their restart and remain failed: ${formatCount(skippedCallees)}. `)
+  );
+}

@@ -1,0 +1,199 @@
+/** The layout that the pages of events, streams and lists share: filters in the URL, a paged list, and confirmed changes. */
+import type { AdminClient, Page as ListPage } from "@holdfast/client";
+import { countNoun } from "@holdfast/protocol";
+import {
+  EmptyState,
+  errorText,
+  fieldValue,
+  Form,
+  goTo,
+  linkTo,
+  UserText,
+  toQueryString,
+  ConfirmDialog,
+  type Route,
+} from "@holdfast/ui";
+import type { ComponentChildren, JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { Page } from "../components/page.tsx";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasRole, useSession, withAuditReason } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
+
+const EVERY_MS = 10_000;
+
+/** A change that the operator must confirm. `perform` returns a sentence that reports the result. */
+export type ResourceAction = {
+  readonly button: string;
+  readonly title: string;
+  readonly text: string;
+  readonly perform: (admin: AdminClient) => Promise<string>;
+};
+
+export type ResourcePageSpec<Item> = {
+  readonly title: string;
+  readonly noun: string;
+  /** The name of the page's URL segment, of its admin route and of its CLI command. */
+  readonly section: string;
+  readonly icon: Parameters<typeof EmptyState>[0]["icon"];
+  /** Says how an item comes to exist. */
+  readonly origin: string;
+  /** The labels of the filters, by the name of their query parameter. */
+  readonly filters: Readonly<Record<string, string>>;
+  /** The same for the filters that are either "true" or absent. */
+  readonly switches?: Readonly<Record<string, string>>;
+  readonly cliArgs: (filter: Route["query"]) => readonly string[];
+  readonly read: (admin: AdminClient, filter: Route["query"]) => Promise<ListPage<Item>>;
+  readonly keyOf: (item: Item) => string;
+  readonly show: (item: Item, now: number) => ComponentChildren;
+  readonly changesOf: (item: Item) => readonly ResourceAction[];
+};
+
+type DataPageProps<Item> = { readonly kind: ResourcePageSpec<Item>; readonly query: Route["query"] };
+
+export function ResourcePage<Item>({ kind, query }: DataPageProps<Item>): JSX.Element {
+  const { admin } = useSession();
+  const { title, noun, section, filters, switches = {} } = kind;
+  const { cursor } = query;
+  const filter = Object.fromEntries(
+    Object.entries(query).filter(([name]) => Object.hasOwn({ ...filters, ...switches }, name)),
+  );
+  const request = { ...filter, ...(cursor !== undefined && { cursor }) };
+  const { value, error, at, refetch } = useFetch(
+    () => kind.read(admin, request),
+    [toQueryString(request)],
+    EVERY_MS,
+  );
+  const { problem, perform } = useAsyncAction();
+  const [change, setChange] = useState<ResourceAction>();
+  const [result, setResult] = useState("");
+  const mayAct = useHasRole("operator");
+  const cli = [section, "list", ...kind.cliArgs(filter)];
+  const isWhole = cursor === undefined && value?.nextCursor === undefined;
+  const confirm = (reason = ""): void =>
+    void perform(async () => {
+      setResult("");
+      setResult((await change?.perform(withAuditReason(admin, reason))) ?? "");
+      refetch();
+    });
+  return (
+    <Page
+      title={title}
+      summary={
+        value === undefined
+          ? "Loading…"
+          : countNoun(value.items.length, noun) + (isWhole ? "" : " on this page")
+      }
+      commands={{ cli, path: `/${section}${toQueryString(filter)}` }}
+    >
+      <Filters key={toQueryString(filter)} kind={kind} filter={filter} />
+      <p role="status">{result}</p>
+      <ErrorMessage text={problem ?? (error === undefined ? undefined : errorText(error))} />
+      {isWhole && value?.items.length === 0 && (
+        <EmptyState icon={kind.icon} title={`No ${noun}s`}>
+          {Object.keys(filter).length > 0 ? "Change or clear the filters." : kind.origin}
+        </EmptyState>
+      )}
+      <ul class="lines data">
+        {value?.items.map((item) => (
+          <li key={kind.keyOf(item)}>
+            <div>{kind.show(item, at ?? 0)}</div>
+            {mayAct && <ChangeButtons changes={kind.changesOf(item)} onChoose={setChange} />}
+          </li>
+        ))}
+      </ul>
+      <PageLinks section={section} filter={filter} cursor={cursor} nextCursor={value?.nextCursor} />
+      {change !== undefined && (
+        <ConfirmDialog
+          title={change.title}
+          yes={change.button}
+          isFinal
+          takesReason
+          onYes={confirm}
+          onEnd={() => setChange(undefined)}
+        >
+          <p>
+            <UserText>{change.text}</UserText>
+          </p>
+        </ConfirmDialog>
+      )}
+    </Page>
+  );
+}
+
+type LinksProps = {
+  readonly section: string;
+  readonly filter: Route["query"];
+  readonly cursor: string | undefined;
+  readonly nextCursor: string | undefined;
+};
+
+function PageLinks({ section, filter, cursor, nextCursor }: LinksProps): JSX.Element {
+  return (
+    <p class="pages">
+      {cursor !== undefined && <a href={linkTo([section], filter)}>First page</a>}
+      {nextCursor !== undefined && (
+        <a href={linkTo([section], { ...filter, cursor: nextCursor })}>Next page</a>
+      )}
+    </p>
+  );
+}
+
+type ButtonsProps = {
+  readonly changes: readonly ResourceAction[];
+  readonly onChoose: (change: ResourceAction) => void;
+};
+
+function ChangeButtons({ changes, onChoose }: ButtonsProps): JSX.Element {
+  return (
+    <div class="actions">
+      {changes.map((change) => (
+        <button key={change.button} onClick={() => onChoose(change)}>
+          {change.button}…
+        </button>
+      ))}
+    </div>
+  );
+}
+
+type FiltersProps = {
+  readonly kind: Pick<ResourcePageSpec<never>, "section" | "filters" | "switches">;
+  readonly filter: Route["query"];
+};
+
+function Filters({ kind: { section, filters: labels, switches = {} }, filter }: FiltersProps): JSX.Element {
+  const submit = (event: SubmitEvent): void =>
+    goTo(
+      [section],
+      Object.fromEntries(
+        Object.keys({ ...labels, ...switches }).map((name) => [name, fieldValue(event, name) || undefined]),
+      ),
+    );
+  return (
+    <Form class="filters" onSubmit={submit}>
+      {Object.entries(labels).map(([name, label]) => (
+        <input
+          key={name}
+          name={name}
+          aria-label={label}
+          placeholder={label}
+          defaultValue={filter[name]}
+          autocomplete="off"
+        />
+      ))}
+      {Object.entries(switches).map(([name, label]) => (
+        <label key={name} class="check">
+          <input type="checkbox" name={name} value="true" defaultChecked={filter[name] === "true"} /> {label}
+        </label>
+      ))}
+      <button>Filter</button>
+      {Object.keys(filter).length > 0 && <a href={linkTo([section])}>Clear filters</a>}
+    </Form>
+  );
+}
+
+/** Converts filters to CLI options with the same names. */
+export function toCliOptions(filter: Route["query"]): readonly string[] {
+  return Object.entries(filter).map(([name, value]) => `--${name}=${value}`);
+}

@@ -1,0 +1,77 @@
+/** Finds integers in JSON that lose digits as JavaScript numbers, such as the 64-bit ids of other languages. */
+
+const [QUOTE, BACKSLASH, PLUS, MINUS, POINT, ZERO, NINE, LETTER_E] = [
+  0x22, 0x5c, 0x2b, 0x2d, 0x2e, 0x30, 0x39, 0x65,
+];
+const LOWER_CASE = 0x20;
+/** Every integer with fewer digits is below 2^53. */
+const DIGITS_MIN = 16;
+/**
+ * The maximum number of characters to read from a number. Any longer integer overflows to Infinity, and the error message
+ * does not need more digits.
+ */
+const LENGTH_MAX = 320;
+
+/**
+ * Returns the first integer in `json` whose digits would change if JavaScript parsed and serialized it. Numbers that
+ * JavaScript wrote are never reported. Numbers with a fraction or an exponent are also ignored, because that notation is
+ * approximate anyway.
+ */
+export function findLossyInteger(json: Uint8Array): string | undefined {
+  if (!hasLongDigitRun(json)) return undefined;
+  for (let at = 0; at < json.length; at++) {
+    const code = json[at] ?? 0;
+    if (code === QUOTE) {
+      for (at++; at < json.length && json[at] !== QUOTE; at++) if (json[at] === BACKSLASH) at++;
+    } else if (code === MINUS || isDigit(code)) {
+      const start = at;
+      while (isInNumber(json[at + 1] ?? 0)) at++;
+      if (at + 1 - start < DIGITS_MIN) continue;
+      const text = String.fromCharCode(...json.subarray(start, Math.min(at + 1, start + LENGTH_MAX)));
+      if (/^-?\d+$/.test(text) && significant(text) !== significant(Number(text).toExponential()))
+        return text;
+    }
+  }
+  return undefined;
+}
+
+/** Returns the error message for a rounded integer. `subject` names the JSON value, such as "The input". */
+export function precisionLossMessage(subject: string, integer: string): string {
+  const formatted = integer.length > 40 ? `${integer.slice(0, 40)}...` : integer;
+  return `${subject} contains the integer ${formatted}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${formatted}"}.`;
+}
+
+/**
+ * Returns true if `json` has `DIGITS_MIN` consecutive digits that do not begin a string or a fraction. Sampling one byte in
+ * every `DIGITS_MIN` finds any such run.
+ */
+function hasLongDigitRun(json: Uint8Array): boolean {
+  for (let at = DIGITS_MIN - 1; at < json.length; at += DIGITS_MIN) {
+    if (!isDigit(json[at] ?? 0)) continue;
+    let start = at;
+    let end = at + 1;
+    while (start > 0 && isDigit(json[start - 1] ?? 0)) start--;
+    while (end < json.length && isDigit(json[end] ?? 0)) end++;
+    if (end - start >= DIGITS_MIN && json[start - 1] !== QUOTE && json[start - 1] !== POINT) return true;
+    at = end;
+  }
+  return false;
+}
+
+function isDigit(code: number): boolean {
+  return code >= ZERO && code <= NINE;
+}
+
+function isInNumber(code: number): boolean {
+  return (
+    isDigit(code) || code === POINT || code === PLUS || code === MINUS || (code | LOWER_CASE) === LETTER_E
+  );
+}
+
+/** The digits without the exponent and without trailing zeros. */
+function significant(number: string): string {
+  const digits = (number.split("e")[0] ?? "").replaceAll(/\D/g, "");
+  let end = digits.length;
+  while (digits[end - 1] === "0") end--;
+  return digits.slice(0, end);
+}

@@ -1,0 +1,319 @@
+/**
+ * Determines what a restart inherits for the commands that it issues again: keys, results and callees. A step is matched by
+ * its name and order. A call is matched by its handler, and then by its input or its order.
+ */
+import {
+  callFingerprint,
+  stableCallFingerprint,
+  ROW_READ_COST,
+  type RestartInheritance,
+  type InheritedCall,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
+import { ALL_STEPS, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
+
+import {
+  failureOf,
+  isIdentifiedByKey,
+  newestSuccessor,
+  readCommandHistory,
+  rejectRemovedRestart,
+  UnsafeRestart,
+  type CommandHistory,
+} from "../journal/command-history.ts";
+import { filterWithPauses } from "../journal/cooperative-work.ts";
+import {
+  choiceNameOf,
+  hasEffect,
+  canReverseEffect,
+  isStepDone,
+  isObsoleteFailure,
+  stepLabel,
+  type Step,
+} from "../journal/journal-step.ts";
+import { commandMatching, type CommandMatching } from "./command-matching.ts";
+import { keptCallResultOf, keptCommandsOf, keptStepKeys, type JournalCut } from "./kept-results.ts";
+import { staleSignals } from "./restart-point.ts";
+import { planRestartState, stateInheritanceOf, type RestartStatePlan } from "./state-plan.ts";
+import {
+  askOperator,
+  askAboutAtMostOnce,
+  decideSteps,
+  CALL_DEPTH_MAX,
+  inheritsWork,
+  type QuestionContext,
+  type RestartDecisions,
+  type StepDecision,
+  type RestartPlanOptions,
+} from "./step-decisions.ts";
+
+/** The limits of an inheritance, including that of its callees. It is stored in one row, and sent with each attempt. */
+const INHERITED_MAX = 10_000;
+const INHERITED_MIB_MAX = 8;
+
+export const NO_INHERITANCE: RestartInheritance = { keys: { bases: [], steps: [] }, calls: [] };
+
+/** `keptLater` has the commands after the cut that keep their results. */
+export type InheritedWork = { readonly inherited: RestartInheritance; readonly keptLater: ReadonlySet<Step> };
+
+/** Computes the inheritance for a restart from the failed step. Throws UnsafeRestart. */
+export function* planInheritance(
+  tables: Tables,
+  decisions: RestartDecisions,
+  state: RestartStatePlan,
+  cut: JournalCut,
+): PausableWork<InheritedWork> {
+  const { history, cause, edit } = decisions;
+  const { row, work } = history;
+  const matching = yield* commandMatching(decisions, cut.before, state.read?.index);
+  const { isOrdered } = matching;
+  const fates = new Map(decisions.fates);
+  const calls: InheritedCall[] = [];
+  const keptLater = new Set<Step>();
+  for (const step of work.slice(cut.before)) {
+    yield step.callee === undefined ? 1 : 3 * ROW_READ_COST;
+    const decision = reissuedDecision(decisions, step, matching);
+    if (decision === undefined) continue;
+    fates.set(step, decision);
+    const { command } = step;
+    if (decision === "keep") keptLater.add(step);
+    if (!("parameter" in command)) continue;
+    const call = yield* inheritedCall(tables, decisions, step, decision, cut);
+    if (call !== undefined)
+      calls.push({ ...fingerprintsOf(command, row), takesAnyInput: isOrdered(step), ...call });
+  }
+  askAboutUnreached(decisions);
+  const mixedUp = edit?.whyMixedUp(work, (step) => fates.get(step) !== "repeat");
+  if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
+  // A step may have started although its command had not reached the journal when the handler was stopped.
+  const isSeamless = cause.kind === "stopped" && cut.before === work.length;
+  const keys = yield* keptStepKeys(history, { ...cut, isSeamless }, (step) => fates.get(step));
+  const written = yield* stateInheritanceOf(decisions, state, cut.before);
+  const kept = [...(yield* keptCommandsOf(decisions, cut.before, keptLater, matching)), ...written.kept];
+  cut.budget.entries +=
+    Math.max(keys.steps.length, kept.length) + calls.length + (written.state?.writes?.length ?? 0);
+  const values = [...kept, ...calls.map(({ result }) => result ?? {}), ...(written.state?.earlier ?? [])];
+  for (const { value = "" } of values) cut.budget.bytes += value.length;
+  if (cut.budget.entries > INHERITED_MAX || cut.budget.bytes > INHERITED_MIB_MAX * 2 ** 20)
+    throw new UnsafeRestart(
+      `more than ${INHERITED_MAX} steps and calls, or ${INHERITED_MIB_MAX} MiB of results, follow the first command that runs again`,
+    );
+  const inherited = {
+    keys,
+    calls: [...calls, ...(row.inherited?.calls ?? [])],
+    seedId: row.seedId,
+    ...(cut.newId !== "" && { takesSignals: true as const }),
+    ...(kept.length > 0 && { kept }),
+    ...(written.state && { state: written.state }),
+  };
+  return { inherited, keptLater };
+}
+
+/** An earlier restart may have inherited calls that it did not reach. Only their hashes remain, so they have no names. */
+function askAboutUnreached({ history: { row }, choices, isRedeployed }: RestartDecisions): void {
+  const isAtRisk = ({ takesAnyInput, isKept, inherited }: InheritedCall): boolean =>
+    !takesAnyInput && (isKept === true || inheritsWork(inherited));
+  if (!isRedeployed || row.inherited?.calls.some(isAtRisk) !== true) return;
+  const reason =
+    "only their input identifies some calls of an earlier run, and it may change with the deployment";
+  const subject = { invocationId: row.id, commandIndex: 0, name: "earlier calls" };
+  choices.ask(subject, "changed-input", reason, ["keep"]);
+}
+
+/** Returns the decision for a command after the cut, where the restart must recognize it in order to keep its result or its key. */
+function reissuedDecision(
+  decisions: RestartDecisions,
+  step: Step,
+  { confirm, isFixed }: CommandMatching,
+): StepDecision | undefined {
+  const { fates, horizon, canKeep, edit, history } = decisions;
+  const { command, role } = step;
+  if (role === "clock") return isStepDone(step) && isFixed(step) ? "keep" : undefined;
+  const decision = fates.get(step);
+  if (decision === undefined || (choiceNameOf(step) === undefined && role === undefined)) return undefined;
+  // Without kept commands, the old key is the only protection for a step that is still in effect.
+  if (decision === "repeat")
+    return !canKeep && step.outcome === "done" && !step.isUndoUnknown ? "retry" : decision;
+  // A race is decided again, so the failure of its loser must not stand.
+  if (step.lostAt !== undefined && role !== "at-most-once")
+    return isObsoleteFailure(step) ? "repeat" : "retry";
+  if (role === "repeatable" && (isStepDone(step) || decision === "retry"))
+    return isFixed(step) ? decision : "retry";
+  const isCall = "parameter" in command;
+  const isInEffect = isStepDone(step) || step.outcome === "unknown";
+  const renamed = isInEffect ? edit?.oldValueInNameOf(step) : undefined;
+  if (renamed !== undefined)
+    return cannotKeep(decisions, step, `its name or key contains ${renamed}, which the edit changes`);
+  const names = isCall ? [command.key, command.idempotencyKey] : [command.name];
+  if (role !== "ticket" && (isCall || isInEffect)) {
+    // A kept call starts no callee, so its idempotency key can change. Its key cannot, because later calls would miss its state.
+    const isKeptCall = isCall && decision === "keep";
+    if ((isKeptCall ? [command.key] : names).some((name) => name?.includes(history.row.id) === true)) {
+      const reason = `${stepLabel(step)} may have taken effect, and its name or key contains the invocation's ID, which changes`;
+      const answers = isKeptCall ? (["keep", "rerun"] as const) : (["rerun"] as const);
+      if (askOperator(decisions, step, "cannot-keep", reason, answers) === "rerun") return "repeat";
+    }
+    if (!confirm(step)) return "repeat";
+  }
+  const hasOldValue =
+    decision === "keep" && role === undefined && isStepDone(step) && edit?.isPassedOnBy(step) === true;
+  if (hasOldValue && !keepsOldValue(decisions, step)) return "repeat";
+  // Without a failed step, the journal does not show where the error handling began.
+  const mayHandleError =
+    decisions.cause.kind === "threw" && !decisions.choices.takesAll && canReverseEffect(step);
+  if (decision === "keep" && mayHandleError && isStepDone(step) && step.issuedAt > horizon) {
+    const reason = `${stepLabel(step)} may have followed the handler's own error`;
+    if (askOperator(decisions, step, "after-failure", reason) === "rerun") return "repeat";
+  }
+  if (decision === "retry" || isCall || canKeep) return decision;
+  if (step.failure?.isTicketUsed !== true)
+    cannotKeep(decisions, step, "the handler's SDK cannot keep its result");
+  return "retry";
+}
+
+function fingerprintsOf(
+  command: CallCommand | OneWayCallCommand,
+  caller: CommandHistory["row"],
+): Pick<InheritedCall, "target" | "input" | "neutral"> {
+  const neutral = stableCallFingerprint(command, caller);
+  return { ...callFingerprint(command), ...(neutral && { neutral }) };
+}
+
+function cannotKeep(context: QuestionContext, step: Step, why: string): "repeat" {
+  askOperator(context, step, "cannot-keep", `${stepLabel(step)} may have taken effect, and ${why}`, [
+    "rerun",
+  ]);
+  return "repeat";
+}
+
+function keepsOldValue(context: QuestionContext, step: Step): boolean {
+  const reason = `${stepLabel(step)} contains a value that the edit changes`;
+  return askOperator(context, step, "old-value", reason) === "keep";
+}
+
+/** Returns undefined if the call's own key identifies its callee. */
+function* inheritedCall(
+  tables: Tables,
+  decisions: RestartDecisions,
+  step: Step,
+  decision: StepDecision,
+  cut: JournalCut,
+): PausableWork<Omit<InheritedCall, "target" | "input" | "takesAnyInput"> | undefined> {
+  const { history, choices, edit, depth } = decisions;
+  const { command, callee: id } = step;
+  if (id === undefined) return undefined;
+  if (decision === "keep")
+    return { callee: id, isKept: true, inherited: NO_INHERITANCE, ...keptCallResultOf(history, step) };
+  const row = tables.invocations.get(id);
+  const callee = row && newestSuccessor(tables, row);
+  const isRetried = decision === "retry" && callee !== undefined;
+  if (isRetried && failureOf(callee) === undefined) {
+    const isKept = edit?.isPassedOnBy(step) !== true || keepsOldValue(decisions, step);
+    return { ...(isKept && { callee: callee.id, isKept }), inherited: NO_INHERITANCE };
+  }
+  const renamed = edit?.oldValueInNameOf(step);
+  if (isRetried && isIdentifiedByKey(callee) && callee.attempt > 0 && renamed === undefined)
+    throw new UnsafeRestart(
+      `${stepLabel(step)} would receive the old failure of ${callee.id}, to which its key refers. Restart that invocation first`,
+    );
+  const hasKey = "idempotencyKey" in command && command.idempotencyKey !== undefined;
+  if (row === undefined ? hasKey : isIdentifiedByKey(row)) return undefined;
+  // This entry only keeps the call from matching the entry of a later call.
+  if (decision === "repeat" || (callee?.attempt === 0 && callee.inherited === undefined))
+    return { inherited: NO_INHERITANCE };
+  if (callee === undefined || callee.journalLength === 0) {
+    cannotKeep(decisions, step, "its journal is no longer retained");
+    const keys = callee?.inherited?.keys ?? NO_INHERITANCE.keys;
+    return {
+      inherited: {
+        keys: { ...keys, bases: [...keys.bases, [callee?.id ?? id, ALL_STEPS]] },
+        calls: [],
+        seedId: callee?.seedId ?? id,
+      },
+    };
+  }
+  rejectRemovedRestart(tables, callee);
+  if (depth >= CALL_DEPTH_MAX)
+    throw new UnsafeRestart(`its calls are nested more than ${CALL_DEPTH_MAX} levels deep`);
+  const options = { choices, edit, depth: depth + 1 };
+  const inner = yield* decideSteps(tables, yield* readCommandHistory(tables, callee), options);
+  // A new callee has new awakeable IDs, and an empty queue of signals.
+  const hasAwakeable = inner.history.work.some(
+    (each) =>
+      inner.fates.get(each) !== "repeat" && each.command.positions?.some(([key]) => key === "awakeable"),
+  );
+  if (hasAwakeable || inner.history.signals.length > staleSignals(inner).length)
+    cannotKeep(
+      decisions,
+      step,
+      "it would lose its signals and awakeable IDs, unless you restart its callee first",
+    );
+  const state = yield* planRestartState(tables, inner, true);
+  const { inherited } = yield* planInheritance(tables, inner, state, calleeCut(cut));
+  if (renamed !== undefined && (inheritsWork(inherited) || inherited.keys.steps.length > 0))
+    cannotKeep(decisions, step, `its key contains ${renamed}, which the edit changes`);
+  return { inherited };
+}
+
+function calleeCut({ budget }: JournalCut): JournalCut {
+  return { before: 1, newId: "", budget };
+}
+
+/**
+ * Computes the inheritance for a restart from a command that an operator chose. Everything after that command runs again.
+ * Only steps whose outcome is unknown keep their keys, including steps in callees. Returns undefined if there is nothing to
+ * inherit.
+ */
+export function* unknownOutcomesOf(
+  tables: Tables,
+  history: CommandHistory,
+  cut: JournalCut,
+  options: RestartPlanOptions,
+): PausableWork<RestartInheritance | undefined> {
+  const { edit, depth } = options;
+  const isUnknown = (step: Step): boolean =>
+    hasEffect(step) && !isStepDone(step) && (step.outcome ?? "unknown") === "unknown";
+  const unknown = new Set(
+    (yield* filterWithPauses(history.work.slice(cut.before), 1, isUnknown)).slice(0, INHERITED_MAX),
+  );
+  const mixedUp = edit?.whyMixedUp(history.work, (step) => step.index < cut.before || unknown.has(step));
+  if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
+  const namesakes = Map.groupBy(unknown.size === 0 ? [] : history.work, stepLabel);
+  const calls: InheritedCall[] = [];
+  for (const step of unknown) {
+    yield 3 * ROW_READ_COST;
+    const { command } = step;
+    if (step.role === "at-most-once") askAboutAtMostOnce({ ...options, history }, step, ["rerun"]);
+    const row = tables.invocations.get(step.callee ?? "");
+    const callee =
+      row === undefined || isIdentifiedByKey(row) || depth >= CALL_DEPTH_MAX
+        ? undefined
+        : newestSuccessor(tables, row);
+    const called =
+      callee === undefined || callee.result?.kind === "value"
+        ? undefined
+        : yield* readCommandHistory(tables, callee);
+    const inner = { ...options, depth: depth + 1 };
+    const inherited = called && (yield* unknownOutcomesOf(tables, called, calleeCut(cut), inner));
+    const isInFlight = called !== undefined && called.row.status !== "completed";
+    if (step.role === undefined && inherited === undefined && !isInFlight) continue;
+    const takesAnyInput = namesakes.get(stepLabel(step))?.length === 1;
+    if (
+      edit !== undefined &&
+      (edit.oldValueInNameOf(step) !== undefined || (step.role === undefined && !takesAnyInput))
+    )
+      cannotKeep({ ...options, history }, step, "it cannot be recognized after the edit");
+    else if ("parameter" in command)
+      calls.push({
+        ...fingerprintsOf(command, history.row),
+        takesAnyInput,
+        ...(isInFlight && { callee: called.row.id }),
+        inherited: inherited ?? NO_INHERITANCE,
+      });
+  }
+  const keys = yield* keptStepKeys(history, cut, (step) =>
+    unknown.has(step) ? "retry" : step.outcome === "undone" ? "repeat" : undefined,
+  );
+  return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };
+}

@@ -1,0 +1,133 @@
+/**
+ * The routes that check in-flight invocations and triggers against new code. `POST /journals` exports the journals for a check
+ * outside the server. It is a POST because it writes an audit entry.
+ */
+
+import { ServerResponse } from "node:http";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+
+import { findDeploymentByUrl, type DeploymentRow } from "@holdfast/engine";
+import {
+  isEventQuery,
+  type EventWaitQuery,
+  type JournalExportOptions,
+  HoldfastError,
+  type CheckTriggersResponse,
+  type EndpointManifest,
+} from "@holdfast/protocol";
+
+import { invalidRequest, readFields, record, text, boolean, list, required } from "../../../base/index.ts";
+import { checkManifest, type DeployedCode, type EngineAccess, runJobOnAll } from "../../../runtime/index.ts";
+import { COMPATIBILITY_JOB } from "../../operations/check/compatibility-check.ts";
+import { journalExportBody } from "../../operations/check/journal-export.ts";
+import { mergeCheckReports } from "../../operations/check/merge-reports.ts";
+import { requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
+import { deploymentUsage } from "../../operations/deployments/deployment-usage.ts";
+import { readUrl, requireHeaders } from "../../operations/deployments/registration.ts";
+import { expandFilterIds } from "../../operations/invocations/invocation-lookup.ts";
+import { readFilter } from "../../operations/invocations/invocation-search.ts";
+import { compareTriggers } from "../../operations/triggers/compare.ts";
+import { declaredRenames, renamedRuleWarnings } from "../../operations/triggers/rename-warnings.ts";
+import {
+  auditExport,
+  jsonBody,
+  readQuery,
+  type AdminResponse,
+  type AdminExchange,
+} from "../request-context.ts";
+
+export async function checkCompatibility(exchange: AdminExchange): Promise<AdminResponse> {
+  const { engine, res } = exchange;
+  readQuery(exchange);
+  const input = readFields(jsonBody(exchange), {
+    deployment: text,
+    url: text,
+    additionalHeaders: record(text),
+    filter: readFilter,
+  });
+  if ((input.deployment === undefined) === (input.url === undefined))
+    throw invalidRequest('specify the code to check with either "deployment" or "url"');
+  // Fail now if a partition is unavailable, instead of after the other partitions have finished.
+  (await deploymentUsage(engine)).whole();
+  const code =
+    input.url === undefined
+      ? requireDeployment(engine.tables, input.deployment ?? "")
+      : await resolveCode(engine, readUrl(input.url), input.additionalHeaders);
+  if (engine.tables.deployments.get(code.id) === undefined) auditExport(exchange, "check journals", code.url);
+  const options = {
+    filter: await expandFilterIds(engine, input.filter ?? {}),
+    withSchedules: true,
+    // A check by URL typically precedes a re-registration, so the address may already serve the new code.
+    mayBeReplaced: input.url !== undefined,
+  };
+  const isStopped = (): boolean => res.destroyed;
+  return {
+    body: mergeCheckReports(await runJobOnAll(engine, COMPATIBILITY_JOB, { code, options }, isStopped)),
+  };
+}
+
+async function resolveCode(
+  engine: EngineAccess,
+  url: string,
+  own: ReadonlyMap<string, string> | undefined,
+): Promise<DeployedCode> {
+  const known: Readonly<DeploymentRow> | undefined = findDeploymentByUrl(engine.tables, url);
+  if (own !== undefined) requireHeaders(own, "additionalHeaders");
+  const headers = own === undefined ? (known?.headers ?? {}) : Object.fromEntries(own);
+  const isLambda = known?.manifest.restate?.lambda !== undefined;
+  const manifest = await engine.discover(url, headers, { isLambda });
+  return { id: known?.id ?? engine.deploymentId(), url, headers, manifest };
+}
+
+export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
+  const { engine, res } = exchange;
+  readQuery(exchange);
+  const shape = {
+    filter: readFilter,
+    lookAhead: boolean,
+    baselines: boolean,
+    schedules: list(text),
+    events: eventQueries,
+  };
+  const { filter: input = {}, ...options } = readFields(jsonBody(exchange), shape);
+  // After the headers, an unavailable partition can be reported only by closing the connection.
+  (await deploymentUsage(engine)).whole();
+  const filter = await expandFilterIds(engine, input);
+  if (!(res instanceof ServerResponse)) throw new Error("Exporting journals requires a streaming response");
+  auditExport(exchange, "export journals", "in-flight invocations");
+  res.writeHead(200, { "content-type": "application/x-ndjson", "cache-control": "no-store" });
+  try {
+    await pipeline(Readable.from(journalExportBody(engine, filter, options), { highWaterMark: 1 }), res);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ERR_STREAM_PREMATURE_CLOSE") throw error;
+  }
+}
+
+function eventQueries(value: unknown, path: string): NonNullable<JournalExportOptions["events"]> {
+  const query = (input: unknown, at: string): EventWaitQuery => {
+    if (isEventQuery(input)) return input;
+    throw invalidRequest(
+      `${at} must have the strings event, key and scope, and the numbers after and lookBackMs`,
+    );
+  };
+  return Object.fromEntries(record(list(query))(value, path));
+}
+
+export async function checkTriggers(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const { manifest } = readFields(jsonBody(exchange), { manifest: readManifest });
+  const { services } = required(manifest, "manifest");
+  const triggers = await compareTriggers(exchange.engine, { services });
+  const warnings = renamedRuleWarnings(exchange.engine.tables, services.flatMap(declaredRenames));
+  const body: CheckTriggersResponse = { triggers, ...(warnings.length > 0 && { warnings }) };
+  return { body };
+}
+
+function readManifest(value: unknown): EndpointManifest {
+  try {
+    return checkManifest("The checked code", value);
+  } catch (error) {
+    throw error instanceof HoldfastError ? invalidRequest(error.message, { field: "manifest" }) : error;
+  }
+}

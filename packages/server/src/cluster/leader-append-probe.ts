@@ -1,0 +1,38 @@
+/** Lets a follower ask a silent leader whether it is waiting for an append. See `LeaderTimeout`. */
+
+import type { SharedLog } from "@holdfast/storage/shared";
+
+import type { ClusterNode } from "./node.ts";
+import type { PeerClient, PeerHandler } from "./peer-link.ts";
+
+/** The request has the leader's epoch in this header, and the response has the number of pending bytes. */
+const HEADER = "x-holdfast-pending-append";
+const REQUEST_MS = 2_000;
+
+/** Returns undefined if the leader is not appending, does not respond, or runs an older version. */
+export function probeLeaderAppend(
+  client: PeerClient,
+  leader: ClusterNode,
+  epoch: number,
+): Promise<number | undefined> {
+  return new Promise((resolve) => {
+    client
+      .request(leader, { headers: { [HEADER]: epoch }, signal: AbortSignal.timeout(REQUEST_MS) })
+      .on("response", (response) => {
+        const bytes = response.resume().headers[HEADER];
+        resolve(bytes === undefined ? undefined : Number(bytes));
+      })
+      .on("error", () => resolve(undefined))
+      .end();
+  });
+}
+
+/** Responds to `probeLeaderAppend`, and passes all other requests to `others`. */
+export function serveAppendProbe(log: SharedLog | undefined, others: PeerHandler): PeerHandler {
+  return (req, res) => {
+    const epoch = req.headers[HEADER];
+    if (epoch === undefined) return others(req, res);
+    const bytes = log?.epoch === Number(epoch) ? log.pendingBytes : undefined;
+    return void res.writeHead(200, bytes === undefined ? {} : { [HEADER]: bytes }).end();
+  };
+}

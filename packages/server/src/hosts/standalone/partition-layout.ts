@@ -1,0 +1,70 @@
+/** Determines the layout of a data directory, and creates it for a new one. */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+
+import { evenLayout } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+import {
+  createLayout,
+  partitionDirectories,
+  readLayout,
+  requireLayoutFile,
+  requirePartitionData,
+  writePlaceholderStore,
+  type StoredLayout,
+} from "@holdfast/storage/data-directory";
+
+import { configError } from "../../base/index.ts";
+import type { LoadedConfig } from "./config.ts";
+
+/** Returns true if the settings or the data directory call for several partitions. */
+export function hasPartitions({ values }: LoadedConfig): boolean {
+  return (
+    values["partitions.count"] > 1 || (values["log.url"] === "" && readLayout(values.data) !== undefined)
+  );
+}
+
+/** The caller must hold the directory's lock. A setting that has its default accepts any stored value. */
+export function openPartitionLayout(config: LoadedConfig): StoredLayout {
+  const { data } = config.values;
+  requireLayoutFile(data);
+  const layout = configuredLayout(config);
+  for (const path of partitionDirectories(data, layout)) requirePartitionData(path);
+  if (!existsSync(join(data, "checkpoint.db"))) writePlaceholderStore(data);
+  return layout;
+}
+
+export function configuredLayout({ values, sources }: LoadedConfig): StoredLayout {
+  const { data, "partitions.count": count } = values;
+  const pinned = [...new Set(values["partitions.pinned"])].toSorted();
+  const stored = readLayout(data);
+  if (stored === undefined) {
+    if (["log", "checkpoint.db"].some((name) => existsSync(join(data, name))))
+      throw layoutMismatchError(data, "1 partition", `${count}`);
+    const layout = { ...evenLayout(count, pinned), generation: 1 };
+    createLayout(data, layout);
+    return layout;
+  }
+  if (sources["partitions.count"] !== "default" && stored.count !== count)
+    throw layoutMismatchError(data, `${stored.count} partitions`, `${count}`);
+  if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(stored.pinned, pinned))
+    throw layoutMismatchError(
+      data,
+      `the pinned services [${stored.pinned.join(", ")}]`,
+      `[${pinned.join(", ")}]`,
+      "Pins cannot be changed after the data directory is created.",
+    );
+  return stored;
+}
+
+function layoutMismatchError(
+  data: string,
+  stored: string,
+  wanted: string,
+  advice = "To add partitions to existing data, run holdfast partitions grow.",
+): HoldfastError {
+  const message = `The data in ${data} has ${stored}, but the settings specify ${wanted}`;
+  return configError(message, `Remove the setting. ${advice}`);
+}

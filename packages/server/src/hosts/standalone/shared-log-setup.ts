@@ -1,0 +1,199 @@
+/** Opens a shared log at startup, and checks that it has the partitions that the settings specify. */
+
+import { hash, randomBytes } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
+
+import { evenLayout, type PartitionLayout } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+import {
+  type EntryStore,
+  type PartitionMarker,
+  putPartitionMarker,
+  readPartitionMarker,
+  LOG_NONEMPTY_KEY,
+} from "@holdfast/storage/shared";
+
+import { configError, type ServerLog } from "../../base/index.ts";
+import { loadIdentityKey, identityKeyPath } from "../../runtime/index.ts";
+import type { LoadedConfig } from "./config.ts";
+import { requireSameLog } from "./member-data-directory.ts";
+import {
+  LogUnreachableError,
+  openEntryStore,
+  awaitLogBackend,
+  wrapBackendErrors,
+  RESTORE_HINT,
+} from "./shared-log-backend.ts";
+
+const FILE_MODE = 0o600;
+/** How long startup waits for the shared log's backend, and the retry interval. */
+const RETRY_TIMEOUT_MS = 10_000;
+const RETRY_MS = 500;
+/** The name of the agreed value that `log copy` sets when all partitions have arrived. */
+export const COPY_COMPLETE_NAME = "is copied";
+const SECRET = "secret of the servers";
+/** The name of the agreed value that contains the identity key. */
+export const IDENTITY_KEY_NAME = "identity.pem";
+/** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
+export const SHARED_GENERATION = 0;
+
+/** `open` replaces the connection to the backend in tests. */
+type LogAddress = { readonly url: string; readonly open?: typeof openEntryStore };
+
+/**
+ * Opens a shared log and runs `check`, retrying briefly if the backend is unreachable. The backend may still be starting, or
+ * several servers may be creating the log concurrently.
+ */
+export async function openLogWithRetries<Result>(
+  {
+    url,
+    partition,
+    log,
+  }: { readonly url: string; readonly partition?: number | undefined; readonly log: ServerLog },
+  check: (entries: EntryStore) => Promise<Result>,
+): Promise<readonly [EntryStore, Result]> {
+  const until = performance.now() + RETRY_TIMEOUT_MS;
+  for (let isReported = false; ;) {
+    let entries: EntryStore | undefined;
+    try {
+      entries = await openEntryStore(url, partition);
+      return [entries, await check(wrapBackendErrors(entries))];
+    } catch (error) {
+      await entries?.close();
+      if (!(error instanceof LogUnreachableError) || performance.now() > until) throw error;
+      if (!isReported) log.warn(`${error.message}. Retrying for up to ${RETRY_TIMEOUT_MS / 1_000} seconds`);
+      isReported = true;
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    }
+  }
+}
+
+/** Ensures that all servers sign their requests to handlers with the same key. */
+async function agreeOnIdentity(entries: EntryStore, directory: string): Promise<void> {
+  const path = identityKeyPath(directory);
+  loadIdentityKey(path); // Creates the key if it is missing.
+  const own = readFileSync(path);
+  const agreed = await entries.agree(IDENTITY_KEY_NAME, own);
+  if (!own.equals(agreed)) writeFileSync(path, agreed, { mode: FILE_MODE });
+}
+
+/** Returns the secret and the ID of a log. Rejects if the directory has a copy of another log. */
+export async function agreeOnSecret(
+  entries: EntryStore,
+  directory: string,
+): Promise<{ readonly secret: Uint8Array; readonly logId: string }> {
+  const secret = await awaitLogBackend(entries.agree(SECRET, randomBytes(32)));
+  const logId = idOf(secret);
+  requireSameLog(logId, directory);
+  return { secret, logId };
+}
+
+/** Returns the agreed values that the log must have once it has a leader. The log of a partition has no identity key. */
+export async function sharedLogMetadata(
+  entries: EntryStore,
+  secret: Uint8Array,
+): Promise<Map<string, Uint8Array>> {
+  const values = new Map([[SECRET, secret]]).set(LOG_NONEMPTY_KEY, new Uint8Array(0));
+  const identity = await awaitLogBackend(entries.recall(IDENTITY_KEY_NAME));
+  return identity === undefined ? values : values.set(IDENTITY_KEY_NAME, identity);
+}
+
+/**
+ * Returns the ID under which handlers compare the epochs of leaders. A copy of a log has the same `logId`, and soon a higher
+ * epoch, which must not fence the leader of the original.
+ */
+export function fencingIdOf(logId: string, { location }: EntryStore): string {
+  return idOf(Buffer.from(`${logId} ${location}`));
+}
+
+function idOf(secret: Uint8Array): string {
+  return hash("sha256", secret).slice(0, 16);
+}
+
+/**
+ * Records the ID of each partition's log in `base` before the partition is first used, and rejects any other log afterward.
+ * A missing log would otherwise be created again, and its partition would serve empty state.
+ */
+export async function requirePartitionLogs(
+  base: EntryStore,
+  { url, open = openEntryStore }: LogAddress,
+  count: number,
+): Promise<void> {
+  for (let partition = 0; partition < count; partition++) {
+    await using opened = new AsyncDisposableStack();
+    const entries = opened.adopt(wrapBackendErrors(await open(url, partition)), (each) => each.close());
+    const id = Buffer.from(idOf(await entries.agree(SECRET, randomBytes(32))));
+    if (!id.equals(await base.agree(`log of partition ${partition}`, id)))
+      throw configError(
+        `The shared log of partition ${partition} is missing, or belongs to another installation`,
+        `Its name in the backend contains _p${partition}. ${RESTORE_HINT}`,
+      );
+  }
+}
+
+/** Prepares a server that has one partition. */
+export async function joinUnpartitioned(entries: EntryStore, directory: string): Promise<void> {
+  const conflict = await partitionConflict(entries);
+  if (conflict !== undefined) throw conflict;
+  await agreeOnIdentity(entries, directory);
+}
+
+/** Returns the error for a server with one partition, if the log has several. */
+export async function partitionConflict(entries: EntryStore): Promise<HoldfastError | undefined> {
+  const marker = await readPartitionMarker(entries);
+  return marker && partitionCountError(marker.layout.count, 1);
+}
+
+/** Prepares a server that has several partitions. The first server determines the layout. */
+export async function joinPartitioned(
+  { values, sources }: LoadedConfig,
+  log: ServerLog,
+): Promise<{ readonly layout: PartitionLayout; readonly secret: Uint8Array }> {
+  const { data, "partitions.count": count } = values;
+  const pinned = [...new Set(values["partitions.pinned"])].toSorted();
+  const address = { url: values["log.url"], log };
+  const [opened, joined] = await openLogWithRetries(address, async (entries) => {
+    const marker =
+      (await readPartitionMarker(entries)) ??
+      (await putPartitionMarker(entries, evenLayout(count, pinned), false)) ??
+      (await readPartitionMarker(entries));
+    if (marker === undefined) throw partitionCountError(1, count);
+    const { layout } = marker;
+    await requireMatchingLayout(entries, marker, { values, sources });
+    const { secret } = await agreeOnSecret(entries, data);
+    await requirePartitionLogs(entries, address, count);
+    await agreeOnIdentity(entries, data);
+    return { layout, secret };
+  });
+  await opened.close();
+  return joined;
+}
+
+/** Rejects unless the partitions are complete and have the layout that the settings specify. */
+export async function requireMatchingLayout(
+  entries: EntryStore,
+  { layout, isCopy }: PartitionMarker,
+  { values, sources }: Pick<LoadedConfig, "values" | "sources">,
+): Promise<void> {
+  const count = values["partitions.count"];
+  const pinned = [...new Set(values["partitions.pinned"])].toSorted();
+  if (layout.count !== count) throw partitionCountError(layout.count, count);
+  if (sources["partitions.pinned"] !== "default" && !isDeepStrictEqual(layout.pinned, pinned))
+    throw configError(
+      `The shared log has the pinned services [${layout.pinned.join(", ")}], but the settings specify [${pinned.join(", ")}]`,
+      "Remove partitions.pinned.",
+    );
+  if (isCopy && (await entries.recall(COPY_COMPLETE_NAME)) === undefined)
+    throw configError(
+      "The copy into this shared log is incomplete",
+      "Wait for holdfast log copy, or repeat it.",
+    );
+}
+
+export function partitionCountError(stored: number, requested: number): HoldfastError {
+  return configError(
+    `The shared log has ${stored} ${stored === 1 ? "partition" : "partitions"}, but the settings specify ${requested}`,
+    `Start the server with --partitions ${stored}. To add partitions, see docs/operations/partitions.md.`,
+  );
+}

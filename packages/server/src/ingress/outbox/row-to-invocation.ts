@@ -1,0 +1,173 @@
+/** Starts the invocation that an outbox row requests. The row is validated like a send over HTTP. */
+
+import type { DocumentChange } from "@holdfast/engine";
+import {
+  findLossyInteger,
+  HoldfastError,
+  parseDuration,
+  pickFlowControl,
+  requireValidEvent,
+  precisionLossMessage,
+} from "@holdfast/protocol";
+
+import { BODY_QUEUE_LIMIT, SCHEMA_COST } from "../../base/index.ts";
+import { type EngineAccess, sendEvent } from "../../runtime/index.ts";
+import type { IngressSettings } from "../ingress-settings.ts";
+import { operatorSend } from "../operator-send.ts";
+import { replyKeyOf } from "./cross-partition-rows.ts";
+import type { OutboxRow } from "./outbox-table.ts";
+import { eventNameOf, parseHandler, missingHandler, type OutboxRejection } from "./row-rejection.ts";
+
+/** The maximum total size of the inputs that one round reads. A single larger input is read on its own. */
+const BYTES_PER_ROUND = 8 * 1024 * 1024;
+
+export type OutboxLimits = Pick<
+  IngressSettings,
+  "bodyBytesMax" | "keyBytesMax" | "idempotencyKeyBytesMax" | "jsonDepthMax"
+> & {
+  /** If true, a row is started even if its input contains an integer that Holdfast's SDK would round. */
+  readonly acceptsLargeIntegers?: boolean;
+};
+
+/**
+ * Resolves when the invocation and `receipt` are durable, or resolves with the reason if the row cannot be started. The
+ * partition of a remote call can still reject the row (see `awaitOutboxReplies`). The record is proposed synchronously, so rows start in call order. Rejects if the engine is not accepting any work.
+ */
+export async function startOutboxRow(
+  engine: EngineAccess,
+  limits: OutboxLimits,
+  row: OutboxRow,
+  receipt: DocumentChange,
+): Promise<OutboxRejection | undefined> {
+  const missing = missingHandler(engine.tables, row);
+  if (missing !== undefined) return missing;
+  const { service, handler } = parseHandler(row);
+  const known = engine.tables.service(service);
+  if (row.inputBytes > limits.bodyBytesMax)
+    return {
+      message: `input has ${row.inputBytes} bytes, which exceeds the limit ingress.bodyBytesMax of ${limits.bodyBytesMax}`,
+    };
+  if (known?.manifest.kind === "service" && (row.key ?? "").trim() !== "")
+    return { message: `"${service}" is a plain service, so object_key must be NULL` };
+  const { key, idempotencyKey, queue } = row;
+  const body = Buffer.from(row.input ?? "");
+  // The SDKs for other languages read 64-bit integers without rounding.
+  const rounded =
+    limits.acceptsLargeIntegers === true || known?.usesRestateSdk === true
+      ? undefined
+      : findLossyInteger(body);
+  if (rounded !== undefined)
+    return {
+      message: `${precisionLossMessage("input", rounded)} To start the row as it is, set outbox.largeIntegers to accept.`,
+    };
+  const contentType = body.length === 0 ? undefined : "application/json";
+  const send = {
+    service,
+    handler,
+    key,
+    idempotencyKey,
+    queue,
+    delay: remainingDelay(row),
+    body,
+    contentType,
+    ...pickFlowControl(row),
+  };
+  const name = eventNameOf(row);
+  try {
+    await (name === undefined
+      ? operatorSend(engine, limits, send, {
+          source: { kind: "outbox", id: row.id },
+          documents: [receipt],
+          replyTo: replyKeyOf(receipt.key),
+        })
+      : sendRowEvent(engine, row, { name, value: body, depthMax: limits.jsonDepthMax }, receipt));
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof HoldfastError) || affectsEngine(engine, error)) throw error;
+    return { code: error.code, message: error.message };
+  }
+}
+
+/**
+ * Starts the rows in order, and returns the promise of each start. A large input is validated in another thread, and the
+ * engine can start or stop accepting work in the meantime. A large row therefore waits for the earlier rows, and the later
+ * rows wait for it. If an awaited start fails, the remaining rows are not started.
+ */
+export async function startOutboxRows<Row extends OutboxRow, T>(
+  { bodies }: EngineAccess,
+  rows: readonly Row[],
+  start: (row: Row) => Promise<T>,
+): Promise<Array<Promise<T>>> {
+  const starts: Array<Promise<T>> = [];
+  let settled = 0;
+  let followsLarge = false;
+  for (const row of rows) {
+    const isLarge = bodies.isLarge(SCHEMA_COST * row.inputBytes);
+    if (isLarge || followsLarge) {
+      const outcomes = await Promise.allSettled(starts.slice(settled));
+      if (outcomes.some(({ status }) => status === "rejected")) break;
+      settled = starts.length;
+    }
+    starts.push(start(row));
+    followsLarge = isLarge;
+  }
+  return starts;
+}
+
+/** Returns the first rows, up to `BYTES_PER_ROUND`. */
+export function limitRowsByBytes<Row extends { readonly inputBytes: number }>(
+  rows: readonly Row[],
+  limits: OutboxLimits,
+): readonly Row[] {
+  let bytes = 0;
+  const excess = rows.findIndex(({ inputBytes }, at) => {
+    bytes += inputBytes > limits.bodyBytesMax ? 0 : inputBytes;
+    return bytes > BYTES_PER_ROUND && at > 0;
+  });
+  return excess < 0 ? rows : rows.slice(0, excess);
+}
+
+/**
+ * Returns the remaining delay. A row's delay is measured from the time of its insert. An unparsable delay is passed on and
+ * rejected later.
+ */
+function remainingDelay({ delay, ageMs }: OutboxRow): string | undefined {
+  const ms = delay === undefined ? undefined : parseDuration(delay);
+  return ms === undefined ? delay : `${Math.max(0, Math.ceil(ms - ageMs))}ms`;
+}
+
+/**
+ * Returns true if the error affects the whole engine. The code "overloaded" alone is not enough, because it is also used
+ * when a single object's queue is full, and that must not block other rows.
+ */
+function affectsEngine(engine: EngineAccess, { code, details }: HoldfastError): boolean {
+  return (
+    code === "shutting-down" ||
+    code === "disk-full" ||
+    (code === "overloaded" && (details["name"] === BODY_QUEUE_LIMIT || engine.health().refusal !== undefined))
+  );
+}
+
+// Sends the event that an outbox row requests. Such a row has "event:NAME" in its `handler` column.
+
+/** Resolves when the event and `receipt` are durable. The record is proposed synchronously unless the payload is large. */
+async function sendRowEvent(
+  engine: EngineAccess,
+  row: OutboxRow,
+  { name, value, depthMax }: { readonly name: string; readonly value: Uint8Array; readonly depthMax: number },
+  receipt: DocumentChange,
+): Promise<void> {
+  if ((row.delay ?? row.limitKey ?? row.queue) !== undefined)
+    throw new HoldfastError("event-invalid", { reason: "delay, limit_key and queue must be NULL" });
+  const { key = "", idempotencyKey: id, scope } = row;
+  const event = requireValidEvent({ name, key, id, scope, value });
+  const check = {
+    what: { service: "events", handler: name },
+    certain: undefined,
+    contentType: undefined,
+    depthMax,
+  };
+  const checked = engine.bodies.runOrReject("checkValue", value, check);
+  if (checked instanceof Promise) await checked;
+  await sendEvent(engine, event, [receipt]);
+}

@@ -1,0 +1,71 @@
+/**
+ * Computes the digest of a large call input in another thread before the invoker receives the call. Later events of the
+ * session wait for it, so their order is preserved. The session's flow control limits the waiting messages, because they
+ * have not been consumed.
+ */
+
+import { cacheDigest, type Tables } from "@holdfast/engine";
+import { MessageType, type CallCommand, type OneWayCallCommand, type SdkMessage } from "@holdfast/protocol";
+
+import { type BodyProcessor, inputDigestOptions } from "../../base/index.ts";
+import type { LossCode, RetryOverride, SessionListener } from "./transport.ts";
+
+type Deps = { readonly bodies: BodyProcessor; readonly tables: Tables };
+
+export class HashingListener implements SessionListener {
+  readonly #deps: Deps;
+  readonly #next: SessionListener;
+  /** Resolves when all delayed events have been delivered. Undefined if there are none. */
+  #delayed: Promise<void> | undefined;
+  /** The deliveries that are still due, oldest first. Created on demand, because most sessions delay nothing. */
+  #deliveries: Set<() => void> | undefined;
+
+  constructor(deps: Deps, next: SessionListener) {
+    this.#deps = deps;
+    this.#next = next;
+  }
+
+  onMessage(message: SdkMessage, body: Uint8Array, bytes?: number): void {
+    const isCall = message.type === MessageType.Call || message.type === MessageType.OneWayCall;
+    if (isCall && this.#deps.bodies.isLarge(message.parameter.length))
+      this.#enqueue(() => this.#digest(message));
+    if (this.#delayed === undefined) this.#next.onMessage(message, body, bytes);
+    else this.#delay(() => this.#next.onMessage(message, body, bytes));
+  }
+
+  onLost(code: LossCode, reason: string, reached: boolean, next?: RetryOverride): void {
+    if (this.#delayed === undefined) this.#next.onLost(code, reason, reached, next);
+    else this.#delay(() => this.#next.onLost(code, reason, reached, next));
+  }
+
+  /** Delivers the delayed events now. The state machine then computes the missing digests itself. */
+  flush(): void {
+    for (const deliver of this.#deliveries ?? []) this.#deliverOnce(deliver);
+  }
+
+  #delay(deliver: () => void): void {
+    (this.#deliveries ??= new Set()).add(deliver);
+    this.#enqueue(() => this.#deliverOnce(deliver));
+  }
+
+  #deliverOnce(deliver: () => void): void {
+    if (this.#deliveries?.delete(deliver) === true) deliver();
+  }
+
+  #enqueue(event: () => void | Promise<void>): void {
+    const delayed = (this.#delayed ?? Promise.resolve()).then(event).finally(() => {
+      if (this.#delayed === delayed) this.#delayed = undefined;
+    });
+    this.#delayed = delayed;
+  }
+
+  async #digest(call: CallCommand | OneWayCallCommand): Promise<void> {
+    const { bodies, tables } = this.#deps;
+    try {
+      const request = inputDigestOptions(tables, call, call.idempotencyKey);
+      cacheDigest(call.parameter, await bodies.run("digestInput", call.parameter, request));
+    } catch {
+      // The thread has failed. Without a digest, the state machine computes the same values itself.
+    }
+  }
+}

@@ -1,0 +1,282 @@
+/**
+ * Decides whether a new schedule may use a cron expression.
+ *
+ * - An expression is rejected if its syntax shows that it was written for a scheduler that interprets it differently. The
+ *   error suggests the equivalent Holdfast expression.
+ * - An expression that is valid in several dialects keeps Holdfast's meaning, with a warning if the dialects disagree.
+ */
+
+import { formatDuration, parseDuration, parseInstant, truncateText } from "@holdfast/protocol";
+
+import { describeCron } from "./cron-description.ts";
+import {
+  cronFields,
+  cronText,
+  fromAwsCron,
+  fromQuartz,
+  fromSpringCron,
+  fromUnixCron,
+  fromVixie,
+  hasOversizedCronStep,
+  hasWrappingRange,
+  type CronFields,
+} from "./cron-dialects.ts";
+import { cleanPastedCron } from "./cron-normalization.ts";
+import { cronRules, everFires } from "./cron-rules.ts";
+import type { ScheduleSuggestion, ScheduleLint } from "./lint-result.ts";
+import { lintTimeZone } from "./time-zone-lint.ts";
+
+/** A review before it is formatted as a message. `reason` and `advice` are set if the expression is rejected. */
+type Finding = {
+  readonly reason?: string;
+  readonly equivalent?: ScheduleSuggestion;
+  readonly advice?: string;
+  readonly warning?: string;
+};
+
+/** An expression in Holdfast's syntax, with its English description. */
+type Interpretation = { readonly cron: string; readonly words: string };
+
+const REASON_LENGTH_MAX = 200;
+const FIELD_NAMES = ["second", "minute", "hour", "day", "month", "weekday", "year"];
+const QUARTZ_NUMBERS = "Quartz and AWS number weekdays from 1 (Sunday) to 7, but in Holdfast 1 is Monday";
+const QUARTZ_STEPS = "Quartz reads steps differently, and ignores a step after a name";
+const MACROS: ReadonlyMap<string, string> = new Map([
+  ["@minutely", "* * * * *"],
+  ["@every_minute", "* * * * *"],
+  ["@secondly", "* * * * * *"],
+  ["@every_second", "* * * * * *"],
+]);
+
+export function lintCron(expression: string): ScheduleLint {
+  const { parts, zone, isAws, faults } = cleanPastedCron(expression);
+  const text = parts.join(" ");
+  const found = nonCronFinding(text) ?? awsFinding(parts, isAws) ?? cronFinding(parts);
+  if (found.reason === undefined && faults.length === 0)
+    return found.warning === undefined ? {} : { warning: found.warning };
+  const bare = found.reason === undefined ? { cron: text } : found.equivalent;
+  const zoneObjection = zone === undefined ? undefined : lintTimeZone(zone).objection;
+  const zoned = bare?.cron === undefined || zone === undefined ? bare : { ...bare, zone };
+  const equivalent = zoneObjection === undefined ? zoned : undefined;
+  const options = Object.entries(equivalent ?? {}).map(([name, value]) => `${name} "${String(value)}"`);
+  const sentences = [
+    [...faults, found.reason].filter((reason) => reason !== undefined).join("; "),
+    equivalent === undefined ? undefined : `Use ${options.join(" with ")}`,
+    found.advice,
+    zoneObjection === undefined ? undefined : `The time zone is also invalid: ${zoneObjection}`,
+    found.warning,
+  ];
+  const rejection = sentences.filter((sentence) => sentence !== undefined).join(". ");
+  return { objection: rejection, ...(equivalent === undefined ? {} : { equivalent }) };
+}
+
+/** Returns why the calendar cannot use the expression, or undefined if it can. */
+export function cronProblem(expression: string): string | undefined {
+  try {
+    const fires = cronRules(expression).some(everFires);
+    return fires ? undefined : "it never fires, because no date matches its day, month, weekday and year";
+  } catch (error) {
+    const message = (error as Error).message
+      .replace(/^CronPattern: /, "")
+      .replace(/^configuration entry (\d)/, (_, index: string) => `the ${FIELD_NAMES[Number(index)]} field`)
+      .replace(/\.$/, "");
+    return truncateText(message, REASON_LENGTH_MAX);
+  }
+}
+
+/** Reviews the intervals, one-off times and macros that other schedulers accept in place of an expression. */
+function nonCronFinding(text: string): Finding | undefined {
+  const [, rate, every] = /^(?:rate ?\((.*)\)|@every\b(.*))$/i.exec(text) ?? [];
+  const ms = parseDuration(rate ?? every ?? text) ?? 0;
+  if (rate !== undefined || every !== undefined || ms > 0) {
+    const reason = 'an interval belongs in the option "every"';
+    const advice = 'The interval counts from "start", or from 1970-01-01 in UTC if there is none';
+    return ms < 1_000 ? { reason } : { reason, equivalent: { every: formatDuration(ms) }, advice };
+  }
+  const once = /^at ?\((\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)\)$/i.exec(text)?.[1];
+  if (once !== undefined && parseInstant(`${once}Z`) !== undefined) {
+    const [year, ...rest] = once.split(/\D/).map(Number);
+    return {
+      reason: "it specifies a single point in time",
+      equivalent: { cron: `${rest.toReversed().join(" ")} * ${year}` },
+    };
+  }
+  const macro = MACROS.get(text.toLowerCase());
+  if (macro !== undefined)
+    return { reason: "Holdfast does not support this macro", equivalent: { cron: macro } };
+  if (/^@reboot$/i.test(text))
+    return {
+      reason: "a schedule cannot run at startup",
+      advice: "Call the handler when your program starts",
+    };
+  if (text.startsWith("@") && cronProblem(text) !== undefined)
+    return {
+      reason: "the supported macros are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually",
+    };
+  return undefined;
+}
+
+/**
+ * Detects an AWS expression. AWS has no seconds field, and its sixth field is the year. An AWS expression also has "?" in a
+ * position where no dialect with seconds allows one.
+ */
+function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | undefined {
+  const looksLikeAws = parts[2] === "?" || parts[4] === "?" || /^\d{4}/.test(parts[5] ?? "");
+  if (!isWrapped && !(parts.length === 6 && looksLikeAws)) return undefined;
+  const reason = "it uses the AWS format, which starts with the minute and ends with the year";
+  const fields = parts.length === 6 ? cronFields(["0", ...parts]) : undefined;
+  if (fields === undefined)
+    return { reason: "AWS's cron(...) has six fields: minute, hour, day, month, weekday and year" };
+  // Without "?" or the cron(...) wrapper, AWS would also reject the expression. Suggest no equivalent, because the weekdays
+  // may use Unix numbering.
+  if (!isWrapped && !parts.includes("?"))
+    return { reason: 'a year needs seven fields, starting with the second, as in "0 0 12 * * * 2030"' };
+  return rejected(reason, fromAwsCron(fields));
+}
+
+function cronFinding(parts: readonly string[]): Finding {
+  const text = parts.join(" ");
+  const fields = cronFields(parts);
+  const defect = cronProblem(text);
+  if (fields === undefined) {
+    if (defect === undefined) return {};
+    const advice = "Write minute, hour, day, month and weekday, optionally preceded by the second";
+    return {
+      reason: `it needs five, six, or seven fields but has ${text === "" ? 0 : parts.length}`,
+      advice,
+    };
+  }
+  const found =
+    defect === undefined ? supportedFinding(parts, fields) : unsupportedFinding(parts, fields, defect);
+  // Compare Spring's interpretation with the expression that the user will end up using: the suggested equivalent if the
+  // original is rejected, and otherwise the original.
+  const cron = found.reason === undefined ? text : found.equivalent?.cron;
+  const spring = parts.length === 6 && typeof cron === "string" ? springNote(fields, cron) : undefined;
+  const notes = [found.warning, spring].filter((note) => note !== undefined);
+  if (notes.length === 0) return found;
+  return { ...found, warning: [`It runs ${describeCron(String(cron))}`, ...notes].join(". ") };
+}
+
+/** Quartz has a seconds field and requires "?" in exactly one of the day fields. */
+function hasQuartzFormat(parts: readonly string[], { day, weekday }: CronFields): boolean {
+  return parts.length > 5 && (day === "?") !== (weekday === "?");
+}
+
+/** Reviews an expression that the calendar can use. */
+function supportedFinding(parts: readonly string[], fields: CronFields): Finding {
+  const words = describeCron(parts.join(" "));
+  const vixie = fromVixie(fields);
+  if (vixie !== fields && interpret(vixie)?.words !== words) return starFinding(parts, fields);
+  const isQuartz = hasQuartzFormat(parts, fields);
+  const quartz = isQuartz || fields.day === "?" ? interpret(fromQuartz(fields)) : undefined;
+  if (quartz !== undefined && quartz.words !== words) {
+    // Spring also accepts "?" but has no year field, so seven fields can only come from Quartz.
+    if (isQuartz && parts.length === 7) return rejected(quartzReason(fields), fromQuartz(fields));
+    const cause = hasWeekdayNumber(fields) ? QUARTZ_NUMBERS : QUARTZ_STEPS;
+    return { warning: `${cause}. In Quartz ${alternative(quartz)}` };
+  }
+  const { second, minute, hour, month, year } = fields;
+  if (![second, minute, hour, month, year].some((field) => field.includes("?"))) return {};
+  return { warning: 'Holdfast reads "?" as "*", but some schedulers replace it with their start time' };
+}
+
+function springNote(fields: CronFields, cron: string): string | undefined {
+  const translated = fromSpringCron(fields);
+  if (translated === undefined) return undefined;
+  const reading = interpret(translated);
+  if (reading === undefined) return "In Spring it would never run";
+  return reading.words === describeCron(cron) ? undefined : `In Spring ${alternative(reading)}`;
+}
+
+function alternative({ cron, words }: Interpretation): string {
+  return `it would run ${words}; for that meaning, use "${cron}"`;
+}
+
+/** Returns true if the weekday field has a numeric weekday. A number after "/" or "#" is not a weekday. */
+function hasWeekdayNumber({ weekday }: CronFields): boolean {
+  return /(?:^|[,-])\d/.test(weekday);
+}
+
+function quartzReason(fields: CronFields): string {
+  return hasWeekdayNumber(fields)
+    ? `it uses the Quartz format. ${QUARTZ_NUMBERS}`
+    : "it uses the Quartz format, in which it has a different meaning";
+}
+
+function starFinding(parts: readonly string[], fields: CronFields): Finding {
+  const either = { ...fields, day: fields.day.replace(/^[*?]\//, "1-31/") };
+  const cron = cronText({ ...either, weekday: fields.weekday.replace(/^[*?]\//, "0-6/") });
+  // Vixie cron has no form with six fields.
+  const spring = parts.length === 6 ? fromSpringCron(fields) : undefined;
+  const reason =
+    spring === undefined
+      ? 'Vixie cron requires both the day and the weekday to match if one starts with "*", but other schedulers require only one'
+      : "Spring requires both the day and the weekday to match, but other schedulers require only one";
+  return {
+    ...rejected(reason, spring ?? fromUnixCron(fields)),
+    advice: `To run when either matches, use "${cron}"`,
+  };
+}
+
+/** Reviews an expression that the calendar cannot use. */
+function unsupportedFinding(parts: readonly string[], fields: CronFields, defect: string): Finding {
+  const all = Object.values(fields);
+  // Jenkins derives "H" from the job name, and OpenBSD picks a random value for "~". Neither has an equivalent.
+  if (all.some((field) => /(?:^|,)H(?:$|[,/(])|~/.test(field)))
+    return {
+      reason: 'Holdfast does not choose a value for "H" or "~"',
+      advice: 'Use fixed values, and spread the runs with the option "jitter"',
+    };
+  const isQuartzOnly =
+    fields.weekday === "L" || (hasQuartzFormat(parts, fields) && fromQuartz(fields) !== undefined);
+  const unix = fromUnixCron(fields);
+  // Try Spring's dialect if the Unix reading fails. A range such as "7-1" wraps in Holdfast but not in Spring, and Spring's
+  // steps can match dates that Unix steps never match.
+  const isSpring = parts.length === 6 && (hasWrappingRange(fields, false) || interpret(unix) === undefined);
+  const translated = isQuartzOnly
+    ? fromQuartz(fields)
+    : ((isSpring ? fromSpringCron(fields) : undefined) ?? unix);
+  const reading = interpret(translated);
+  if (reading === undefined) {
+    // Report the defect that remains after ranges and steps are expanded.
+    const reason = (translated && cronProblem(cronText(translated))) ?? defect;
+    const names = FIELD_NAMES.slice(0, parts.length).join(", ");
+    return parts.length === 5
+      ? { reason }
+      : { reason, advice: `Its ${parts.length} fields are read as ${names}` };
+  }
+  const hasStep = hasOversizedCronStep(fields);
+  const faults = [
+    hasWrappingRange(fields, isQuartzOnly) ? "a range cannot wrap around" : [],
+    hasStep ? "a step cannot be larger than its field" : [],
+  ].flat();
+  const reason =
+    fields.weekday === "L"
+      ? 'a weekday of "L" means Saturday in Quartz and AWS. For the last Friday of the month, write "FRIL"'
+      : faults.join(", and ") || defect;
+  const advice = [
+    hasStep
+      ? 'A step restarts in every minute, hour, day or month; for a fixed interval, use the option "every"'
+      : [],
+    isQuartzOnly && /\d/.test(fields.weekday) ? QUARTZ_NUMBERS : [],
+  ].flat();
+  return {
+    reason,
+    equivalent: { cron: reading.cron },
+    ...(advice.length > 0 ? { advice: advice.join(". ") } : {}),
+  };
+}
+
+function rejected(reason: string, translated: CronFields | undefined): Finding {
+  if (translated === undefined) return { reason: `${reason}; its weekday is invalid in that format` };
+  const cron = cronText(translated);
+  const defect = cronProblem(cron);
+  return defect === undefined ? { reason, equivalent: { cron } } : { reason: `${reason}; ${defect}` };
+}
+
+function interpret(fields: CronFields | undefined): Interpretation | undefined {
+  const cron = fields === undefined ? undefined : cronText(fields);
+  return cron === undefined || cronProblem(cron) !== undefined
+    ? undefined
+    : { cron, words: describeCron(cron) };
+}

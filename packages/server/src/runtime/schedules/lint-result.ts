@@ -1,0 +1,14 @@
+/** The result of checking one option of a schedule for a meaning that its author might not have intended. */
+
+import type { ScheduleFields } from "@holdfast/protocol";
+
+export type ScheduleSuggestion = Pick<ScheduleFields, "cron" | "every" | "zone">;
+
+export type ScheduleLint = {
+  /** Why a new schedule cannot use the value, and what to write instead. A schedule that already has the value keeps it. */
+  readonly objection?: string;
+  /** The Holdfast options that match the meaning of the rejected value in the scheduler it was written for. */
+  readonly equivalent?: ScheduleSuggestion;
+  /** Set if the value is accepted but another scheduler reads it differently. */
+  readonly warning?: string;
+};
