@@ -18,9 +18,12 @@ test("all manual backups of a directory record one installation, and a copy reco
   const [data, copy] = [temporaryDirectory(t), temporaryDirectory(t)];
   const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0 } });
   const server = await startServer({ config, onLog: () => {} });
-  const file = await fetch(`${server.adminUrl}/backup`)
-    .then((response) => response.blob())
-    .finally(() => server.close());
+  let file;
+  try {
+    file = await (await fetch(`${server.adminUrl}/backup`)).blob();
+  } finally {
+    await server.close();
+  }
   const { installation } = await readBackupManifest(file.stream());
   assert.equal(await installationOf(backUpOffline(data, "1")), installation);
   cpSync(data, copy, { recursive: true });
