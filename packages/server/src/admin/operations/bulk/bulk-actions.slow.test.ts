@@ -236,15 +236,16 @@ function fail(engine: FakeEngine, id: string): void {
   engine.send(id, 1, [{ type: MessageType.Output, result: NO }, { type: MessageType.End }]);
 }
 
-test("only one of two concurrent restarts counts an invocation", async () => {
-  const engine = await shop();
-  const [, payment] = await ordered(engine);
-  fail(engine, payment);
-  const order = { request: readAction("restart", { fromCommand: "failed" }), filter: { ids: [payment] } };
-  const actions = bulkActions(engine);
-  const [first, second] = await Promise.all([1, 2].map(() => finished(engine, order, actions)));
-  assert.deepEqual([first.done + second.done, first.leftOutCount + second.leftOutCount], [1, 1]);
-});
+for (const fromCommand of ["failed", 0])
+  test(`only one of two concurrent restarts from ${fromCommand} restarts an invocation`, async () => {
+    const engine = await shop();
+    const [, payment] = await ordered(engine);
+    fail(engine, payment);
+    const order = { request: readAction("restart", { fromCommand }), filter: { ids: [payment] } };
+    const actions = bulkActions(engine);
+    const [first, second] = await Promise.all([1, 2].map(() => finished(engine, order, actions)));
+    assert.deepEqual([first.done + second.done, first.leftOutCount + second.leftOutCount], [1, 1]);
+  });
 
 async function shop(): Promise<FakeEngine> {
   const engine = await FakeEngine.open();
