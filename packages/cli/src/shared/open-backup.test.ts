@@ -32,3 +32,14 @@ test("no backup is selected from a location with several installations", async (
   });
   assert.equal(await open(backupName(2_000)), 2);
 });
+
+test("a backup that cannot be read prevents the selection, unless it is archived", async () => {
+  const check = (code) =>
+    requireOneInstallation(
+      { read: () => Promise.reject(Object.assign(new Error(code), { code })) },
+      ["a.tar"],
+      "",
+    );
+  await assert.rejects(check("AccessDenied"), { code: "AccessDenied" });
+  await assert.doesNotReject(check("InvalidObjectState"));
+});

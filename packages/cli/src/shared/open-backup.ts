@@ -2,8 +2,10 @@ import { createReadStream, statSync } from "node:fs";
 import { resolve } from "node:path";
 
 import {
+  BackupDamagedError,
   BackupDirectory,
   type BackupLocation,
+  BackupVersionError,
   isS3Address,
   openBackupBucket,
   readBackupManifest,
@@ -53,6 +55,13 @@ function notFound(message: string): CliError {
   });
 }
 
+/** An older backup that is damaged, incompatible, deleted or archived must not prevent a restore. */
+function isUnrestorable(error: unknown): boolean {
+  const { code = "" } = error as { readonly code?: string };
+  if (error instanceof BackupDamagedError || error instanceof BackupVersionError) return true;
+  return ["ENOENT", "NoSuchKey", "InvalidObjectState"].includes(code);
+}
+
 const CONCURRENT_READS = 25;
 
 /** Throws if the backups record several installations, because a copy cannot be distinguished from a replacement. `names` is oldest first. */
@@ -64,13 +73,15 @@ export async function requireOneInstallation(
   const newestPaths = new Map<string, string>();
   for (let start = 0; start < names.length; start += CONCURRENT_READS) {
     const batch = names.slice(start, start + CONCURRENT_READS);
-    // An older backup that is damaged or archived must not prevent a restore.
     const manifests = await Promise.all(
       batch.map((name) =>
         location
           .read(name)
           .then(readBackupManifest)
-          .catch(() => undefined),
+          .catch((error: unknown) => {
+            if (isUnrestorable(error)) return undefined;
+            throw error;
+          }),
       ),
     );
     for (const [index, name] of batch.entries()) {
