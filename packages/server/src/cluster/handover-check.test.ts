@@ -5,8 +5,8 @@ import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memo
 import { checkBeforeHandover } from "./handover-check.ts";
 import { LogRepair } from "./log-repair.ts";
 
-/** Checks a log that starts at position 3. */
-async function riskOf(findCheckpoint: () => Promise<number>): Promise<string | undefined> {
+/** Checks a log that starts at position 3. `onSave` receives the time of each local checkpoint. */
+async function riskOf(findCheckpoint: () => Promise<number>, onSave = (_time: number) => {}) {
   const entries = new MemoryEntryStore(new EntryMemory());
   for (const position of [1, 2, 3]) await entries.put(position, Uint8Array.of(position));
   await entries.trim(2);
@@ -28,7 +28,7 @@ async function riskOf(findCheckpoint: () => Promise<number>): Promise<string | u
       repair,
       () => repair.checkNow(findCheckpoint),
       false,
-      async () => {},
+      async () => onSave(now),
     )
   )?.code;
 }
@@ -38,4 +38,13 @@ it("a handover is safe only if the check finishes and finds no loss", async () =
   assert.equal(await riskOf(async () => 1), "incomplete");
   assert.equal(await riskOf(() => Promise.reject(new Error("status 503"))), "unverified");
   assert.equal(await riskOf(() => new Promise(() => {})), "unverified");
+});
+
+it("a leader saves its state before and after it waits for a repair", async () => {
+  const times = [];
+  await riskOf(
+    async () => 1,
+    (time) => void times.push(time),
+  );
+  assert.deepEqual(times, [0, 15_000]);
 });

@@ -24,10 +24,13 @@ export async function checkBeforeHandover(
 ): Promise<HandoverRisk | undefined> {
   const failure = await failureOf(clock, isUrgent ? URGENT_CHECK_MS : CHECK_MS, check);
   const deadline = clock.elapsed() + REPAIR_MS;
+  // The missing entries can be newer than the local checkpoint. Their work is then only in memory, and a process manager can
+  // kill this server during the wait.
+  if (repair.isIncomplete) await failureOf(clock, SAVE_MS, saveLocally);
   while (repair.isIncomplete && clock.elapsed() < deadline)
     await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
   if (repair.isIncomplete) {
-    // The missing entries can be newer than the local checkpoint. Their work is then only in memory.
+    // This also saves the work that was accepted during the wait.
     const unsaved = await failureOf(clock, SAVE_MS, saveLocally);
     const recovery =
       unsaved === undefined
