@@ -24,12 +24,20 @@ test("no backup is selected from a location with several installations", async (
   assert.equal(await open("."), 1);
   await write(2, "production");
   assert.equal(await open("."), 2);
+  const assertListed = (...positions: number[]) =>
+    assert.rejects(open("."), ({ code, message }) => {
+      assert.deepEqual(
+        message.match(/holdfast-\w+\.tar/g),
+        positions.map((each) => backupName(each * 1_000)),
+      );
+      return code === "usage";
+    });
   for (let position = 3; position <= 30; position++) await write(position, "staging");
+  await assertListed(2, 30);
+  // A server that has not been upgraded still writes to the location.
   await write(31);
-  await assert.rejects(open("."), ({ code, message }) => {
-    assert.deepEqual(message.match(/holdfast-\w+\.tar/g), [backupName(2_000), backupName(30_000)]);
-    return code === "usage";
-  });
+  await write(32, "staging");
+  await assertListed(2, 31, 32);
   assert.equal(await open(backupName(2_000)), 2);
 });
 

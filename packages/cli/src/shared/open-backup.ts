@@ -70,7 +70,7 @@ export async function requireOneInstallation(
   names: readonly string[],
   prefix: string,
 ): Promise<void> {
-  const newestPaths = new Map<string, string>();
+  const newestPaths = new Map<string | undefined, string>();
   for (let start = 0; start < names.length; start += CONCURRENT_READS) {
     const batch = names.slice(start, start + CONCURRENT_READS);
     const manifests = await Promise.all(
@@ -85,8 +85,10 @@ export async function requireOneInstallation(
       ),
     );
     for (const [index, name] of batch.entries()) {
-      const installation = manifests[index]?.installation;
-      if (installation !== undefined) newestPaths.set(installation, prefix + name);
+      const manifest = manifests[index];
+      // Earlier versions record no installation. Their backups can precede an upgrade, but a later one has another source.
+      if (manifest === undefined || (manifest.installation === undefined && newestPaths.size === 0)) continue;
+      newestPaths.set(manifest.installation, prefix + name);
     }
   }
   if (newestPaths.size <= 1) return;
