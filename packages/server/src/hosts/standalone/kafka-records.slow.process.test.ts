@@ -1,9 +1,10 @@
 /** Tests what becomes of a subscription's records. */
 import assert from "node:assert/strict";
+import { cpSync } from "node:fs";
 import { describe, it } from "node:test";
 
 import { handler, object, serve, workflow } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { FakeBroker } from "../../ingress/kafka/testing/fake-broker.ts";
@@ -93,6 +94,60 @@ describe("a subscription", { concurrency: true }, () => {
         reported,
       );
     });
+
+  for (const [name, isRestored, isDeleted, expected] of [
+    ["repeats the records of a subscription that a restore has lost", true, false, [1, 2]],
+    ["continues after a deleted subscription of a copy of its data", true, true, [2]],
+    ["continues after a subscription of an unrelated installation", false, false, [2]],
+  ] as const)
+    it(name, async (t) => {
+      const broker = await FakeBroker.start(t);
+      const folder = new TemporaryDirectory();
+      const open = (data: string) => serveKafka(t, { ...clusterAt(broker), data: folder.file(data) });
+      await (await open("data")).server.close();
+      if (isRestored) cpSync(folder.file("data"), folder.file("next"), { recursive: true });
+      broker.produce(0, { key: "k", value: "0" });
+      const first = await open("data");
+      const { id } = await first.subscribe("main/topic", "cart/add", { "group.id": "shop" });
+      broker.produce(0, { key: "k", value: "1" });
+      await first.inputs(1);
+      if (isDeleted) await first.send("DELETE", `/subscriptions/${id}`);
+      await first.server.close();
+      broker.produce(0, { key: "k", value: "2" });
+      const next = await open("next");
+      const detail = await next.subscribe("main/topic", "cart/add", { "group.id": "shop" });
+      await until(() => next.calls.at(-1)?.input === 2);
+      assert.deepEqual(await next.inputs(0), expected);
+      assert.equal((await detail()).failures.length, 1);
+      await next.server.close();
+    });
+
+  it("cannot share a group or a handler under another name of its cluster", async (t) => {
+    const [broker, unrelated] = [await FakeBroker.start(t), await FakeBroker.start(t)];
+    const { subscribe, send, inputs } = await serveKafka(t, clusterAt(broker));
+    const at = (address: string) => ({ properties: { "bootstrap.servers": address } });
+    const options = { "group.id": "shop" };
+    await send("POST", "/kafka-clusters", { name: "alias", ...at(broker.address) });
+    await send("POST", "/kafka-clusters", { name: "other", ...at(unrelated.address) });
+    const first = await subscribe("main/topic", "cart/add", options);
+    await subscribe("other/topic", "cart/add", options);
+    for (const request of [{ sink: "service://mail/send", options }, { sink: "service://cart/add" }]) {
+      const { status } = await send("POST", "/subscriptions", { source: "kafka://alias/topic", ...request });
+      assert.equal(status, 409);
+    }
+
+    // A subscription that was created without a broker fails instead, until the other one is deleted.
+    await send("PATCH", "/kafka-clusters/alias", at(`127.0.0.1:${await freePort()}`));
+    const second = await subscribe("alias/topic", "mail/send", options);
+    await send("PATCH", "/kafka-clusters/alias", at(broker.address));
+    await until(async () => JSON.stringify(await second()).includes(first.id));
+    assert.equal((await second()).status, "failing");
+    broker.produce(0, { key: "k", value: "1" });
+    await inputs(1);
+    await send("DELETE", `/subscriptions/${first.id}`);
+    broker.produce(0, { key: "k", value: "2" });
+    assert.deepEqual(await inputs(2), [1, 2]);
+  });
 
   it("passes trace headers and selected headers, and marks a tombstone", async (t) => {
     const broker = await FakeBroker.start(t);

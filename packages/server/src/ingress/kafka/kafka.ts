@@ -41,7 +41,7 @@ import {
   type StoredKafkaCluster,
   type StoredSubscription,
 } from "./stored-documents.ts";
-import { GroupAheadError, SubscriptionReader } from "./subscription-reader.ts";
+import { fetchTopicId, GroupAheadError, SubscriptionReader } from "./subscription-reader.ts";
 import { describeKafkaError, requireKafkaClient } from "./topic-client.ts";
 
 export type KafkaSettings = {
@@ -162,26 +162,22 @@ export class Kafka {
     return this.#change(async () => {
       const address = this.#resolve(source, sink);
       checkKafkaOptions(options);
-      const { groupId, startsAtEnd } = consumerConfig({
-        ...this.#findCluster(address.cluster)?.properties,
-        ...options,
-      });
+      const properties = { ...this.#findCluster(address.cluster)?.properties, ...options };
+      const { groupId, startsAtEnd } = consumerConfig(properties);
       const subscription = { ...address, options: { ...options }, groupId, createdAt: this.#engine.now() };
-      const siblings = [...this.#running.values()].filter((each) => sourceUri(each.subscription) === source);
-      const same = siblings.find((each) => sinkUri(each.subscription) === sink);
+      const same = [...this.#running.values()].find(
+        (each) => sourceUri(each.subscription) === source && sinkUri(each.subscription) === sink,
+      );
       if (same !== undefined) {
         if (isDeepStrictEqual(same.subscription.options, subscription.options))
           return this.subscription(same.id);
         throw conflict(`subscription ${same.id} has the same source and sink, but different options`);
       }
-      this.#requireUnusedSink(subscription);
-      // The subscriptions would overwrite each other's commits, so one could start after records that only the other has read.
-      // A default group is new, so it cannot conflict.
-      const conflicting = siblings.find(({ reader }) => reader.groupId === groupId);
-      if (conflicting !== undefined)
-        throw conflict(
-          `subscription ${conflicting.id} reads the topic with the same group.id, so set a different one`,
-        );
+      const aliases = this.#possibleAliases(subscription);
+      const topicId = aliases.length === 0 ? undefined : await fetchTopicId(address.topic, properties);
+      const siblings = this.#siblings(subscription, topicId);
+      this.#requireUnusedSink(subscription, siblings);
+      requireUnusedGroup(groupId, siblings);
       requireCapacity("subscriptions", this.#running.size);
       await requireKafkaClient();
       // Restate's tools expect the format of a deployment ID with another prefix.
@@ -212,7 +208,7 @@ export class Kafka {
     audit: AuditChange,
   ): Promise<SubscriptionDetail> {
     return this.#change(async () => {
-      const before = this.#find(id).subscription;
+      const { subscription: before, reader } = this.#find(id);
       if (update.sink === undefined && update.options === undefined)
         throw invalidKafka('an update requires "sink" or "options"');
       const options = { ...before.options, ...update.options };
@@ -226,7 +222,8 @@ export class Kafka {
         options,
       };
       const sink = sinkUri(after);
-      if (sink !== sinkUri(before)) this.#requireUnusedSink(after, id);
+      const siblings = this.#siblings(after, reader.topicId).filter((each) => each.id !== id);
+      if (sink !== sinkUri(before)) this.#requireUnusedSink(after, siblings);
       const changes = [
         ...(sink === sinkUri(before) ? [] : [`sink from ${sinkUri(before)} to ${sink}`]),
         ...(isDeepStrictEqual(options, before.options) ? [] : [namesOf(update.options ?? {})]),
@@ -305,7 +302,7 @@ export class Kafka {
     if (stored !== undefined) {
       let isCommitted = false;
       try {
-        await reader.commitFinal(stored);
+        await reader.commitFinal(stored, true);
         isCommitted = true;
       } catch (error) {
         const advice =
@@ -378,18 +375,40 @@ export class Kafka {
     return { service, handler };
   }
 
+  /** Returns the subscriptions to a topic of the same name in a cluster of another name, which can be the same cluster. */
+  #possibleAliases({ cluster, topic }: StoredSubscription): reports.RunningSubscription[] {
+    return [...this.#running.values()].filter(
+      ({ subscription }) => subscription.topic === topic && subscription.cluster !== cluster,
+    );
+  }
+
+  /** Returns the subscriptions that have the same source, or that read the topic with this ID under another cluster name. */
+  #siblings(subscription: StoredSubscription, topicId: string | undefined): reports.RunningSubscription[] {
+    return [...this.#running.values()].filter(
+      (each) =>
+        sourceUri(each.subscription) === sourceUri(subscription) ||
+        (topicId !== undefined && each.reader.topicId === topicId),
+    );
+  }
+
+  /** Repeats the checks of the creation when a reader learns its topic's ID, which can be unavailable at that time. */
+  #checkTopic(id: string, topicId: string): void {
+    const { subscription, reader } = this.#find(id);
+    const aliases = this.#possibleAliases(subscription).filter((each) => each.reader.topicId === topicId);
+    this.#requireUnusedSink(subscription, aliases);
+    requireUnusedGroup(reader.groupId, aliases);
+  }
+
   /** A handler also runs under its former names, so a second subscription under any of them would deliver each record twice. */
-  #requireUnusedSink(requested: StoredSubscription, ownId?: string): void {
+  #requireUnusedSink(requested: StoredSubscription, siblings: readonly reports.RunningSubscription[]): void {
     const isNameOf = (name: StoredSubscription, { service, handler }: StoredSubscription): boolean => {
       const { renamedFrom = [] } = this.#engine.tables.service(service)?.handlers.get(handler) ?? {};
       return [`${service}/${handler}`, ...renamedFrom].includes(`${name.service}/${name.handler}`);
     };
-    const source = sourceUri(requested);
-    for (const { id, subscription: other } of this.#running.values()) {
-      if (id === ownId || sourceUri(other) !== source) continue;
+    for (const { id, subscription: other } of siblings) {
       if (isNameOf(other, requested) || isNameOf(requested, other))
         throw conflict(
-          `subscription ${id} already sends ${source} to this handler as ${sinkUri(other)}, so update that subscription instead`,
+          `subscription ${id} already sends ${sourceUri(other)} to this handler as ${sinkUri(other)}, so update that subscription instead`,
         );
     }
   }
@@ -422,7 +441,8 @@ export class Kafka {
         if (isCurrent && previous?.isClosed === false) return;
         const onFailure = (failure: KafkaRecordFailure): void =>
           onWarning(`Subscription ${id} could not deliver a record. ${reports.formatKafkaFailure(failure)}`);
-        const parts = { engine, limits, subscription: { ...subscription, id }, onFailure };
+        const checkTopic = (topicId: string): void => this.#checkTopic(id, topicId);
+        const parts = { engine, limits, subscription: { ...subscription, id }, onFailure, checkTopic };
         this.#running.set(id, {
           id,
           subscription,
@@ -434,6 +454,19 @@ export class Kafka {
 
 function conflict(reason: string): HoldfastError {
   return new HoldfastError("subscription-conflict", { reason });
+}
+
+/**
+ * Subscriptions with one group would overwrite each other's commits, so one could start after records that only the other has
+ * read. A default group is new, so it cannot conflict.
+ */
+function requireUnusedGroup(
+  groupId: string | undefined,
+  siblings: readonly reports.RunningSubscription[],
+): void {
+  const other = siblings.find(({ reader }) => reader.groupId === groupId);
+  if (other !== undefined)
+    throw conflict(`subscription ${other.id} reads the topic with the same group.id, so set a different one`);
 }
 
 function requireCapacity(what: string, count: number): void {

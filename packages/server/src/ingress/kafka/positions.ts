@@ -1,6 +1,7 @@
 /** Determines the offset at which each partition of a subscription continues, and records the gaps that Kafka has caused. */
 
 import { readOffsetMetadata, startOffset } from "./commit-metadata.ts";
+import { hasOffsetHandover } from "./offset-handover.ts";
 import type { ConsumerConfig } from "./properties.ts";
 import type { KafkaDelivery, KafkaDeliveryDeps, TopicPosition } from "./record-delivery.ts";
 import { kafkaProgress, START_OFFSETS_KEY, type SubscriptionStart } from "./stored-documents.ts";
@@ -73,10 +74,10 @@ async function initialPositions(
 ): Promise<TopicPosition[]> {
   const { client, layout, subscription, delivery, signal } = session;
   const commits = groupId === undefined ? [] : await client.committed(layout);
-  const committed = await groupOffsets(session, commits);
+  const committed = groupId === undefined ? [] : await groupOffsets(session, groupId, commits);
   const isOwnCommit = commits.some((commit) => readOffsetMetadata(commit) !== undefined);
   const startsAtEnd =
-    since !== undefined && (!committed.some((offset) => offset >= 0n) || (hasOffsetReset && !isOwnCommit));
+    since !== undefined && (!commits.some(({ offset }) => offset >= 0n) || (hasOffsetReset && !isOwnCommit));
   const bounds = await client.offsets(layout, startsAtEnd ? "latest" : "earliest");
   // If the topic's end could not be read during the request that created the subscription, it is found by timestamp.
   const isLate = since !== subscription.createdAt || !isCreating();
@@ -96,22 +97,30 @@ async function initialPositions(
 }
 
 /**
- * Returns the offsets at which the group lets a subscription without a predecessor start. The commit of another subscription
- * can mean a restore or a move from another server. Reading again would repeat work after a move, so the offset applies, and
- * a failure reports it.
+ * Returns the offsets at which the group lets a subscription without a predecessor start.
+ *
+ * If this data shares its history with the subscription that committed, and nothing has recorded that subscription's deletion,
+ * a restore has lost it along with its invocations. Reading then starts where it started. Any other subscription was moved, and
+ * reading again would repeat its work, so its offset applies. A failure reports both cases.
  */
 async function groupOffsets(
-  { subscription, delivery, signal }: KafkaSession,
+  { engine: { tables }, subscription, layout, delivery, signal }: KafkaSession,
+  groupId: string,
   commits: readonly OffsetCommit[],
 ): Promise<bigint[]> {
   const offsets: bigint[] = [];
   for (const [partition, commit] of commits.entries()) {
     const mark = readOffsetMetadata(commit);
-    offsets.push(startOffset(commit, subscription.id));
+    const isLost =
+      mark?.deploymentId !== undefined &&
+      tables.deployments.get(mark.deploymentId) !== undefined &&
+      !hasOffsetHandover(tables, groupId, layout.id);
+    offsets.push(isLost ? mark.origin : startOffset(commit, subscription.id));
     if (mark === undefined || mark.subscriptionId === subscription.id || commit.offset === 0n) continue;
-    const reason =
-      `The subscription ${mark.subscriptionId} committed this offset to the group, but this server has no position for it. ` +
-      "Earlier records are skipped, and later ones are repeated if that subscription has delivered them. After a move from another installation, this is expected and no action is needed. If you have restored a backup and need the earlier records, delete this subscription, reset the group's offsets, and create the subscription again";
+    const reason = isLost
+      ? `The subscription ${mark.subscriptionId} committed this offset to the group, but this data is a restore or a copy that lacks it. The records that it delivered are delivered again`
+      : `The subscription ${mark.subscriptionId} committed this offset to the group, but this server has no position for it. ` +
+        "Earlier records are skipped, and later ones are repeated if that subscription has delivered them. After a move from another installation, this is expected and no action is needed. If you have restored a backup and need the earlier records, delete this subscription, reset the group's offsets, and create the subscription again";
     await delivery.recordFailure(partition, commit.offset, reason, signal);
   }
   return offsets;

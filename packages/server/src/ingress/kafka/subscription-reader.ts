@@ -36,6 +36,11 @@ export class GroupAheadError extends Error {
   }
 }
 
+export type SubscriptionReaderDeps = KafkaDeliveryDeps & {
+  /** Throws if the subscription must not start to read the topic with this ID. */
+  readonly checkTopic: (topicId: string) => void;
+};
+
 export class SubscriptionReader {
   /** The cluster's properties, overridden by the subscription's options. Undefined if the cluster does not exist. */
   readonly properties: KafkaProperties | undefined;
@@ -49,7 +54,7 @@ export class SubscriptionReader {
   lastError: { readonly at: number; readonly message: string } | undefined;
   /** Set while commits are failing. Reading continues, because it does not depend on committed offsets. */
   commitStall: SubscriptionStall | undefined;
-  readonly #parts: KafkaDeliveryDeps;
+  readonly #parts: SubscriptionReaderDeps;
   readonly #consumption: ConsumerConfig;
   readonly #closing = new AbortController();
   readonly #positioned = Promise.withResolvers<void>();
@@ -57,10 +62,11 @@ export class SubscriptionReader {
   readonly #partitionStalls: KafkaStalls;
   #failing: SubscriptionStall | undefined;
   #isCreating = false;
+  #topicId: string | undefined;
 
   /** Closes `previous`, and starts reading once that reader has no proposal left that the engine could still apply. */
   constructor(
-    parts: KafkaDeliveryDeps,
+    parts: SubscriptionReaderDeps,
     properties: KafkaProperties | undefined,
     previous: SubscriptionReader | undefined,
   ) {
@@ -81,6 +87,11 @@ export class SubscriptionReader {
   get stalls(): SubscriptionStall[] {
     const ofPartitions = this.#partitionStalls.summary(this.ends?.length ?? 0);
     return [this.delivery.stall, this.#failing, ofPartitions].filter((stall) => stall !== undefined);
+  }
+
+  /** Kafka's ID of the topic, which is the same under every name of its cluster. Undefined until reading has started. */
+  get topicId(): string | undefined {
+    return this.#topicId ?? storedOffsets(this.#parts.engine.tables, this.#parts.subscription.id)?.topicId;
   }
 
   get isClosed(): boolean {
@@ -110,14 +121,14 @@ export class SubscriptionReader {
     if (failing !== undefined) throw new Error(failing.message);
     if (!(await finishesWithin(RESPONSE_MS, this.delivery.flush())))
       throw new Error("The log was not written in time");
-    await this.commitFinal(stored);
+    await this.commitFinal(stored, false);
   }
 
   /**
    * Commits the final offsets of a closed reader, so that another consumer of its group can continue exactly there. Rejects
    * if the commit fails or takes too long. The offsets must be durable.
    */
-  async commitFinal({ topicId, offsets }: TopicOffsets): Promise<void> {
+  async commitFinal({ topicId, offsets }: TopicOffsets, isDeleted: boolean): Promise<void> {
     const { id } = this.#parts.subscription;
     const client = await this.#connect();
     const commit = async (): Promise<void> => {
@@ -130,7 +141,7 @@ export class SubscriptionReader {
         if (subscriptionId !== id && known.offset > (own[partition] ?? 0n))
           throw new GroupAheadError(subscriptionId);
       }
-      await this.#commit(client, layout, own);
+      await this.#commit(client, layout, own, isDeleted);
     };
     try {
       if (!(await finishesWithin(RESPONSE_MS, commit())))
@@ -140,9 +151,14 @@ export class SubscriptionReader {
     }
   }
 
-  #commit(client: TopicClient, layout: TopicLayout, offsets: readonly bigint[]): Promise<void> {
+  #commit(
+    client: TopicClient,
+    layout: TopicLayout,
+    offsets: readonly bigint[],
+    isDeleted = false,
+  ): Promise<void> {
     const { engine, subscription } = this.#parts;
-    const committer = { id: subscription.id, readerId: this.groupWatch.readerId };
+    const committer = { id: subscription.id, readerId: this.groupWatch.readerId, isDeleted };
     return client.commit(buildOffsetCommits(engine.tables, committer, layout.id, offsets));
   }
 
@@ -188,6 +204,9 @@ export class SubscriptionReader {
         if (error instanceof UnknownTopicError) await this.delivery.recordMissingTopic(signal);
         throw error;
       });
+      // The check and the assignment share a tick, so only one of two conflicting subscriptions can start.
+      if (layout.id !== this.topicId) this.#parts.checkTopic(layout.id);
+      this.#topicId = layout.id;
       const session = { engine, subscription, client, layout, delivery: this.delivery, signal };
       const offsets = await loadKafkaOffsets(session, this.#consumption, () => this.#isCreating);
       await this.#measureEnds(session);
@@ -245,6 +264,15 @@ export class SubscriptionReader {
       }
     }
   }
+}
+
+/** Returns Kafka's ID of a topic, or undefined if the cluster does not provide it in time. */
+export async function fetchTopicId(topic: string, properties: KafkaProperties): Promise<string | undefined> {
+  const client = await TopicClient.open(topic, "", properties).catch(() => undefined);
+  const late = sleep(RESPONSE_MS, undefined, { ref: false });
+  const layout = await Promise.race([client?.layout().catch(() => undefined), late]);
+  void client?.close();
+  return layout?.id;
 }
 
 /** Resolves with true if the work finishes in time. */

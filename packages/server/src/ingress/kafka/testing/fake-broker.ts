@@ -2,13 +2,13 @@
  * A broker for one topic that serves the requests of a subscription from memory. Unlike a real broker, it starts immediately,
  * and can report any partition as leaderless or failed. The long tests cover the same requests with a real broker.
  */
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { createRecordsBatch, Reader, Writer } from "@platformatic/kafka";
 
-const TOPIC_ID = "11111111-1111-4111-8111-111111111111";
 const [FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR] = [1, 2, 3, 8, 9, 10];
 const [EARLIEST, LATEST] = [-2n, -1n];
 const [LEADER_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER] = [5, 6];
@@ -40,6 +40,7 @@ export async function listen(t, onSocket: (socket: Socket) => void): Promise<str
 
 export class FakeBroker {
   address = "";
+  readonly #topicId = randomUUID();
   readonly partitions: FakePartition[];
   /** By group and partition, as "GROUP/PARTITION". */
   readonly commits = new Map<string, { offset: bigint; metadata: string | null }>();
@@ -109,7 +110,7 @@ export class FakeBroker {
   }
 
   #describeTopic(response: Writer): void {
-    response.appendInt16(0).appendString("topic").appendUUID(TOPIC_ID).appendBoolean(false);
+    response.appendInt16(0).appendString("topic").appendUUID(this.#topicId).appendBoolean(false);
     response.appendArray(this.partitions, (_, { hasLeader }, index) => {
       response.appendInt16(hasLeader ? 0 : LEADER_NOT_AVAILABLE).appendInt32(index);
       response.appendInt32(hasLeader ? 1 : -1).appendInt32(0);
@@ -131,7 +132,7 @@ export class FakeBroker {
     let isEmpty = true;
     response.appendInt16(0).appendInt32(0);
     response.appendArray([""], () =>
-      response.appendUUID(TOPIC_ID).appendArray(wanted, (_, { index, offset, bytesMax }) => {
+      response.appendUUID(this.#topicId).appendArray(wanted, (_, { index, offset, bytesMax }) => {
         const { batches, hasLeader } = this.partitions[index];
         const errorCode = hasLeader ? this.partitions[index].errorCode : NOT_LEADER_OR_FOLLOWER;
         const rest = errorCode === 0 ? batches.slice(offset) : [];
