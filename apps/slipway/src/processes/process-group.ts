@@ -26,6 +26,8 @@ export interface ExitStatus {
   readonly reason: string;
   /** True if the program was, or probably was, killed for exceeding its memory limit. */
   readonly isOutOfMemory?: boolean;
+  /** True if the container engine was unreachable, so that the program did not start or its exit code is unknown. */
+  readonly isEngineGone?: boolean;
 }
 
 /** Runs a command line and its child processes in their own process group. */

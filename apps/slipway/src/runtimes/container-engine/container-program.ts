@@ -110,7 +110,8 @@ export class ContainerProgram {
       if (this.#signal === undefined && !this.#isCutOff) await this.#reportUnsavedFiles();
       return end;
     } catch (error) {
-      return { code: undefined, reason: `it could not be started: ${(error as Error).message}` };
+      const reason = `it could not be started: ${(error as Error).message}`;
+      return { code: undefined, reason, isEngineGone: error instanceof EngineGone };
     } finally {
       this.#isRunning = false;
       this.#relays?.close();
@@ -185,17 +186,19 @@ export class ContainerProgram {
       } catch (error) {
         const { message } = error as Error;
         if (isNotFound(error)) return { code: undefined, reason: "its container was removed" };
+        const isEngineGone = error instanceof EngineGone;
         if (!this.#isCutOff) this.#listener.onNote(message);
         this.#isCutOff = true;
         const { needsCode = false, engineWaitMs = ENGINE_WAIT_MS } = this.#run;
         if (this.#processes().length === 0) {
           if (this.#isVisible && (!needsCode || this.#signal !== undefined))
-            return { code: undefined, reason: `its container exited, and ${message}` };
+            return { code: undefined, reason: `its container exited, and ${message}`, isEngineGone };
           deadline ??= performance.now() + engineWaitMs;
           if (needsCode && performance.now() >= deadline)
             return {
               code: undefined,
               reason: `its exit code is unknown, because ${message}. It may have completed`,
+              isEngineGone,
             };
         }
         await delay(PAUSE_MS);

@@ -27,6 +27,3 @@ export interface ContainerSpec {
     readonly HostConfig: { readonly Memory?: number };
   };
 }
-
-/** Matches an `EngineGone` error by its message, because a supervisor reports errors as strings. */
-export const ENGINE_GONE = /the container engine at .+ does not /;

@@ -82,8 +82,9 @@ describe("containers", { skip: needsPosix("Unix sockets") }, () => {
     });
     const definition = { Env: [], HostConfig: {} };
     const run = { socket, name: "migration", home: root, needsCode: true, engineWaitMs: 1, definition };
-    const { code, reason } = await new ContainerProgram(run, { onOutput() {}, onNote() {} }).exited;
-    assert.equal(code, undefined);
+    const { code, reason, isEngineGone } = await new ContainerProgram(run, { onOutput() {}, onNote() {} })
+      .exited;
+    assert.deepEqual([code, isEngineGone], [undefined, true]);
     assert.match(reason, /exit code is unknown, because the container engine .* does not respond/);
   });
 

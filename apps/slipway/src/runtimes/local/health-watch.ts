@@ -51,7 +51,7 @@ export interface HealthListener {
   /** Called when the program becomes healthy. A worker has no address. */
   readonly onHealthy: (address: Address | undefined) => void;
   /** Called with the reason the program is not healthy yet. `isHopeless` is true if waiting will not help. */
-  readonly onReason: (reason: string, isHopeless: boolean) => void;
+  readonly onReason: (reason: string, isHopeless: boolean, isEngineGone?: boolean) => void;
   /** Called with a non-fatal problem of the image's HEALTHCHECK, and with undefined when it is resolved. */
   readonly onNote: (note: string | undefined) => void;
 }
@@ -139,6 +139,7 @@ async function untilPassed(
       listener.onReason(
         `the image's HEALTHCHECK failed (${reason}). To replace it, set "health" in slipway.json`,
         false,
+        kind === "unknown",
       );
     await sleep(FIRST_PASS_MS);
   }

@@ -19,7 +19,7 @@ import { originalCommand } from "../../model/run-plan.ts";
 import { workerLabel, workerLogName } from "../../model/workers.ts";
 import { isStoreError } from "../../storage/blob-tree-store.ts";
 import { diskFullError, isDiskFull } from "../../storage/free-space.ts";
-import { ENGINE_GONE } from "../container-engine/container-spec.ts";
+import { EngineGone } from "../container-engine/container-engine.ts";
 import { VolumeLayout } from "../containers/volume-layout.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { readLogTail } from "./log-tail.ts";
@@ -114,10 +114,10 @@ export class ProcessRegion implements Region {
       // Fail only if the desired state has been applied. After a restart, this method can be called before that.
       if (instances.length === 0 && this.#generation >= 0)
         throw this.#unhealthy(deployment, "it is no longer scheduled to run");
-      for (const { failures, isHopeless, reason } of instances) {
-        if (isHopeless) throw this.#unhealthy(deployment, reason);
+      for (const { failures, isHopeless, isEngineGone, reason } of instances) {
+        if (isHopeless) throw this.#unhealthy(deployment, reason, isEngineGone);
         // Keep waiting during a container engine outage, because the engine may recover before the timeout.
-        if (failures >= FAILURES_MAX && !ENGINE_GONE.test(reason))
+        if (failures >= FAILURES_MAX && !isEngineGone)
           throw this.#unhealthy(deployment, `it was started ${failures} times, and ${reason}`);
       }
       const { healthTimeoutMs } = instances[0] ?? this.#options;
@@ -127,6 +127,7 @@ export class ProcessRegion implements Region {
         throw this.#unhealthy(
           deployment,
           `timed out after ${healthTimeoutMs / 1_000} s: ${late?.reason ?? "it was never started"}`,
+          late?.isEngineGone,
         );
       }
       await this.#nextChange(Math.min(left, healthTimeoutMs), signal);
@@ -173,7 +174,7 @@ export class ProcessRegion implements Region {
         },
       );
     } catch (error) {
-      if (error instanceof TerminalError || !ENGINE_GONE.test(errorReason(error))) throw error;
+      if (!(error instanceof EngineGone)) throw error;
       const message = `The release command of ${deployment} was not run: ${errorReason(error)}.`;
       throw new TerminalError(message, { code: "containers_unavailable", status: 503 });
     } finally {
@@ -374,9 +375,9 @@ export class ProcessRegion implements Region {
     for (const look of this.#watchers) look();
   }
 
-  #unhealthy(deployment: string, reason: string): TerminalError {
+  #unhealthy(deployment: string, reason: string, isEngineGone = false): TerminalError {
     return new TerminalError(`${deployment} did not become healthy in ${this.name}: ${reason}.`, {
-      code: ENGINE_GONE.test(reason) ? "containers_unavailable" : "region_unhealthy",
+      code: isEngineGone ? "containers_unavailable" : "region_unhealthy",
       status: 422,
       data: { region: this.name, lastLines: readLogTail(this.#options.logPath(this.name, deployment)) },
     });

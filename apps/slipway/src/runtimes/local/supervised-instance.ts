@@ -12,7 +12,7 @@ import type {
   InstanceFailure,
 } from "../../model/interfaces/region.ts";
 import { releasePort, reserveFreePort, reservePort } from "../../network/free-port.ts";
-import { ENGINE_GONE } from "../container-engine/container-spec.ts";
+import { EngineGone } from "../container-engine/container-engine.ts";
 import { SupervisedProcess, type ProgramExit, readExit } from "../supervisor/supervised-process.ts";
 import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
 import { watchHealth, type WatchedProgram, type HealthTimings } from "./health-watch.ts";
@@ -29,6 +29,8 @@ const WELL_MS = 60_000;
 /** More consecutive failures of the same kind than this are reported as a persistent problem. */
 const ACCIDENTS_MAX = 2;
 const PORT_TAKEN = /EADDRINUSE|address already in use/i;
+/** Only for the exits that supervisors of released versions report and store, which lack `isEngineGone`. */
+const LEGACY_ENGINE_GONE = /the container engine at .+ does not /;
 const PORT_ADVICE = "It must listen on the port in the PORT environment variable";
 /** Advice for exit code 0. A typical cause is a start command that runs the server in the background. */
 const END_ADVICE = "The process must keep running in the foreground";
@@ -68,6 +70,8 @@ export class SupervisedInstance {
   readonly spec: InstanceSpec;
   /** The best known reason that the instance is not healthy. */
   reason = "it has not been started yet";
+  /** True if `reason` is a container engine outage. */
+  isEngineGone = false;
   /** The number of consecutive exits without a stable healthy period, apart from those caused by a container engine outage. */
   failures = 0;
   /** True if waiting will not help, because the program itself is at fault. */
@@ -164,14 +168,15 @@ export class SupervisedInstance {
     // no longer wanted.
     do {
       const healthyMs = await this.#runOnce(endTurn).catch((error: unknown) => {
-        this.#recordExit(clock.now(), `it could not be started: ${errorReason(error).replace(/\.$/, "")}`);
+        const reason = `it could not be started: ${errorReason(error).replace(/\.$/, "")}`;
+        this.#recordExit(clock.now(), reason, error instanceof EngineGone);
         return 0;
       });
       endTurn();
       if (signal.aborted) return;
       this.#backoffs = healthyMs >= STABLE_MS ? 0 : this.#backoffs + 1;
       if (healthyMs >= STABLE_MS) this.failures = 0;
-      else if (!ENGINE_GONE.test(this.reason)) this.failures += 1;
+      else if (!this.isEngineGone) this.failures += 1;
       this.#failedStarts = healthyMs > 0 ? 0 : this.#failedStarts + 1;
       if (healthyMs > 0) this.#crashes += 1;
       this.#setStatus("restarting", undefined);
@@ -209,8 +214,9 @@ export class SupervisedInstance {
       this.#setStatus("healthy", address);
       endTurn();
     };
-    const onReason = (reason: string, isHopeless: boolean): void => {
+    const onReason = (reason: string, isHopeless: boolean, isEngineGone = false): void => {
       this.reason = reason;
+      this.isEngineGone = isEngineGone;
       if (isHopeless === this.isHopeless) return;
       this.isHopeless = isHopeless;
       this.#options.onChange();
@@ -308,13 +314,16 @@ export class SupervisedInstance {
     this.#lastExit = lastExit;
   }
 
-  #recordEnd({ at, code, reason, wasAsked }: ProgramExit, hanging: string | undefined): void {
-    if (hanging !== undefined) this.#recordExit(at, hanging);
+  #recordEnd(exit: ProgramExit, hanging: string | undefined): void {
+    const { at, code, reason, wasAsked } = exit;
+    const isEngineGone = exit.isEngineGone ?? (code === undefined && LEGACY_ENGINE_GONE.test(reason));
+    if (hanging !== undefined) this.#recordExit(at, hanging, false);
     // An exit requested by a service manager or the supervisor does not indicate a problem with the program.
-    else if (!wasAsked) this.#recordExit(at, code === 0 ? `${reason}. ${END_ADVICE}` : reason);
+    else if (!wasAsked) this.#recordExit(at, code === 0 ? `${reason}. ${END_ADVICE}` : reason, isEngineGone);
   }
 
-  #recordExit(at: number, reason: string): void {
+  #recordExit(at: number, reason: string, isEngineGone: boolean): void {
+    this.isEngineGone = isEngineGone;
     const lastLines = readLogTail(this.#slot.log);
     const isTaken = this.spec.worker === undefined && lastLines.some((line) => PORT_TAKEN.test(line));
     const output = [reason, ...lastLines].join("\n");
