@@ -87,7 +87,8 @@ async function whenResponsive(
     try {
       return void (await adapter.query("SELECT 1", tx));
     } catch (error) {
-      // `pg` gives this error no code, and libraries may wrap it.
+      // This message belongs to `pg`, and libraries may wrap it. The error has no code or class, and neither has the error of
+      // a closed connection, so only the message distinguishes them.
       const { cause } = Object(error) as { readonly cause?: unknown };
       if (!`${safeString(error)} ${safeString(cause)}`.includes("Query read timeout")) return;
     }

@@ -105,6 +105,22 @@ describe("an invocation that was running when the engine crashed", () => {
     await harness.processor.close();
   });
 
+  it("is known to have been delayed from its idle periods, whatever its message", async () => {
+    let harness = await PartitionHarness.open();
+    const bodies = [harness.invoke(), harness.invoke()];
+    harness.propose(bodies);
+    await waitTicks();
+    for (let crash = 1; crash <= 3; crash++) harness = await reopen(harness, rules);
+    await harness.advance(rules.holdMs);
+    const rows = bodies.map(({ id }) => harness.processor.tables.invocations.get(id));
+    const suspects = rows.map((row) =>
+      toCrashSuspect({ ...row, lastFailure: { ...row.lastFailure, message: "" } }),
+    );
+    assert.deepEqual(new Set(rows.map(({ status }) => status)), new Set(["running"]));
+    assert.equal(suspects.filter(({ resumedLater }) => resumedLater).length, 1);
+    await harness.processor.close();
+  });
+
   it("has its crash count reset when an operator resumes it", async () => {
     let harness = await PartitionHarness.open();
     const body = harness.invoke();
@@ -130,7 +146,8 @@ describe("an invocation that was running when the engine crashed", () => {
 
 it("recognizes a suspect whose retry was delayed by an earlier release", () => {
   const wasDelayed = (message: string): boolean =>
-    toCrashSuspect({ id: "a", lastFailure: { code: "engine-crashed", count: 1, message } }).resumedLater;
+    toCrashSuspect({ id: "a", breaks: [], lastFailure: { code: "engine-crashed", count: 1, message } })
+      .resumedLater;
   const crashed = "The engine crashed while this attempt ran";
   assert.equal(wasDelayed(crashed), false);
   assert.equal(

@@ -20,12 +20,11 @@ import { HoldfastError } from "@holdfast/protocol";
 
 /**
  * The failure messages for invocations that resume immediately and after a delay. Both use the same error code, so that the
- * state machine counts the crashes as consecutive. After the next restart, the message shows which group an invocation was
- * in.
+ * state machine counts the crashes as consecutive.
  */
 const RESUMED = "The engine crashed while this attempt ran";
 const DELAYED = `${RESUMED}. The retry is delayed while the engine determines which invocation causes the crash`;
-/** The wording of `DELAYED` that earlier releases stored. */
+/** Compared only for data that released versions stored, because the first ones recorded no idle periods. */
 const LEGACY_DELAYED =
   "The engine crashed while this attempt ran. It follows later, in case one of those that go on crashes it again";
 /** The maximum delay for the suspects that resume later. */
@@ -54,9 +53,15 @@ export type CrashRestart =
 
 const GO_ON: CrashRestart = { kind: "go on" };
 
-export function toCrashSuspect({ id, lastFailure }: Pick<Invocation, "id" | "lastFailure">): CrashSuspect {
+export function toCrashSuspect({
+  id,
+  lastFailure,
+  breaks,
+}: Pick<Invocation, "id" | "lastFailure" | "breaks">): CrashSuspect {
   if (lastFailure?.code !== ENGINE_CRASHED) return { id, crashes: 1, resumedLater: false };
-  const resumedLater = lastFailure.message === DELAYED || lastFailure.message === LEGACY_DELAYED;
+  // The record that reports the crash also starts the backoff of a delayed invocation.
+  const isDelayed = breaks.some(({ why, from }) => why === "backing-off" && from === lastFailure.at);
+  const resumedLater = isDelayed || lastFailure.message === LEGACY_DELAYED;
   return { id, crashes: lastFailure.count + 1, resumedLater };
 }
 
