@@ -1,4 +1,6 @@
 /** Defines the shape of a command: the data for its help and parser, and the function that runs it. */
+import type { Client } from "@holdfast/client";
+
 import type { Environment } from "./environment.ts";
 import type { ExitCode } from "./exit-code.ts";
 import type { Output } from "./output/output.ts";
@@ -22,6 +24,21 @@ export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
 /** Defines an option that takes one value. `value` is its placeholder in the help. */
 export function stringOption(value: string, help: string): Extract<OptionSpec, { readonly type: "string" }> {
   return { type: "string", value, help };
+}
+
+/** Defines an option that can be repeated. */
+export function listOption(
+  value: string,
+  help: string,
+): ReturnType<typeof stringOption> & { readonly multiple: true } {
+  return { type: "string", value, help, multiple: true };
+}
+
+/** Removes the fields whose options were not given, because the types of requests do not allow undefined. */
+export function definedFields<Fields extends object>(
+  fields: Fields,
+): { [Name in keyof Fields]?: Exclude<Fields[Name], undefined> } {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as never;
 }
 
 /** Returns the alias that applies to the option among `specs`, if any. */
@@ -59,6 +76,9 @@ export type CommandContext<Specs extends OptionSpecs = OptionSpecs> = {
   readonly args: readonly string[];
   readonly out: Output;
   readonly environment: Environment;
+  /** The client of a command that has `connectionOptions`. Reading either property validates the URLs. */
+  readonly client: Client;
+  readonly admin: Client["admin"];
   /** Prints the help for the named command, or for all commands. */
   readonly help: (names: readonly string[]) => Promise<void>;
 };
@@ -69,24 +89,24 @@ export interface Command<Specs extends OptionSpecs = OptionSpecs> {
   readonly args: readonly ArgumentSpec[];
   readonly options: Specs;
   readonly examples: readonly CommandExample[];
+  /** True if the command loads the client itself, because it usually runs without a server. */
+  readonly isLocal?: boolean;
   run(context: CommandContext<Specs>): Promise<ExitCode | void>;
 }
 
-/** Defines a command. The types of its options are inferred. By default, it takes no arguments. */
+/** Defines a command. The types of its options are inferred. By default, it has no arguments, options or examples. */
 export function defineCommand<const Specs extends OptionSpecs>(
-  command: Omit<Command<Specs>, "args"> & Partial<Pick<Command, "args">>,
+  command: Pick<Command<Specs>, "run"> & Partial<Command<Specs>>,
 ): Command {
-  return { args: [], ...command } as unknown as Command;
+  return { args: [], options: {}, examples: [], ...command } as unknown as Command;
 }
 
-/** Options that every command accepts. */
 export const globalOptions = {
   json: { type: "boolean", help: "print JSON: one document, or one line per item" },
   help: { type: "boolean", short: "h", help: "show this help" },
   "no-color": { type: "boolean", help: "disable colored output" },
 } as const satisfies OptionSpecs;
 
-/** Options for commands that connect to a server. */
 export const connectionOptions = {
   "admin-url": stringOption("URL", "admin API URL; default HOLDFAST_ADMIN_URL or http://localhost:9070"),
   "ingress-url": stringOption("URL", "ingress URL; default HOLDFAST_INGRESS_URL or http://localhost:8080"),

@@ -49,7 +49,6 @@ export function commandHelp(name: string, summary: string, command: Command, pai
   return lines;
 }
 
-/** Returns a command's help as data, for --json. */
 export function commandHelpJson(name: string, summary: string, command: Command): object {
   const { description, args, options, examples } = command;
   const all: OptionSpecs = { ...options, ...globalOptions };

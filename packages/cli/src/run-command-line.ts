@@ -1,6 +1,6 @@
 /** Runs the command line: finds the command, parses its options, runs it, and reports errors. */
 import type { CommandEntry } from "./command-table.ts";
-import type { Command, CommandContext } from "./command.ts";
+import type { Command, CommandContext, ConnectionOptionValues } from "./command.ts";
 import type { Environment } from "./environment.ts";
 import { ExitCode } from "./exit-code.ts";
 import { findCommand, commandName, type FoundCommand } from "./find-command.ts";
@@ -37,7 +37,17 @@ async function dispatch(argv: readonly string[], environment: Environment, out: 
     await showCommand(name, entry.summary, command, out);
     return ExitCode.ok;
   }
+  const isRemote = "admin-url" in command.options && command.isLocal !== true;
+  const connection = isRemote ? await import("./shared/connect-client.ts") : undefined;
+  let client: CommandContext["client"] | undefined;
   const context: CommandContext = {
+    get client() {
+      if (connection === undefined) throw new Error(`The command ${name} has no client`);
+      return (client ??= connection.connectClient(options as ConnectionOptionValues, environment));
+    },
+    get admin() {
+      return this.client.admin;
+    },
     options: options as CommandContext["options"],
     args,
     out,
@@ -65,9 +75,9 @@ async function showGroup(
   entry: CommandEntry | undefined,
   out: Output,
 ): Promise<ExitCode> {
-  const isAsked = found.path.length === 0 || isHelpRequest(found);
+  const isRequested = found.path.length === 0 || isHelpRequest(found);
   const unknown = found.rest.find((word) => word.startsWith("-") && !["--help", "-h"].includes(word));
-  if (!isAsked && unknown === undefined) {
+  if (!isRequested && unknown === undefined) {
     const { usageError } = await import("./cli-error.ts");
     const names = entry !== undefined && "subcommands" in entry ? entry.subcommands : [];
     throw usageError(`holdfast ${commandName(found.path)} requires a subcommand`, {
@@ -78,7 +88,7 @@ async function showGroup(
     found.path.map(({ name }) => name),
     out,
   );
-  return isAsked ? ExitCode.ok : ExitCode.usage;
+  return isRequested ? ExitCode.ok : ExitCode.usage;
 }
 
 async function showHelp(argv: readonly string[], out: Output): Promise<void> {

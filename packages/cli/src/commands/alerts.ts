@@ -3,7 +3,6 @@ import type { AlertTestResult } from "@holdfast/protocol";
 import { mutationOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
 
 export const test: Command = defineCommand({
   description:
@@ -15,8 +14,7 @@ export const test: Command = defineCommand({
     { line: "holdfast alerts test", help: "test all receivers" },
     { line: "holdfast alerts test oncall", help: "test one receiver" },
   ],
-  async run({ args: [receiver], options, out, environment }) {
-    const { admin } = connectClient(options, environment);
+  async run({ args: [receiver], out, admin }) {
     const report = await admin.testAlerts(receiver === undefined ? {} : { receiver });
     out.result(report, () => {
       for (const result of report.results) show(result, out);

@@ -1,10 +1,9 @@
 import { auditActionText, type AuditEntry } from "@holdfast/protocol";
 
-import { type Command, connectionOptions, defineCommand, stringOption } from "../command.ts";
+import { type Command, connectionOptions, defineCommand, stringOption, definedFields } from "../command.ts";
 import { readInstant } from "../invocations/filter-options.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { readCount } from "../shared/option-parsers.ts";
 import { fetchPages } from "../shared/paged-output.ts";
 
@@ -33,14 +32,11 @@ export const audit: Command = defineCommand({
     { line: "holdfast audit shop@42", help: "show changes that mention shop@42" },
     { line: "holdfast audit --action kill --json", help: "for scripts: one JSON object per line" },
   ],
-  async run({ args, options, out, environment }) {
-    const { admin } = connectClient(options, environment);
+  async run({ args, options, out, admin }) {
     const limit = readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const { name, action, after, before } = options;
     const filter = {
-      ...(args[0] === undefined ? {} : { contains: args[0] }),
-      ...(name === undefined ? {} : { name }),
-      ...(action === undefined ? {} : { action }),
+      ...definedFields({ contains: args[0], name, action }),
       ...(after === undefined ? {} : { after: readInstant(after, "--after", out.now) }),
       ...(before === undefined ? {} : { before: readInstant(before, "--before", out.now) }),
     };

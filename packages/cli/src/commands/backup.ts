@@ -178,12 +178,12 @@ async function* withProgress(
   out: Output,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let done = 0;
-  let shown = 0;
+  let reported = 0;
   for await (const chunk of contents) {
     yield chunk;
     done += chunk.length;
-    if (done - shown < PROGRESS_BYTES) continue;
-    shown = done;
+    if (done - reported < PROGRESS_BYTES) continue;
+    reported = done;
     out.progress(`${formatBytes(done)} of ${formatBytes(bytes)}`);
   }
 }

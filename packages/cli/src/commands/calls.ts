@@ -8,7 +8,6 @@ import { ExitCode } from "../exit-code.ts";
 import { callArgs, callOptions, parseCallArgs } from "../handler-calls/call-options.ts";
 import { fullTime } from "../output/format-time.ts";
 import { printValue } from "../output/print-value.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { readDuration } from "../shared/option-parsers.ts";
 
 export const call: Command = defineCommand({
@@ -30,8 +29,7 @@ export const call: Command = defineCommand({
     },
   ],
   async run(context) {
-    const { options, out, environment } = context;
-    const client = connectClient(options, environment);
+    const { options, out, client } = context;
     const { target, input, provided } = await parseCallArgs(context, client);
     const timeout = readDuration(options.timeout, "--timeout");
     const signal = timeout === undefined ? undefined : AbortSignal.timeout(parseDuration(timeout) ?? 0);
@@ -73,8 +71,7 @@ export const send: Command = defineCommand({
     },
   ],
   async run(context) {
-    const { options, out, environment } = context;
-    const client = connectClient(options, environment);
+    const { options, out, client } = context;
     const { target, input, provided } = await parseCallArgs(context, client);
     const delay = readDuration(options.delay, "--delay");
     const later = delay === undefined ? provided : { ...provided, delay };

@@ -47,9 +47,8 @@ const SDK_TOO_OLD: Verdict = {
 /** An internal command that `check` starts in a child process with an IPC channel. The child exits when `check` exits. */
 export const checkServices: Command = defineCommand({
   args: [{ name: "file", help: "the services file" }],
-  options: {},
-  examples: [],
   async run({ args: [file = ""], environment }) {
+    const sendToParent = (message: ReplayCheckerMessage): void => void process.send?.(message);
     process.on("disconnect", () => process.exit());
     try {
       const sdk = new ImportedSdk();
@@ -84,8 +83,8 @@ export const checkServices: Command = defineCommand({
 
 function guarded(codec: ValueCodec): ValueCodec {
   return {
-    encode: (value, root, place) => codec.encode(value, root, place),
-    decode: (bytes, place) => guardOmittedFields(codec.decode(bytes, place), bytes),
+    encode: (value, root, location) => codec.encode(value, root, location),
+    decode: (bytes, location) => guardOmittedFields(codec.decode(bytes, location), bytes),
     isRandomized: codec.isRandomized === true,
   };
 }
@@ -109,8 +108,4 @@ async function checkJournal(
   if (seen.mark || (verdict.kind === "stops" && hasOmissionMarker(verdict.detail))) return LEFT_OUT;
   // Report an unreadable value as unknown, because the production environment may have different encryption keys.
   return verdict.kind !== "goes-on" && verdict.cause === "unreadable" ? { ...verdict, ...NO_KEY } : verdict;
-}
-
-function sendToParent(message: ReplayCheckerMessage): void {
-  process.send?.(message);
 }

@@ -93,12 +93,12 @@ export const check: Command = defineCommand({
 
 async function changedTriggers(
   { client }: JournalSource,
-  whole: EndpointManifest,
+  full: EndpointManifest,
   out: Output,
 ): Promise<CheckTriggersResponse> {
   if (client === undefined) return { triggers: [] };
   // Schemas can exceed the server's limit for a request body, and the comparison does not read them.
-  const services = whole.services.map((service) => ({
+  const services = full.services.map((service) => ({
     ...service,
     handlers: service.handlers.map(
       ({ inputSchema: _input, outputSchema: _output, certain: _certain, promises: _promises, ...handler }) =>
@@ -106,7 +106,7 @@ async function changedTriggers(
     ),
   }));
   try {
-    return await client.admin.deployments.checkTriggers({ manifest: { ...whole, services } });
+    return await client.admin.deployments.checkTriggers({ manifest: { ...full, services } });
   } catch (error) {
     // An older server does not have the route.
     if (!(error instanceof HoldfastClientError) || error.status !== 404) throw error;

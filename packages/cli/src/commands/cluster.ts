@@ -11,7 +11,6 @@ import { mutationOptions, type Command, connectionOptions, defineCommand } from 
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { Output } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
 
 export const list: Command = defineCommand({
   description:
@@ -25,8 +24,8 @@ export const list: Command = defineCommand({
       help: "for scripts: print the name of the leader",
     },
   ],
-  async run({ options, out, environment }) {
-    const info = await connectClient(options, environment).admin.cluster();
+  async run({ out, admin }) {
+    const info = await admin.cluster();
     out.result(info, () =>
       info.partitions === undefined ? showCluster(info, out) : showPartitions(info.partitions, out),
     );
@@ -96,8 +95,7 @@ export const handOver: Command = defineCommand({
     "You cannot choose which follower takes over. With several partitions, the leader of partition 0 hands over all of its partitions.",
   options: mutationOptions,
   examples: [{ line: "holdfast cluster hand-over", help: "transfer leadership and print the new leader" }],
-  async run({ options, out, environment }) {
-    const { admin } = connectClient(options, environment);
+  async run({ out, admin }) {
     const [before] = (await admin.cluster()).servers;
     out.progress(`Transferring leadership from ${escapeLine(before?.name ?? "")}…`);
     const info = await admin.handOver();

@@ -1,6 +1,11 @@
 /** The commands for deployments. */
 
-import { HoldfastClientError, type Client } from "@holdfast/client";
+import {
+  HoldfastClientError,
+  type Client,
+  type AdminClient,
+  type RegisterDeploymentRequest,
+} from "@holdfast/client";
 import {
   type DeploymentInfo,
   escapeLine,
@@ -8,6 +13,13 @@ import {
   type RegisterDeploymentResponse,
   type SinceName,
   unservedHeadline,
+  triggerWarnings,
+  type ServiceChange,
+  hasVerdicts,
+  mayAffectInFlight,
+  describeInFlightImpact,
+  withoutOtherServices,
+  type CompatibilityReport,
 } from "@holdfast/protocol";
 
 import {
@@ -17,16 +29,15 @@ import {
   connectionOptions,
   defineCommand,
   stringOption,
+  listOption,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { relativeTime } from "../output/format-time.ts";
+import { relativeTime, fullTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import type { Cell } from "../output/table.ts";
-import { connectClient } from "../shared/connect-client.ts";
-import { deploymentStatusCell, showDeployment, showServiceChanges } from "../shared/deployment-view.ts";
 import { readHeaders, readKeyValues } from "../shared/option-parsers.ts";
-import { checkAndRegister } from "../shared/registration-check.ts";
-import { printCheckGroups } from "../shared/replay-check-view.ts";
+import { printCheckGroups, printCheckReport } from "../shared/replay-check-view.ts";
+import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
 const RELEASE_COLUMN: ItemColumn<DeploymentInfo> = ["RELEASE", ({ release }) => release ?? ""];
 
@@ -39,8 +50,8 @@ export const list: Command = defineCommand({
       help: "list the deployments that can be removed",
     },
   ],
-  async run({ options, out, environment }) {
-    const deployments = await connectClient(options, environment).admin.deployments.list();
+  async run({ out, admin }) {
+    const deployments = await admin.deployments.list();
     const none = "No deployments found. To register one: holdfast deployments register http://localhost:9080";
     const columns: ReadonlyArray<ItemColumn<DeploymentInfo>> = [
       ["ID", ({ id }) => id],
@@ -81,18 +92,8 @@ export const register: Command = defineCommand({
     force: { type: "boolean", short: "f", help: "replace the existing registration for this URL" },
     breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
     "dry-run": { type: "boolean", help: "show the changes without applying them" },
-    header: {
-      type: "string",
-      value: "NAME:VALUE",
-      multiple: true,
-      help: "send this header with every request to the deployment",
-    },
-    metadata: {
-      type: "string",
-      value: "NAME=VALUE",
-      multiple: true,
-      help: "metadata to store with the deployment",
-    },
+    header: listOption("NAME:VALUE", "send this header with every request to the deployment"),
+    metadata: listOption("NAME=VALUE", "metadata to store with the deployment"),
     "no-check": { type: "boolean", help: "skip the replay check of in-flight invocations" },
     ...mutationOptions,
   },
@@ -104,10 +105,9 @@ export const register: Command = defineCommand({
       help: "use a separate URL for each version",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     const headers = readHeaders(options.header);
     const metadata = readKeyValues(options.metadata, "--metadata");
-    const { admin } = connectClient(options, environment);
     const request = {
       url: args[0] ?? "",
       ...(options.release === undefined ? {} : { release: options.release }),
@@ -144,8 +144,8 @@ export const describe: Command = defineCommand({
       help: "show its services and the number of invocations that still use it",
     },
   ],
-  async run({ args, options, out, environment }) {
-    const deployment = await connectClient(options, environment).admin.deployments.get(args[0] ?? "");
+  async run({ args, out, admin }) {
+    const deployment = await admin.deployments.get(args[0] ?? "");
     out.result(deployment, () => showDeployment(deployment, out));
   },
 });
@@ -161,8 +161,8 @@ export const activate: Command = defineCommand({
     ...mutationOptions,
   },
   examples: [{ line: "holdfast deployments activate dp_1cPQ", help: "switch back to an earlier version" }],
-  async run({ args, options, out, environment }) {
-    const response = await connectClient(options, environment).admin.deployments.activate(args[0] ?? "", {
+  async run({ args, options, out, admin }) {
+    const response = await admin.deployments.activate(args[0] ?? "", {
       ...(options.breaking ? { breaking: true } : {}),
       ...(options["dry-run"] ? { dryRun: true } : {}),
     });
@@ -186,8 +186,8 @@ export const unserved: Command = defineCommand({
       help: "print only the invocation IDs",
     },
   ],
-  async run({ options, out, environment }) {
-    const report = await connectClient(options, environment).admin.deployments.unserved();
+  async run({ out, admin }) {
+    const report = await admin.deployments.unserved();
     out.result(report, () => {
       out.print(`${unservedHeadline(report.total)}.`);
       printCheckGroups(out, report.groups);
@@ -207,8 +207,8 @@ export const since: Command = defineCommand({
       help: "list only the names that can be deleted",
     },
   ],
-  async run({ options, out, environment }) {
-    const names = await connectClient(options, environment).admin.deployments.since();
+  async run({ out, admin }) {
+    const names = await admin.deployments.since();
     out.listResult(
       names,
       [
@@ -241,8 +241,8 @@ export const move: Command = defineCommand({
   examples: [
     { line: "holdfast deployments move dp_1cPQ http://shop-v42.new:9080", help: "move to another host" },
   ],
-  async run({ args, options, out, environment }) {
-    const { deployments } = connectClient(options, environment).admin;
+  async run({ args, options, out, admin }) {
+    const { deployments } = admin;
     const isDryRun = options["dry-run"];
     const moved = await deployments.move(args[0] ?? "", args[1] ?? "", isDryRun ? { dryRun: true } : {});
     out.result(moved, () =>
@@ -272,16 +272,16 @@ export const remove: Command = defineCommand({
       help: "remove a deployment that is permanently offline",
     },
   ],
-  async run({ args, options, out, environment }) {
-    const { deployments } = connectClient(options, environment).admin;
+  async run({ args, options, out, admin }) {
+    const { deployments } = admin;
     const { id, activeInvocations } = await deployments.get(args[0] ?? "");
     // Scripts need --yes if invocations are still pinned to the deployment. If the deployment is in use only because it
     // receives new calls, --force is enough.
-    const asks = options.force && !options.yes && (activeInvocations > 0 || out.isInteractive);
-    const inUse = asks ? await removeUnforced(deployments, id) : undefined;
+    const prompts = options.force && !options.yes && (activeInvocations > 0 || out.isInteractive);
+    const inUse = prompts ? await removeUnforced(deployments, id) : undefined;
     if (inUse !== undefined && !(await out.confirm(`${escapeLine(inUse)}. Remove it anyway?`)))
       return ExitCode.failed;
-    if (!asks || inUse !== undefined) await deployments.remove(id, options.force ? { force: true } : {});
+    if (!prompts || inUse !== undefined) await deployments.remove(id, options.force ? { force: true } : {});
     out.result({ id, removed: true, invocationsLeft: activeInvocations }, () => out.print(`${id} removed`));
     return ExitCode.ok;
   },
@@ -301,5 +301,124 @@ async function removeUnforced(
   } catch (error) {
     if (error instanceof HoldfastClientError && error.code === "deployment-in-use") return error.message;
     throw error;
+  }
+}
+
+function deploymentStatusCell({ status, reachability }: DeploymentInfo): Cell {
+  if (reachability.status === "unreachable") return { text: `${status}, unreachable`, style: "red" };
+  if (status === "active") return { text: status, style: "green" };
+  return { text: status, style: status === "draining" ? "yellow" : "dim" };
+}
+
+function showDeployment(deployment: DeploymentInfo, out: Output): void {
+  const { id, url, wire, sdk, runtime, createdAt, activeInvocations, reachability } = deployment;
+  out.fields([
+    ["ID", id],
+    ["URL", url ?? "(in-process)"],
+    ["Status", deploymentStatusCell(deployment)],
+    ["Active invocations", String(activeInvocations)],
+    ["Last error", reachability.lastError],
+    ["Release", deployment.release],
+    ["Created", fullTime(createdAt, out.now)],
+    ["Transport", wire],
+    ["SDK", `${sdk} on ${runtime}`],
+    ["Request headers", deployment.additionalHeaders?.join(", ")],
+    ...Object.entries(deployment.metadata ?? {}).map(([name, value]) => [`Metadata ${name}`, value] as const),
+  ]);
+  out.heading("Services");
+  out.list(deployment.services, [
+    ["NAME", ({ name }) => name],
+    ["REVISION", ({ revision }) => revision, "right"],
+    ["HANDLERS", ({ handlers }) => handlers.join(", "), "shrinks"],
+  ]);
+}
+
+const CHANGE_STYLES = { added: "green", updated: "yellow", unchanged: "dim", removed: "red" } as const;
+
+/** Prints what a registration changed, with one row per service. */
+function showServiceChanges({ changes, triggers }: RegisterDeploymentResponse, out: Output): void {
+  const warnings = triggerWarnings(triggers);
+  out.list(changes, [
+    [
+      "CHANGE",
+      ({ change }) => ({
+        text: change === "unchanged" ? "same handlers" : change,
+        style: CHANGE_STYLES[change],
+      }),
+    ],
+    ["SERVICE", ({ service }) => service],
+    ["", ({ change, revision }) => (change === "unchanged" ? "" : `revision ${revision}`)],
+    [
+      "",
+      (change) =>
+        changeDetails({ ...change, warnings: change.warnings.filter((each) => !warnings.includes(each)) }),
+    ],
+  ]);
+  showTriggerChanges(triggers, out);
+  for (const warning of warnings) out.print(out.paint("yellow", escapeLine(warning)));
+  out.warnings(changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings));
+}
+
+function changeDetails({ change, handlersAdded, handlersRemoved, warnings }: ServiceChange): string {
+  return [
+    ...(handlersAdded.length > 0 && change !== "added" ? [`added: ${handlersAdded.join(", ")}`] : []),
+    ...(handlersRemoved.length > 0 ? [`removed: ${handlersRemoved.join(", ")}`] : []),
+    ...warnings,
+  ].join("; ");
+}
+
+/**
+ * Runs the replay check and then registers the deployment. Throws before the check if a dry run shows that the server would
+ * reject the registration. If the check cannot run, the registration continues.
+ */
+async function checkAndRegister(
+  { deployments }: AdminClient,
+  request: RegisterDeploymentRequest,
+  out: Output,
+): Promise<RegisterDeploymentResponse & { readonly check?: CompatibilityReport }> {
+  const planned = await deployments.register({ ...request, dryRun: true });
+  const check = mayAffectInFlight(planned, request.force === true)
+    ? await checked(deployments, request, out)
+    : undefined;
+  if (check !== undefined && hasVerdicts(check) && !out.isJson) {
+    out.print("Replay check of in-flight invocations against this code:");
+    printCheckReport(out, withoutOtherServices(check));
+    for (const sentence of describeInFlightImpact(planned, check)) out.print(escapeLine(sentence));
+    out.print();
+  }
+  const response = request.dryRun === true ? planned : await registerWithCallChecks(deployments, request);
+  return check === undefined ? response : { ...response, check };
+}
+
+async function registerWithCallChecks(
+  deployments: AdminClient["deployments"],
+  request: RegisterDeploymentRequest,
+): Promise<RegisterDeploymentResponse> {
+  try {
+    return await deployments.register({ ...request, checkCalls: true });
+  } catch (error) {
+    // An older server rejects the field before it changes anything.
+    if (!(error instanceof HoldfastClientError) || error.details["field"] !== "checkCalls") throw error;
+    return await deployments.register(request);
+  }
+}
+
+async function checked(
+  deployments: AdminClient["deployments"],
+  { url, additionalHeaders }: RegisterDeploymentRequest,
+  out: Output,
+): Promise<CompatibilityReport | undefined> {
+  out.progress("Replaying in-flight invocations…");
+  try {
+    return await deployments.check({
+      url,
+      ...(additionalHeaders === undefined ? {} : { additionalHeaders }),
+    });
+  } catch (error) {
+    if (!(error instanceof HoldfastClientError)) throw error;
+    out.note(`In-flight invocations were not checked: ${escapeLine(error.message)}`);
+    return undefined;
+  } finally {
+    out.endProgress();
   }
 }

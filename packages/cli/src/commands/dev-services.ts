@@ -18,7 +18,6 @@ import { readPort } from "../shared/option-parsers.ts";
 export const devServices: Command = defineCommand({
   args: [{ name: "file", help: "the services file" }],
   options: { port: stringOption("PORT", "port to listen on, if it is free") },
-  examples: [],
   async run({ args, options, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
     process.on("disconnect", () => process.exit());

@@ -1,8 +1,7 @@
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 
-import { connect } from "@holdfast/client";
-import { startServer, type RunningServer } from "@holdfast/server";
+import { startServer } from "@holdfast/server";
 
 import { CliError, usageError } from "../cli-error.ts";
 import { type Command, defineCommand, stringOption } from "../command.ts";
@@ -13,7 +12,7 @@ import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import { shouldUseColor } from "../output/colors.ts";
 import type { Output } from "../output/output.ts";
-import { loadServerConfig, serverOptions } from "../server/server-options.ts";
+import { loadServerConfig, serverOptions, inProcessAdmin } from "../server/server-options.ts";
 import { failureExitCode, toStartupError } from "../server/start-failure.ts";
 import { stopSignal } from "../server/stop-signal.ts";
 import { readPort } from "../shared/option-parsers.ts";
@@ -21,7 +20,6 @@ import { readPort } from "../shared/option-parsers.ts";
 /** The file extensions of the languages other than TypeScript and JavaScript that have a Restate SDK. */
 const OTHER_LANGUAGE = /\.(go|py|java|kt|rs)$/;
 
-/** The usual names of a services file. */
 const SERVICES_FILES = ["services.ts", "services.mts", "services.js", "services.mjs"];
 
 export const dev: Command = defineCommand({
@@ -47,7 +45,10 @@ export const dev: Command = defineCommand({
   async run({ args, options, out, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
     if (!existsSync(file)) throw missingFileError(args[0] ?? "", environment.directory);
-    if (OTHER_LANGUAGE.test(file)) throw languageError(args[0] ?? "");
+    if (OTHER_LANGUAGE.test(file))
+      throw usageError(`holdfast dev runs only TypeScript and JavaScript files, not ${args[0]}`, {
+        hint: "Start your program separately, then run: holdfast serve --data ./data --service-url http://localhost:9080 (docs/start/go.md)",
+      });
     const servicePort = readPort(options["service-port"], "--service-port");
     const config = loadServerConfig(options, environment, { data: DEV_DIRECTORY });
     const data = resolve(environment.directory, config.values.data);
@@ -69,7 +70,7 @@ export const dev: Command = defineCommand({
       data,
       ingressUrl: server.ingressUrl,
       servicePort,
-      admin: adminClient(server, config.values["admin.token"]),
+      admin: inProcessAdmin(server, config),
       reporter,
       onLoad: () => (loadedAt = Date.now()),
       stop,
@@ -81,10 +82,6 @@ export const dev: Command = defineCommand({
     reporter.stopped();
   },
 });
-
-function adminClient({ adminFetch }: RunningServer, adminToken: string) {
-  return connect({ fetch: adminFetch, ...(adminToken === "" ? {} : { adminToken }) }).admin;
-}
 
 /**
  * Returns the child's environment variables, with `FORCE_COLOR` set if our own output is colored. The child writes to a pipe
@@ -105,11 +102,5 @@ function missingFileError(file: string, directory: string): CliError {
       existing === undefined
         ? "Specify the file that exports your services. To create a sample project, run holdfast init."
         : `Did you mean "${existing}"?`,
-  });
-}
-
-function languageError(file: string): CliError {
-  return usageError(`holdfast dev runs only TypeScript and JavaScript files, not ${file}`, {
-    hint: "Start your program separately, then run: holdfast serve --data ./data --service-url http://localhost:9080 (docs/start/go.md)",
   });
 }

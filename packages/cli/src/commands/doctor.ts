@@ -23,7 +23,6 @@ export const doctor: Command = defineCommand({
     "invocation is accounted for, and 12 if data is damaged or missing. It is 11 if a process is using the directory, because files that " +
     "are being written cannot be verified.",
   args: [{ name: "directory", help: "a data directory, a backup file, or s3://bucket/prefix/name.tar" }],
-  options: {},
   examples: [
     { line: "holdfast doctor ./data", help: "check a data directory" },
     { line: "holdfast doctor /backups/shop.tar --json && echo fine", help: "check a backup in a script" },

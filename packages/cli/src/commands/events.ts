@@ -25,7 +25,6 @@ import { readInstant } from "../invocations/filter-options.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn } from "../output/output.ts";
 import { previewText } from "../output/print-value.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { JSON_INPUT_HELP, readJson } from "../shared/json-input.ts";
 import { pagingOptions, showRows } from "../shared/paged-output.ts";
 import { checkLargeIntegers } from "../shared/unsafe-integer-check.ts";
@@ -70,11 +69,11 @@ export const send: Command = defineCommand({
       help: "start the subscribers, and wake the invocations that are waiting for this key",
     },
   ],
-  async run({ args: [name = "", provided], options, out, environment }) {
+  async run({ args: [name = "", provided], options, out, environment, client }) {
     const payload = await readJson(provided, "payload", environment);
     await checkLargeIntegers(payload, "payload");
     const address = { key: options.key, id: options.id, ...readFlowControl(options) };
-    const sent = await connectClient(options, environment).emit({ name }, payload, address);
+    const sent = await client.emit({ name }, payload, address);
     out.result(sent, () => {
       out.print(sent.id);
       if (sent.status === "PreviouslyAccepted") out.note("An event with this ID was already sent.");
@@ -94,7 +93,7 @@ export const list: Command = defineCommand({
     { line: "holdfast events list --key 4711", help: "list the events of all names that have this key" },
     { line: "holdfast events list order/paid --missed", help: "list the events that found no subscriber" },
   ],
-  async run({ args: [name], options, out, environment }) {
+  async run({ args: [name], options, out, admin }) {
     const columns: ReadonlyArray<ItemColumn<EventInfo>> = [
       ["NAME", (event) => event.name, "shrinks"],
       ["KEY", ({ key }) => key, "shrinks"],
@@ -104,7 +103,7 @@ export const list: Command = defineCommand({
       ["DELIVERED TO", recipientsText, "shrinks"],
       ["PAYLOAD", ({ value }) => previewText(value), "shrinks"],
     ];
-    const found = connectClient(options, environment).admin.events.each({
+    const found = admin.events.each({
       name,
       ...readEventFilter(options, out.now),
     });
@@ -153,11 +152,11 @@ export const redeliver: Command = defineCommand({
       help: "deliver the events that arrived while the name had no subscriber",
     },
   ],
-  async run({ args: [name = "", subscriber = ""], options, out, environment }) {
+  async run({ args: [name = "", subscriber = ""], options, out, admin }) {
     const [, service, handler] = /^([^/]+)\/([^/]+)$/.exec(subscriber) ?? [];
     if (service === undefined || handler === undefined)
       throw usageError("Specify the subscriber as SERVICE/HANDLER");
-    const { events } = connectClient(options, environment).admin;
+    const { events } = admin;
     const request = { ...readEventFilter(options, out.now), name, service, handler, again: options.again };
     const dryRun = options["dry-run"];
     const restartHint = `To repair failed deliveries, run: holdfast invocations restart --service ${service} --handler ${handler} --result failure`;
@@ -203,9 +202,9 @@ const remove: Command = defineCommand({
       help: "delete the older events of one name",
     },
   ],
-  async run({ args: [name], options, out, environment }) {
+  async run({ args: [name], options, out, admin }) {
     if (!name && !options.key && !options.scope) throw usageError("Specify a name, --key or --scope");
-    const { events } = connectClient(options, environment).admin;
+    const { events } = admin;
     const selection = { name, ...readEventSelection(options, out.now) };
     const dryRun = options["dry-run"];
     if (!dryRun && !options.yes) {

@@ -4,7 +4,6 @@ import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { fullTime } from "../output/format-time.ts";
 import type { Output } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
 
 export const health: Command = defineCommand({
   description:
@@ -26,8 +25,7 @@ export const health: Command = defineCommand({
       help: "count the invocations in each status",
     },
   ],
-  async run({ options, out, environment }) {
-    const { admin } = connectClient(options, environment);
+  async run({ options, out, admin }) {
     if (options.live === true || options.ready === true) {
       const state = options.ready === true ? "ready" : "live";
       await admin.probe(state);

@@ -9,7 +9,6 @@ export const help: Command = defineCommand({
       many: true,
     },
   ],
-  options: {},
   examples: [
     { line: "holdfast help", help: "list all commands" },
     { line: "holdfast help invocations cancel", help: "show the options and examples of a command" },

@@ -22,7 +22,6 @@ import {
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { readCount } from "../shared/option-parsers.ts";
 
 const ID_ARGUMENT: ArgumentSpec = { name: "id", help: "incident ID (inc_…)" };
@@ -86,8 +85,8 @@ export const list: Command = defineCommand({
     { line: "holdfast incidents list", help: "list the incidents that need attention" },
     { line: "holdfast incidents list --all", help: "include all resolved and low-priority incidents" },
   ],
-  async run({ options, out, environment }) {
-    const report = await connectClient(options, environment).admin.incidents();
+  async run({ options, out, admin }) {
+    const report = await admin.incidents();
     const { headline, open, healed } = report;
     const isAll = options.all === true;
     out.result(report, () => {
@@ -122,8 +121,8 @@ export const describe: Command = defineCommand({
   examples: [
     { line: "holdfast incidents describe inc_1bcde", help: "show an incident and its affected calls" },
   ],
-  async run({ args: [id], options, out, environment }) {
-    const { open, healed } = await connectClient(options, environment).admin.incidents();
+  async run({ args: [id], out, admin }) {
+    const { open, healed } = await admin.incidents();
     const incident = [...open, ...healed].find((one) => one.id === id);
     if (incident === undefined) {
       throw new CliError("incident-not-found", `Incident "${id}" not found`, {
@@ -151,9 +150,9 @@ export const acknowledge: Command = defineCommand({
       help: "acknowledge with a note",
     },
   ],
-  async run({ args: [id = ""], options, out, environment }) {
+  async run({ args: [id = ""], options, out, admin }) {
     const { note, calls } = options;
-    const incident = await connectClient(options, environment).admin.acknowledgeIncident(id, {
+    const incident = await admin.acknowledgeIncident(id, {
       ...(note === undefined ? {} : { note }),
       ...(calls === undefined ? {} : { calls: readCount(calls, "--calls", 0) }),
     });
@@ -169,8 +168,8 @@ export const unacknowledge: Command = defineCommand({
   examples: [
     { line: "holdfast incidents unacknowledge inc_1bcde", help: "hand the incident back to the team" },
   ],
-  async run({ args: [id = ""], options, out, environment }) {
-    const incident = await connectClient(options, environment).admin.unacknowledgeIncident(id);
+  async run({ args: [id = ""], out, admin }) {
+    const incident = await admin.unacknowledgeIncident(id);
     out.result(incident, () => showIncident(incident, out));
   },
 });

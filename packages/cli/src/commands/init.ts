@@ -1,11 +1,12 @@
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, relative, resolve } from "node:path";
 
 import { escapeLine } from "@holdfast/protocol";
 
 import { defineCommand, type Command } from "../command.ts";
-import { formatSources } from "../init/format-sources.ts";
-import { compilerWarning, inspectProject } from "../init/inspect-project.ts";
+import { compilerWarning, inspectProject, type ProjectInfo } from "../init/inspect-project.ts";
 import {
   installPackages,
   planInstallations,
@@ -13,6 +14,8 @@ import {
   nodePackage,
 } from "../init/install-packages.ts";
 import { addPackagesCommand, findPackageManager, runScriptCommand } from "../init/package-commands.ts";
+import { readPackageJson } from "../init/package-json.ts";
+import { ancestorDirectories } from "../init/project-directory.ts";
 import { planScaffold } from "../init/scaffold-plan.ts";
 import { writeProject } from "../init/write-project.ts";
 
@@ -99,5 +102,29 @@ function canImportHoldfast(directory: string): boolean {
     return true;
   } catch {
     return false;
+  }
+}
+
+// Formats new files with the project's own formatter, because many projects check formatting in their lint script.
+
+const FORMATTERS = { prettier: ["--write"], oxfmt: [], "@biomejs/biome": ["check", "--write"] };
+const TIMEOUT_MS = 60_000;
+
+/** A formatter that is not installed or fails is ignored, because the files work without it. */
+function formatSources({ directory, dependencies }: ProjectInfo, files: readonly string[]): void {
+  if (files.length === 0) return;
+  for (const [name, args] of Object.entries(FORMATTERS)) {
+    if (!dependencies.has(name)) continue;
+    const installed = ancestorDirectories(directory)
+      .map((each) => join(each, "node_modules", name))
+      .find(existsSync);
+    if (installed === undefined) continue;
+    const bin = readPackageJson(installed)?.["bin"] ?? {};
+    const program = join(installed, typeof bin === "string" ? bin : String(Object.values(bin)[0]));
+    spawnSync(process.execPath, [program, ...args, ...files], {
+      cwd: directory,
+      stdio: "ignore",
+      timeout: TIMEOUT_MS,
+    });
   }
 }

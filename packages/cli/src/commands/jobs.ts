@@ -5,13 +5,12 @@ import type { BulkProgress } from "@holdfast/protocol";
 import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
 import { showBulkDetails } from "../invocations/bulk-run.ts";
 import { fullTime, relativeTime } from "../output/format-time.ts";
-import { connectClient } from "../shared/connect-client.ts";
 
 export const list: Command = defineCommand({
   options: connectionOptions,
   examples: [{ line: "holdfast jobs list", help: "list running jobs and the last 100 finished jobs" }],
-  async run({ options, out, environment }) {
-    const jobs = await connectClient(options, environment).admin.invocations.bulkActions();
+  async run({ out, admin }) {
+    const jobs = await admin.invocations.bulkActions();
     const done = jobs.filter(({ dryRun }) => !dryRun);
     out.listResult(done, [
       ["ID", ({ id }) => id],
@@ -34,8 +33,8 @@ export const describe: Command = defineCommand({
       help: "for scripts: print the IDs of the invocations for which the action failed",
     },
   ],
-  async run({ args, options, out, environment }) {
-    const job = await connectClient(options, environment).admin.invocations.bulkProgress(args[0] ?? "");
+  async run({ args, out, admin }) {
+    const job = await admin.invocations.bulkProgress(args[0] ?? "");
     out.result(job, () => {
       out.fields([
         ["Job", job.id],
@@ -58,8 +57,8 @@ export const stop: Command = defineCommand({
   args: [{ name: "job", help: "job ID (bulk_…)" }],
   options: mutationOptions,
   examples: [{ line: "holdfast jobs stop bulk_1cPQ", help: "stop a running job" }],
-  async run({ args, options, out, environment }) {
-    const job = await connectClient(options, environment).admin.invocations.stopBulk(args[0] ?? "");
+  async run({ args, out, admin }) {
+    const job = await admin.invocations.stopBulk(args[0] ?? "");
     out.result(job, () => out.print(`${job.id}: ${formatJobProgress(job)}`));
   },
 });

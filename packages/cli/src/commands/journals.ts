@@ -11,7 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
-import { mutationOptions, defineCommand, type Command } from "../command.ts";
+import { mutationOptions, defineCommand, type Command, listOption } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readFilter, filterOptions } from "../invocations/filter-options.ts";
 import {
@@ -21,7 +21,6 @@ import {
   journalMessages,
 } from "../replay-check/journal-source.ts";
 import { FieldRedactor } from "../replay-check/redacted-fields.ts";
-import { connectClient } from "../shared/connect-client.ts";
 
 export const exportJournals: Command = defineCommand({
   description:
@@ -30,12 +29,7 @@ export const exportJournals: Command = defineCommand({
     "The verdict is unknown for an invocation whose replay reads an omitted field.",
   args: [{ name: "file", help: "the file to write; an existing export is overwritten" }],
   options: {
-    omit: {
-      type: "string",
-      value: "FIELD",
-      multiple: true,
-      help: "omit fields, headers and tags with these comma-separated names, at any depth",
-    },
+    omit: listOption("FIELD", "omit fields, headers and tags with these comma-separated names, at any depth"),
     ...filterOptions,
     ...mutationOptions,
   },
@@ -45,18 +39,14 @@ export const exportJournals: Command = defineCommand({
       help: "export all in-flight invocations, omitting two fields",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, environment, client }) {
     const file = resolve(environment.directory, args[0] ?? "");
     await requireReplaceable(file);
     const names = options.omit.flatMap((list) => list.split(",").map((name) => name.trim())).filter(Boolean);
     const omission = new FieldRedactor(names);
-    const journals = fetchJournals(
-      connectClient(options, environment),
-      readFilter(options, environment.now()),
-      {
-        baselines: true,
-      },
-    );
+    const journals = fetchJournals(client, readFilter(options, environment.now()), {
+      baselines: true,
+    });
     let count = 0;
     async function* lines(): AsyncGenerator<string, void, void> {
       yield `${JSON.stringify({ ...JOURNAL_EXPORT_HEADER, time: new Date(environment.now()), omitted: names })}\n`;

@@ -18,10 +18,9 @@ import {
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { ItemColumn } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../shared/object-address.ts";
 import { readNonNegative } from "../shared/option-parsers.ts";
-import { pagingOptions, showRows } from "../shared/paged-output.ts";
+import { pagingOptions, showRows, pagedItems } from "../shared/paged-output.ts";
 import { expectedVersion, reportStateChange, stateVersionOption } from "../shared/state-change.ts";
 
 const LIST_COLUMNS: ReadonlyArray<ItemColumn<ListInfo>> = [
@@ -41,8 +40,8 @@ export const list: Command = defineCommand({
     ...connectionOptions,
   },
   examples: [{ line: "holdfast lists list chat --prefix ada", help: "find the lists of a key" }],
-  async run({ args: [service], options, out, environment }) {
-    const { lists } = connectClient(options, environment).admin;
+  async run({ args: [service], options, out, admin }) {
+    const { lists } = admin;
     const found = lists.each({ service, prefix: options.prefix, scope: options.scope });
     await showRows(out, found, options, { columns: LIST_COLUMNS, empty: "No lists found." });
   },
@@ -66,18 +65,11 @@ export const read: Command = defineCommand({
     ...connectionOptions,
   },
   examples: [{ line: "holdfast lists read chat/ada messages --all --json", help: "print every item" }],
-  async run({ args: [object = "", name = ""], options, out, environment }) {
+  async run({ args: [object = "", name = ""], options, out, admin }) {
     const address = { ...parseObjectAddress(object), name, scope: options.scope };
-    const { lists } = connectClient(options, environment).admin;
-    async function* items(): AsyncGenerator<ListItem> {
-      let cursor: string | undefined = String(readNonNegative(options.from, "--from") ?? 0);
-      while (cursor !== undefined) {
-        const page = await lists.items(address, { cursor });
-        yield* page.items;
-        cursor = page.nextCursor;
-      }
-    }
-    await showRows(out, items(), options, { columns: ITEM_COLUMNS, empty: "No items found." });
+    const cursor = String(readNonNegative(options.from, "--from") ?? 0);
+    const items = pagedItems((page) => admin.lists.items(address, { cursor, ...page }));
+    await showRows(out, items, options, { columns: ITEM_COLUMNS, empty: "No items found." });
   },
 });
 
@@ -101,10 +93,10 @@ const remove: Command = defineCommand({
     ...mutationOptions,
   },
   examples: [{ line: "holdfast lists delete chat/ada messages -y", help: "delete a list" }],
-  async run({ args: [object = "", name = ""], options, out, environment }) {
+  async run({ args: [object = "", name = ""], options, out, admin }) {
     const address = parseObjectAddress(object);
     const version = expectedVersion(options["expect-version"]);
-    const { lists } = connectClient(options, environment).admin;
+    const { lists } = admin;
     if (!options.yes && !(await out.confirm(`Delete the list "${name}" of ${object}?`)))
       return ExitCode.failed;
     return reportStateChange(

@@ -8,8 +8,6 @@ import { tuneGarbageCollector } from "../server/gc-tuning.ts";
 import { toStartupError } from "../server/start-failure.ts";
 
 export const partitionProcess: Command = defineCommand({
-  options: {},
-  examples: [],
   run() {
     flushCompileCache(); // Flush now, so that a replacement starts quickly after this process is killed.
     tuneGarbageCollector();

@@ -9,9 +9,9 @@ import { readFlowControl } from "../handler-calls/call-options.ts";
 import { fullTime, relativeTime, formatRetentionEnd } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { previewText } from "../output/print-value.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { JSON_INPUT_HELP, readJson } from "../shared/json-input.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../shared/object-address.ts";
+import { pagedItems } from "../shared/paged-output.ts";
 import {
   parsePromiseAddress,
   promiseArgs,
@@ -19,9 +19,8 @@ import {
   promiseStatusCell,
   readAwakeableArgs,
   reportAwakeable,
-  reportPromiseSettled,
   settlePromiseArgs,
-  warnIfNoWorkflowRun,
+  settlePromise,
 } from "../shared/promise-arguments.ts";
 import { checkLargeIntegers } from "../shared/unsafe-integer-check.ts";
 
@@ -38,8 +37,7 @@ export const list: Command = defineCommand({
     { line: "holdfast promises list", help: "list pending promises and awakeables" },
     { line: "holdfast promises list deploy/shop@42", help: "list the promises of a workflow run" },
   ],
-  async run({ args, options, out, environment }) {
-    const { admin } = connectClient(options, environment);
+  async run({ args, options, out, admin }) {
     if (args[0] === undefined) {
       await listDecisions(admin, out);
       return;
@@ -70,12 +68,7 @@ function valueText({ value, failure, waiting }: PromiseInfo): string {
 
 async function listDecisions(admin: AdminClient, out: Output): Promise<void> {
   const decisions: OpenDecision[] = [];
-  let cursor: string | undefined;
-  do {
-    const page = await admin.decisions(cursor === undefined ? {} : { cursor });
-    decisions.push(...page.items);
-    cursor = page.nextCursor;
-  } while (cursor !== undefined);
+  for await (const decision of pagedItems((page) => admin.decisions(page))) decisions.push(decision);
   const columns: ReadonlyArray<ItemColumn<OpenDecision>> = [
     ["SINCE", ({ since }) => relativeTime(since, out.now)],
     ["TIMEOUT", ({ until }) => relativeTime(until, out.now)],
@@ -102,14 +95,9 @@ export const peek: Command = defineCommand({
       help: "print its value",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     const { service, key, name } = parsePromiseAddress(args);
-    const promise = await connectClient(options, environment).admin.promise(
-      service,
-      key,
-      name,
-      readFlowControl(options),
-    );
+    const promise = await admin.promise(service, key, name, readFlowControl(options));
     out.result(promise, () =>
       out.fields([
         ["Status", promiseStatusCell(promise.status)],
@@ -135,8 +123,7 @@ export const resolve: Command = defineCommand({
     },
     { line: `holdfast promises resolve sign_1bcDe… '"paid"'`, help: "resolve an awakeable" },
   ],
-  async run({ args, options, out, environment }) {
-    const { admin } = connectClient(options, environment);
+  async run({ args, options, out, environment, admin }) {
     const awakeable = readAwakeableArgs(args);
     if (awakeable !== undefined) {
       const { id, text } = awakeable;
@@ -148,12 +135,7 @@ export const resolve: Command = defineCommand({
     const value = await readJson(args[2], "value", environment);
     const address = parsePromiseAddress(args);
     await checkLargeIntegers(value, "value", { admin, service: address.service });
-    const settled = await admin
-      .settlePromise(address.service, address.key, address.name, readFlowControl(options))
-      .resolve(value);
-    const exitCode = reportPromiseSettled(address, settled, { ok: true, value }, out);
-    await warnIfNoWorkflowRun(admin, address, readFlowControl(options), out);
-    return exitCode;
+    return settlePromise(admin, address, readFlowControl(options), { ok: true, value }, out);
   },
 });
 
@@ -171,24 +153,13 @@ export const reject: Command = defineCommand({
       help: "make the workflow's await throw an error with this message",
     },
   ],
-  async run({ args, options, out, environment }) {
-    const { admin } = connectClient(options, environment);
+  async run({ args, options, out, admin }) {
     const awakeable = readAwakeableArgs(args);
     const message = awakeable === undefined ? args[2] : awakeable.text;
     if (message === undefined) throw usageError("A reason is required");
     if (awakeable !== undefined)
       return reportAwakeable(awakeable.id, await admin.settleAwakeable(awakeable.id).reject(message), out);
-    const address = parsePromiseAddress(args);
-    const settled = await admin
-      .settlePromise(address.service, address.key, address.name, readFlowControl(options))
-      .reject(message);
-    const exitCode = reportPromiseSettled(
-      address,
-      settled,
-      { ok: false, reason: "rejected", code: REJECTION_CODE, message },
-      out,
-    );
-    await warnIfNoWorkflowRun(admin, address, readFlowControl(options), out);
-    return exitCode;
+    const rejection = { ok: false, reason: "rejected", code: REJECTION_CODE, message } as const;
+    return settlePromise(admin, parsePromiseAddress(args), readFlowControl(options), rejection, out);
   },
 });

@@ -18,7 +18,6 @@ export const restore: Command = defineCommand({
     },
     { name: "directory", help: "the new data directory" },
   ],
-  options: {},
   examples: [
     { line: "holdfast restore /backups/ ./data", help: "restore the newest backup in a directory" },
     {

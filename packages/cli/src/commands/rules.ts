@@ -10,16 +10,10 @@ import {
   defineCommand,
   type OptionValues,
   stringOption,
+  definedFields,
 } from "../command.ts";
 import type { ItemColumn } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
-import {
-  formatLimit,
-  formatRuleName,
-  ruleHandlerOption,
-  rulePatternArg,
-  readRulePattern,
-} from "../shared/limit-rule.ts";
+import { formatLimit, ruleHandlerOption, rulePatternArg, readRulePattern } from "../shared/limit-rule.ts";
 import { readCount, readNonNegative } from "../shared/option-parsers.ts";
 import { queueOptions, toQueueOptions } from "../shared/queue-options.ts";
 import { expectedVersion } from "../shared/state-change.ts";
@@ -36,8 +30,8 @@ export const list: Command = defineCommand({
       help: "for scripts: list rules that have waiting invocations",
     },
   ],
-  async run({ options, out, environment }) {
-    const rules = await connectClient(options, environment).admin.limitRules.list();
+  async run({ out, admin }) {
+    const rules = await admin.limitRules.list();
     const none = "No rules found. Any number of invocations can run concurrently.";
     const columns: ReadonlyArray<ItemColumn<LimitRuleUse>> = [
       ["PATTERN", ({ pattern }) => pattern],
@@ -104,9 +98,8 @@ export const set: Command = defineCommand({
       help: "give one scope three times the share of the others",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     const { description, disabled } = options;
-    const { admin } = connectClient(options, environment);
     const rule = await admin.limitRules.set({
       pattern: readRulePattern(args[0], options.handler),
       ...readLimits(options),
@@ -115,7 +108,7 @@ export const set: Command = defineCommand({
       ...expectedVersion(options["expect-version"]),
     });
     const state = rule.disabled ? ", disabled" : "";
-    out.result(rule, () => out.print(`${formatRuleName(rule)}: ${formatLimit(rule)}${state}`));
+    out.result(rule, () => out.print(`${rule.handler ?? rule.pattern}: ${formatLimit(rule)}${state}`));
     if (rule.warning !== undefined) out.note(rule.warning);
   },
 });
@@ -124,8 +117,7 @@ function readLimits(options: OptionValues<typeof limitOptions>): LimitRuleOption
   const { rate, burst, weight, unlimited, refuse } = options;
   const concurrency = readNonNegative(options.concurrency, "--concurrency");
   const limits = {
-    ...(concurrency === undefined ? {} : { concurrency }),
-    ...(rate === undefined ? {} : { rate }),
+    ...definedFields({ concurrency, rate }),
     ...(burst === undefined ? {} : { burst: readCount(burst, "--burst", 1) }),
     ...(weight === undefined ? {} : { weight: readCount(weight, "--weight", 1) }),
     ...(refuse ? { refuse } : {}),
@@ -151,11 +143,9 @@ const remove: Command = defineCommand({
   examples: [
     { line: "holdfast rules delete tenant-1", help: "make the rule for all scopes apply to tenant-1 again" },
   ],
-  async run({ args, options, out, environment }) {
-    const rule = await connectClient(options, environment).admin.limitRules.delete(
-      readRulePattern(args[0], options.handler),
-    );
-    out.result({ ...rule, removed: true }, () => out.print(`${formatRuleName(rule)} removed`));
+  async run({ args, options, out, admin }) {
+    const rule = await admin.limitRules.delete(readRulePattern(args[0], options.handler));
+    out.result({ ...rule, removed: true }, () => out.print(`${rule.handler ?? rule.pattern} removed`));
   },
 });
 export { remove as delete };

@@ -24,6 +24,8 @@ import {
   type OptionSpecs,
   type OptionValues,
   stringOption,
+  definedFields,
+  listOption,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { callArgs } from "../handler-calls/call-options.ts";
@@ -31,7 +33,6 @@ import { parseCallTarget } from "../handler-calls/call-target.ts";
 import { readInstant } from "../invocations/filter-options.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { JSON_INPUT_HELP, readJson } from "../shared/json-input.ts";
 import { readChoice, readCount } from "../shared/option-parsers.ts";
 import { fetchPages } from "../shared/paged-output.ts";
@@ -44,12 +45,10 @@ const NAME_ARGUMENT: ArgumentSpec = {
 
 /** The options that `create` and `update` share. The server checks their values. */
 const scheduleOptions = {
-  cron: {
-    type: "string",
-    value: "EXPRESSION",
-    multiple: true,
-    help: 'cron expression with an optional leading seconds field, e.g. "0 2 * * MON-FRI"',
-  },
+  cron: listOption(
+    "EXPRESSION",
+    'cron expression with an optional leading seconds field, e.g. "0 2 * * MON-FRI"',
+  ),
   every: stringOption("DURATION", "fixed interval instead of --cron, e.g. 90s or 15m"),
   zone: stringOption("ZONE", "time zone for --cron, e.g. Europe/Berlin; default UTC"),
   start: stringOption("TIME", "start time of the schedule; intervals are counted from it"),
@@ -88,7 +87,7 @@ function readScheduleOptions(options: OptionValues<typeof scheduleOptions>): Sch
     limitKey: options["limit-key"],
     description,
   };
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+  return definedFields(all) as ScheduleOptions;
 }
 
 function readOverlap(text: string | undefined): { readonly overlap?: Overlap } {
@@ -112,14 +111,12 @@ export const list: Command = defineCommand({
     { line: "holdfast schedules list", help: "list all schedules" },
     { line: "holdfast schedules list --missed --json", help: "for scripts: one JSON object per line" },
   ],
-  async run({ args: [prefix], options, out, environment }) {
-    const { schedules } = connectClient(options, environment).admin;
+  async run({ args: [prefix], options, out, admin }) {
+    const { schedules } = admin;
     const { service, scope, status, missed } = options;
     const limit = readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const filter = {
-      ...(prefix === undefined ? {} : { prefix }),
-      ...(service === undefined ? {} : { service }),
-      ...(scope === undefined ? {} : { scope }),
+      ...definedFields({ prefix, service, scope }),
       ...(status === undefined ? {} : { status: readChoice(SCHEDULE_STATUSES, status, "--status") }),
       ...(missed ? { missed } : {}),
     };
@@ -158,8 +155,8 @@ export const describe: Command = defineCommand({
   examples: [
     { line: "holdfast schedules describe nightly", help: "show recent outcomes and the next occurrences" },
   ],
-  async run({ args, options, out, environment }) {
-    const info = await connectClient(options, environment).admin.schedules.get(args[0] ?? "");
+  async run({ args, out, admin }) {
+    const info = await admin.schedules.get(args[0] ?? "");
     out.result(info, () => showSchedule(out, info));
   },
 });
@@ -189,10 +186,10 @@ export const create: Command = defineCommand({
       help: "preview the next occurrences",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, environment, admin }) {
     const { ref, keyArgs } = parseCallTarget(args[1] ?? "", options.key);
     const [key] = keyArgs;
-    const info = await connectClient(options, environment).admin.schedules.create(args[0] ?? "", ref, {
+    const info = await admin.schedules.create(args[0] ?? "", ref, {
       ...readScheduleOptions(options),
       ...(key === undefined ? {} : { key }),
       input: await readJson(args[2], "input", environment),
@@ -212,13 +209,8 @@ export const update: Command = defineCommand({
   args: [NAME_ARGUMENT],
   options: {
     ...scheduleOptions,
-    input: { type: "string", value: "JSON", help: JSON_INPUT_HELP },
-    unset: {
-      type: "string",
-      value: "OPTION",
-      multiple: true,
-      help: "reset an option to its value in the code, or to the default",
-    },
+    input: stringOption("JSON", JSON_INPUT_HELP),
+    unset: listOption("OPTION", "reset an option to its value in the code, or to the default"),
     ...mutationOptions,
   },
   examples: [
@@ -228,7 +220,7 @@ export const update: Command = defineCommand({
     },
     { line: "holdfast schedules update reports/nightly --unset cron", help: "remove the override" },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, environment, admin }) {
     const unset = options.unset
       .map((option) => readChoice([...Object.keys(scheduleOptions), "input"], option, "--unset"))
       .map((option) => [option.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()), null] as const);
@@ -240,10 +232,7 @@ export const update: Command = defineCommand({
     };
     if (Object.keys(changes).length === 0)
       throw usageError("Specify at least one option to change", { hint: 'For example: --cron "0 4 * * *"' });
-    showSchedulePlan(
-      out,
-      await connectClient(options, environment).admin.schedules.update(args[0] ?? "", changes),
-    );
+    showSchedulePlan(out, await admin.schedules.update(args[0] ?? "", changes));
   },
 });
 
@@ -255,8 +244,8 @@ export const pause: Command = defineCommand({
   examples: [
     { line: 'holdfast schedules pause nightly --reason "warehouse migration"', help: "pause with a reason" },
   ],
-  async run({ args, options, out, environment }) {
-    showScheduleChange(out, await connectClient(options, environment).admin.schedules.pause(args[0] ?? ""));
+  async run({ args, out, admin }) {
+    showScheduleChange(out, await admin.schedules.pause(args[0] ?? ""));
   },
 });
 
@@ -266,8 +255,8 @@ export const resume: Command = defineCommand({
   args: [NAME_ARGUMENT],
   options: mutationOptions,
   examples: [{ line: "holdfast schedules resume nightly", help: "resume a paused schedule" }],
-  async run({ args, options, out, environment }) {
-    showScheduleChange(out, await connectClient(options, environment).admin.schedules.resume(args[0] ?? ""));
+  async run({ args, out, admin }) {
+    showScheduleChange(out, await admin.schedules.resume(args[0] ?? ""));
   },
 });
 
@@ -285,8 +274,8 @@ export const run: Command = defineCommand({
       help: "run even if an earlier run is still in progress",
     },
   ],
-  async run({ args, options, out, environment }) {
-    const { schedules } = connectClient(options, environment).admin;
+  async run({ args, options, out, admin }) {
+    const { schedules } = admin;
     const time = await schedules.run(args[0] ?? "", readOverlap(options.overlap));
     if (time.outcome === "skipped" || time.outcome === "missed") {
       throw new CliError("schedule-not-run", `The run was ${scheduleOutcomeText(time)}`, {
@@ -303,8 +292,8 @@ const remove: Command = defineCommand({
   args: [NAME_ARGUMENT],
   options: mutationOptions,
   examples: [{ line: "holdfast schedules delete sync.acme", help: "delete a customer's schedule" }],
-  async run({ args, options, out, environment }) {
-    const info = await connectClient(options, environment).admin.schedules.delete(args[0] ?? "");
+  async run({ args, out, admin }) {
+    const info = await admin.schedules.delete(args[0] ?? "");
     out.result({ ...info, removed: true }, () => out.print(escapeLine(`${info.name} removed`)));
   },
 });
@@ -340,10 +329,10 @@ export const backfill: Command = defineCommand({
       help: "run all of March again",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     if (options.from === undefined)
       throw usageError("A backfill requires --from", { hint: "For example: --from 3d" });
-    const response = await connectClient(options, environment).admin.schedules.backfill(args[0] ?? "", {
+    const response = await admin.schedules.backfill(args[0] ?? "", {
       from: parseBound(options.from, "--from", out.now),
       to: parseBound(options.to ?? "0s", "--to", out.now),
       again: options.again,

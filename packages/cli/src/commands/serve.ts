@@ -1,21 +1,31 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as wait } from "node:timers/promises";
 
-import { connect, type RegisterDeploymentRequest } from "@holdfast/client";
-import { escapeLine } from "@holdfast/protocol";
-import { startServer, type ClusterPart, type LoadedConfig, type ServerOptions } from "@holdfast/server";
+import { HoldfastClientError, type AdminClient } from "@holdfast/client";
+import {
+  escapeLine,
+  type RegisterDeploymentRequest,
+  type RegisterDeploymentResponse,
+} from "@holdfast/protocol";
+import {
+  startServer,
+  type ClusterPart,
+  type LoadedConfig,
+  type ServerOptions,
+  rehearse,
+  type Rehearsal,
+} from "@holdfast/server";
 import { hasPartitions } from "@holdfast/server/partitions";
 import type { RunningSupervisor } from "@holdfast/server/supervisor";
 
-import { type Command, defineCommand, stringOption } from "../command.ts";
+import { type Command, defineCommand, stringOption, listOption } from "../command.ts";
 import { errorReportLines, toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
 import { tuneGarbageCollector } from "../server/gc-tuning.ts";
 import { logSink } from "../server/log-sink.ts";
-import { registerWhenReachable } from "../server/register-when-reachable.ts";
-import { reportRehearsal } from "../server/rehearsal-report.ts";
-import { loadServerConfig, serverOptions } from "../server/server-options.ts";
+import { loadServerConfig, serverOptions, inProcessAdmin } from "../server/server-options.ts";
 import { failureExitCode, toStartupError } from "../server/start-failure.ts";
 import { stopSignal, untilAborted } from "../server/stop-signal.ts";
 import { cliSpawnCommand } from "../shared/self-command.ts";
@@ -29,12 +39,7 @@ export const serve: Command = defineCommand({
     ...serverOptions,
     partitions: stringOption("N", "number of partitions (preview: docs/operations/partitions.md)"),
     rehearse: { type: "boolean", help: "load restored or copied data, show what a start would do, and exit" },
-    "service-url": {
-      type: "string",
-      value: "URL",
-      multiple: true,
-      help: "register the services at this URL as soon as it is reachable",
-    },
+    "service-url": listOption("URL", "register the services at this URL as soon as it is reachable"),
     release: stringOption("NAME", "release name for these URLs"),
     force: { type: "boolean", short: "f", help: "replace the existing registrations for these URLs" },
     breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
@@ -67,7 +72,9 @@ export const serve: Command = defineCommand({
       config,
       onFailed: (reason) => {
         log.release();
-        fail(reason, out);
+        // Exit without a graceful shutdown, because a failed server must not acknowledge any more requests.
+        if (out.isJson) out.jsonLine({ event: "failed", message: reason.message });
+        process.exit(failureExitCode(reason));
       },
       onLog: log.write,
     }).catch((error: unknown) => {
@@ -170,11 +177,7 @@ async function register(
 ): Promise<void> {
   const { server, config, out, stop } = scope;
   const { url } = request;
-  const adminToken = config.values["admin.token"];
-  const { admin } = connect({
-    fetch: server.adminFetch,
-    ...(adminToken === "" ? {} : { adminToken }),
-  });
+  const admin = inProcessAdmin(server, config);
   try {
     const response = await registerWhenReachable(admin, request, {
       signal: stop,
@@ -203,8 +206,70 @@ async function register(
   }
 }
 
-/** Exits without a graceful shutdown, because a failed server must not acknowledge any more requests. */
-function fail(reason: Error, out: Output): void {
-  if (out.isJson) out.jsonLine({ event: "failed", message: reason.message });
-  process.exit(failureExitCode(reason));
+const PAUSE_MS_MIN = 200;
+const PAUSE_MS_MAX = 5_000;
+
+/**
+ * Registers services, retrying while their address is unreachable, because the server and the services may start in any
+ * order. Other errors are thrown, because a retry would not fix them. Returns undefined if `signal` aborts.
+ */
+async function registerWhenReachable(
+  admin: AdminClient,
+  request: RegisterDeploymentRequest,
+  options: { readonly signal: AbortSignal; readonly onWaiting: (error: HoldfastClientError) => void },
+): Promise<RegisterDeploymentResponse | undefined> {
+  let pause = PAUSE_MS_MIN;
+  while (!options.signal.aborted) {
+    try {
+      return await admin.deployments.register(request);
+    } catch (error) {
+      if (options.signal.aborted) return undefined;
+      if (!(error instanceof HoldfastClientError) || error.code !== "deployment-unreachable") throw error;
+      if (pause === PAUSE_MS_MIN) options.onWaiting(error);
+    }
+    await wait(pause, undefined, { signal: options.signal }).catch(() => {
+      // Aborted. The loop condition handles it.
+    });
+    pause = Math.min(PAUSE_MS_MAX, pause * 2);
+  }
+  return undefined;
+}
+
+async function reportRehearsal(config: LoadedConfig, out: Output): Promise<ExitCode> {
+  const report = await rehearse(config).catch((error: unknown) => {
+    throw toStartupError(error, config.values.data);
+  });
+  out.result(report, () => showRehearsal(report, out));
+  return report.problems.length === 0 ? ExitCode.ok : ExitCode.dataDamaged;
+}
+
+function showRehearsal(report: Rehearsal, out: Output): void {
+  out.print("Rehearsal: nothing was started or changed.");
+  out.fields([
+    ["  Newest record", report.lastRecordAt],
+    ["  Partitions", String(report.partitions)],
+    ["  Overdue timers", String(report.overdueTimers)],
+  ]);
+  const sections = {
+    "A start would take over these invocations": report.invocations.map(
+      ({ handler, status, count }) => `${handler}: ${count} ${status}`,
+    ),
+    "A start would call these deployments": report.deployments.map(
+      ({ url, services }) => `${url}: ${services.join(", ")}`,
+    ),
+    "A start would run these schedules": report.schedules.map(({ name, dueAt }) => `${name}: due ${dueAt}`),
+    "A start would read from Kafka and commit these offsets": report.subscriptions.map(
+      ({ source, sink, groupId, offsets }) =>
+        `${source} to ${sink}: group ${groupId}, offsets ${offsets.join(", ") || "unknown"}`,
+    ),
+    "A start would write to these systems": report.destinations.map(
+      ({ setting, address }) => `${setting}: ${address}`,
+    ),
+    Warnings: report.warnings,
+    "The data is damaged, so this report may be incomplete": report.problems,
+  };
+  for (const [heading, lines] of Object.entries(sections)) {
+    if (lines.length > 0) out.heading(heading);
+    for (const line of lines) out.print(`  ${escapeLine(line)}`);
+  }
 }

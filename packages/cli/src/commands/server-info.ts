@@ -3,7 +3,6 @@
 import { formatBytes, formatDuration, formatSetting, type LimitInfo, UNLIMITED } from "@holdfast/protocol";
 
 import { type Command, connectionOptions, defineCommand } from "../command.ts";
-import { connectClient } from "../shared/connect-client.ts";
 
 export const whoami: Command = defineCommand({
   description: "See docs/operations/security.md#roles for the permissions of each role.",
@@ -11,8 +10,8 @@ export const whoami: Command = defineCommand({
   examples: [
     { line: "holdfast whoami --json | jq -r .role", help: "print the role: viewer, operator or admin" },
   ],
-  async run({ options, out, environment }) {
-    const who = await connectClient(options, environment).admin.whoami();
+  async run({ out, admin }) {
+    const who = await admin.whoami();
     out.result(who, () => out.print(who.name === undefined ? who.role : `${who.name}, ${who.role}`));
   },
 });
@@ -25,8 +24,8 @@ export const limits: Command = defineCommand({
       help: "list each limit with its value, setting and error code",
     },
   ],
-  async run({ options, out, environment }) {
-    const items = await connectClient(options, environment).admin.limits();
+  async run({ out, admin }) {
+    const items = await admin.limits();
     out.listResult(items, [
       ["SETTING", ({ configKey }) => configKey],
       ["VALUE", ({ value, unit }) => formatAmount(value, unit), "right"],
@@ -50,8 +49,8 @@ export const config: Command = defineCommand({
     ...connectionOptions,
   },
   examples: [{ line: "holdfast config --changed", help: "show changed settings and their sources" }],
-  async run({ options, out, environment }) {
-    const all = await connectClient(options, environment).admin.config();
+  async run({ options, out, admin }) {
+    const all = await admin.config();
     const items = options.changed ? all.filter(({ source }) => source !== "default") : all;
     out.listResult(items, [
       ["SETTING", ({ key }) => key],

@@ -23,14 +23,12 @@ import { curlCommand } from "../handler-calls/curl-command.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import type { Cell } from "../output/table.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { formatLimit, pauseScopeOption, pauseTargetArg, readPauseTarget } from "../shared/limit-rule.ts";
 
 export const list: Command = defineCommand({
   options: connectionOptions,
   examples: [{ line: "holdfast services list", help: "list all services" }],
-  async run({ options, out, environment }) {
-    const { admin } = connectClient(options, environment);
+  async run({ out, admin }) {
     const services = await admin.services.list();
     const none =
       "No services found. To register a deployment: holdfast deployments register http://localhost:9080";
@@ -53,8 +51,7 @@ export const describe: Command = defineCommand({
   examples: [
     { line: "holdfast services describe deploy", help: "show the handlers, options and example calls" },
   ],
-  async run({ args, options, out, environment }) {
-    const { admin } = connectClient(options, environment);
+  async run({ args, out, admin }) {
     const service = await admin.services.get(args[0] ?? "");
     if (out.isJson) {
       out.document(service);
@@ -134,8 +131,8 @@ export const releases: Command = defineCommand({
   args: [{ name: "service", help: "name of the service" }],
   options: connectionOptions,
   examples: [{ line: "holdfast services releases billing", help: "show the release history of billing" }],
-  async run({ args: [service = ""], options, out, environment }) {
-    const history = await connectClient(options, environment).admin.services.releases(service);
+  async run({ args: [service = ""], out, admin }) {
+    const history = await admin.services.releases(service);
     const releaseColumns: ReadonlyArray<ItemColumn<ReleaseInfo>> = [
       ["ID", ({ id }) => id],
       ["NAME", ({ id, name }) => (name === id ? "" : name)],
@@ -189,12 +186,12 @@ export const pause: Command = defineCommand({
       help: "pause a scope and reject its calls with 503",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     const pattern = readPauseTarget(args[0], options.scope);
     const { because = "", refuse } = options;
     if (because.trim() === "")
       throw usageError("A pause requires a reason", { hint: 'For example: --reason "gateway is down"' });
-    const rule = await connectClient(options, environment).admin.limitRules.pause({
+    const rule = await admin.limitRules.pause({
       pattern,
       because,
       refuse,
@@ -218,9 +215,9 @@ export const resume: Command = defineCommand({
   examples: [
     { line: "holdfast services resume billing", help: "resume a service and start its queued calls" },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     const pattern = normalizeLimitPattern(readPauseTarget(args[0], options.scope));
-    const response = await connectClient(options, environment).admin.limitRules.resume(pattern);
+    const response = await admin.limitRules.resume(pattern);
     const limit = response.rule === undefined ? "" : `: ${formatLimit(response.rule)}`;
     const isStillHeld = response.rule?.concurrency === 0 && !response.rule.disabled;
     const state = isStillHeld ? "remains paused: its own rule has a limit of 0" : `resumed${limit}`;

@@ -3,7 +3,6 @@ import { formatQueryValue, rowsAsObjects, type QueryValue } from "@holdfast/prot
 import { usageError } from "../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import type { Column } from "../output/table.ts";
-import { connectClient } from "../shared/connect-client.ts";
 
 const TABLES =
   "SELECT table_name AS \"table\", group_concat(column_name, ', ') AS columns FROM information_schema.columns GROUP BY 1";
@@ -40,7 +39,7 @@ export const sql: Command = defineCommand({
     },
     { line: "holdfast sql --tables", help: "list the available views" },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     const [statement] = args;
     if (options.tables && statement !== undefined)
       throw usageError("Specify a statement or --tables, not both");
@@ -49,8 +48,7 @@ export const sql: Command = defineCommand({
       const hint = "Pass the statement in quotes. Run holdfast sql --tables to list the available views.";
       throw usageError("A SQL statement is required", { hint });
     }
-    const client = connectClient(options, environment);
-    const response = await client.admin.query({ query, parameters: options.parameter });
+    const response = await admin.query({ query, parameters: options.parameter });
     const { columns, rows } = response;
     if (out.isJson) {
       for (const row of rowsAsObjects(response)) out.jsonLine(row);

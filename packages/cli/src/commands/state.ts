@@ -20,19 +20,20 @@ import {
   connectionOptions,
   defineCommand,
   stringOption,
+  definedFields,
+  listOption,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
 import { showBlockers } from "../shared/blocker-view.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { JSON_INPUT_HELP, parseJson, readJson } from "../shared/json-input.ts";
 import { OBJECT_HELP, parseObjectAddress } from "../shared/object-address.ts";
 import { readCount } from "../shared/option-parsers.ts";
+import { PAGE_MAX } from "../shared/paged-output.ts";
 import { expectedVersion, reportStateChange, stateVersionOption } from "../shared/state-change.ts";
 
 const LIMIT_DEFAULT = 100;
-const PAGE_MAX = 1_000;
 
 const KEY_COLUMNS: ReadonlyArray<ItemColumn<StateKeyInfo>> = [
   ["KEY", ({ key }) => key, "shrinks"],
@@ -64,14 +65,13 @@ export const list: Command = defineCommand({
     { line: "holdfast state list counter", help: "list the keys of one object, and their lock holders" },
     { line: "holdfast state list counter --all --json | jq -r .key", help: "for scripts: one key per line" },
   ],
-  async run({ args, options, out, environment }) {
-    const { state } = connectClient(options, environment).admin;
+  async run({ args, options, out, admin }) {
+    const { state } = admin;
     const limit = options.all ? Number.POSITIVE_INFINITY : readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const [service] = args;
     if (service === undefined || options.prefix !== undefined) {
       const found = await state.objects({
-        ...(service === undefined ? {} : { service }),
-        ...(options.prefix === undefined ? {} : { prefix: options.prefix }),
+        ...definedFields({ service, prefix: options.prefix }),
         limit: Math.min(limit, PAGE_MAX),
       });
       showObjects(found, out);
@@ -124,10 +124,10 @@ export const queue: Command = defineCommand({
   examples: [
     { line: "holdfast state queue cart/ada", help: "show the lock holder and what it is waiting for" },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     const { service, key } = parseObjectAddress(args[0] ?? "");
     const scope = options.scope === undefined ? {} : { scope: options.scope };
-    const found = await connectClient(options, environment).admin.state.queue(service, key, scope);
+    const found = await admin.state.queue(service, key, scope);
     out.result(found, () => {
       const { blockedBy, queued, queue: first } = found;
       const name = `\`${service}/${key}\``;
@@ -163,9 +163,9 @@ export const get: Command = defineCommand({
       help: "print the version, for use with --expect-version",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, out, admin }) {
     const { service, key } = parseObjectAddress(args[0] ?? "");
-    const state = await connectClient(options, environment).admin.state.get(service, key);
+    const state = await admin.state.get(service, key);
     const [, name] = args;
     if (name !== undefined) {
       if (!Object.hasOwn(state.entries, name)) throw missingEntryError(`${service}/${key}`, name, state);
@@ -233,10 +233,10 @@ export const set: Command = defineCommand({
       help: "set an entry only if the state is still at version 7",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     const [object = "", ...pairs] = args;
     const address = parseObjectAddress(object);
-    const { state } = connectClient(options, environment).admin;
+    const { state } = admin;
     const response = await state.patch(address.service, address.key, {
       entries: parseEntries(pairs),
       ...expectedVersion(options["expect-version"]),
@@ -268,7 +268,7 @@ export const patch: Command = defineCommand({
     { name: "entries", help: `a JSON object: ${JSON_INPUT_HELP}`, optional: true },
   ],
   options: {
-    remove: { type: "string", value: "NAME", multiple: true, help: "remove this entry" },
+    remove: listOption("NAME", "remove this entry"),
     replace: { type: "boolean", help: "remove all entries that the JSON object does not contain" },
     ...stateVersionOption,
     ...mutationOptions,
@@ -283,13 +283,13 @@ export const patch: Command = defineCommand({
       help: "replace the state with the contents of a file",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, environment, admin }) {
     const address = parseObjectAddress(args[0] ?? "");
     const entries = await readEntries(args[1], environment);
     if (options.replace && options.remove.length > 0) {
       throw usageError("--remove cannot be used with --replace, which already removes all other entries");
     }
-    const { state } = connectClient(options, environment).admin;
+    const { state } = admin;
     const version = expectedVersion(options["expect-version"]);
     const response = options.replace
       ? await state.replace(address.service, address.key, { entries: entries ?? {}, ...version })
@@ -327,11 +327,11 @@ export const clear: Command = defineCommand({
     { line: "holdfast state clear counter/visits draft", help: "remove one entry" },
     { line: "holdfast state clear counter/visits -y", help: "remove all entries and lists" },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, admin }) {
     const [object = "", ...names] = args;
     const address = parseObjectAddress(object);
     const { service, key } = address;
-    const { state } = connectClient(options, environment).admin;
+    const { state } = admin;
     const version = expectedVersion(options["expect-version"]);
     if (names.length > 0)
       return reportStateChange(address, await state.patch(service, key, { remove: names, ...version }), out);

@@ -25,7 +25,6 @@ import { readFlowControl } from "../handler-calls/call-options.ts";
 import { resolveInvocationId } from "../invocations/selection.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn, Output } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { pagingOptions, showRows } from "../shared/paged-output.ts";
 
 export const list: Command = defineCommand({
@@ -36,8 +35,8 @@ export const list: Command = defineCommand({
     ...connectionOptions,
   },
   examples: [{ line: "holdfast streams list --prefix build/", help: "list the build logs and their sizes" }],
-  async run({ options, out, environment }) {
-    const { streams } = connectClient(options, environment).admin;
+  async run({ options, out, admin }) {
+    const { streams } = admin;
     const columns: ReadonlyArray<ItemColumn<StreamInfo>> = [
       ["NAME", ({ name }) => name, "shrinks"],
       ["SCOPE", ({ scope }) => scope],
@@ -73,9 +72,8 @@ export const read: Command = defineCommand({
       help: "print the output of one invocation",
     },
   ],
-  async run({ args: [name = ""], options, out, environment }) {
+  async run({ args: [name = ""], options, out, client }) {
     const { scope } = readFlowControl(options);
-    const client = connectClient(options, environment);
     const provided = options.invocation;
     const invocationId =
       provided === undefined
@@ -135,13 +133,13 @@ const remove: Command = defineCommand({
     { line: "holdfast streams delete build/42", help: "delete one stream" },
     { line: "holdfast streams delete --prefix build/ --all-scopes -y", help: "delete all build logs" },
   ],
-  async run({ args: names, options, out, environment }) {
+  async run({ args: names, options, out, admin }) {
     const { prefix, scope, "all-scopes": isEveryScope } = options;
     if (names.length > 0 === (prefix !== undefined)) throw usageError("Specify either names or --prefix");
     if (prefix === "") throw usageError("--prefix must not be empty");
     if (isEveryScope && (prefix === undefined || scope !== undefined))
       throw usageError("--all-scopes requires --prefix, and cannot be combined with --scope");
-    const { streams } = connectClient(options, environment).admin;
+    const { streams } = admin;
     const selected: StreamName[] = names.map((name) => ({ name, scope }));
     let bytes = 0;
     if (prefix !== undefined) {

@@ -1,15 +1,14 @@
 /** The commands for tag definitions. */
 
 import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { parseTagTarget, readTags, showTagInfos, TAG_TARGET_HELP } from "../shared/tags.ts";
 
 export const list: Command = defineCommand({
   args: [{ name: "service", help: "filter by service", optional: true }],
   options: connectionOptions,
   examples: [{ line: "holdfast tags list", help: "list the tags that you can search by" }],
-  async run({ args, options, out, environment }) {
-    showTagInfos(await connectClient(options, environment).admin.tags.list(args[0]), out);
+  async run({ args, out, admin }) {
+    showTagInfos(await admin.tags.list(args[0]), out);
   },
 });
 
@@ -36,12 +35,9 @@ export const set: Command = defineCommand({
       help: "define two tags for one handler",
     },
   ],
-  async run({ args: [address = "", ...words], options, out, environment }) {
+  async run({ args: [address = "", ...words], out, admin }) {
     const paths = readTags(words, "customer=customer.id");
-    showTagInfos(
-      await connectClient(options, environment).admin.tags.set(parseTagTarget(address), paths),
-      out,
-    );
+    showTagInfos(await admin.tags.set(parseTagTarget(address), paths), out);
   },
 });
 
@@ -58,9 +54,9 @@ const remove: Command = defineCommand({
       help: "stop tagging new billing invocations with customer",
     },
   ],
-  async run({ args: [address = "", name = ""], options, out, environment }) {
+  async run({ args: [address = "", name = ""], out, admin }) {
     const target = parseTagTarget(address);
-    await connectClient(options, environment).admin.tags.delete(target, name);
+    await admin.tags.delete(target, name);
     out.result({ ...target, name, removed: true }, () => out.print(`${name} removed from ${address}`));
   },
 });

@@ -1,10 +1,8 @@
-import type { VersionInfo } from "@holdfast/protocol";
-
-import { connectionOptions, defineCommand, type Command, type ConnectionOptionValues } from "../command.ts";
-import type { Environment } from "../environment.ts";
+import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { programVersion } from "../program-version.ts";
 
 export const version: Command = defineCommand({
+  isLocal: true,
   options: {
     ...connectionOptions,
     server: { type: "boolean", help: "also print the version of the server" },
@@ -19,7 +17,8 @@ export const version: Command = defineCommand({
       runtime: `node/${process.versions.node}`,
       platform: `${process.platform}-${process.arch}`,
     };
-    const server = options.server ? await serverVersion(options, environment) : undefined;
+    const connection = options.server ? await import("../shared/connect-client.ts") : undefined;
+    const server = await connection?.connectClient(options, environment).admin.version();
     out.result(server === undefined ? own : { ...own, server }, () => {
       out.print(`holdfast ${own.version} (${own.runtime}, ${own.platform})`);
       if (server === undefined) return;
@@ -30,11 +29,3 @@ export const version: Command = defineCommand({
     });
   },
 });
-
-async function serverVersion(
-  options: ConnectionOptionValues,
-  environment: Environment,
-): Promise<VersionInfo> {
-  const { connectClient } = await import("../shared/connect-client.ts");
-  return connectClient(options, environment).admin.version();
-}

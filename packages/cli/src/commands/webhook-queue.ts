@@ -18,7 +18,6 @@ import {
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { ItemColumn } from "../output/output.ts";
-import { connectClient } from "../shared/connect-client.ts";
 import { pagingOptions, showRows } from "../shared/paged-output.ts";
 
 const TARGET = { name: "target", help: "SERVICE or SERVICE/HANDLER; default all", optional: true } as const;
@@ -54,7 +53,7 @@ export const list: Command = defineCommand({
   examples: [
     { line: "holdfast webhook-queue list hooks/github", help: "list the deliveries to one handler" },
   ],
-  async run({ args: [target], options, out, environment }) {
+  async run({ args: [target], options, out, admin }) {
     const columns: ReadonlyArray<ItemColumn<QueuedDelivery>> = [
       ["ID", ({ id }) => id],
       ["HANDLER", ({ service, handler }) => `${service}/${handler}`],
@@ -64,7 +63,7 @@ export const list: Command = defineCommand({
       ["SIZE", ({ bytes }) => formatBytes(bytes), "right"],
       ["ERROR", ({ error = "" }) => error, "shrinks"],
     ];
-    const found = connectClient(options, environment).admin.webhookQueue.each(readFilter(target, options));
+    const found = admin.webhookQueue.each(readFilter(target, options));
     await showRows(out, found, options, { columns, empty: "No queued deliveries found." });
   },
 });
@@ -75,10 +74,8 @@ export const retry: Command = defineCommand({
   examples: [
     { line: "holdfast webhook-queue retry hooks/github", help: "retry after you correct the secret" },
   ],
-  async run({ args: [target], options, out, environment }) {
-    const result = await connectClient(options, environment).admin.webhookQueue.retry(
-      readFilter(target, options),
-    );
+  async run({ args: [target], options, out, admin }) {
+    const result = await admin.webhookQueue.retry(readFilter(target, options));
     out.result(result, () => out.print(`${deliveries(result.count)} will be verified again`));
   },
 });
@@ -90,9 +87,9 @@ const remove: Command = defineCommand({
   examples: [
     { line: "holdfast webhook-queue delete --status rejected", help: "delete all rejected deliveries" },
   ],
-  async run({ args: [target], options, out, environment }) {
+  async run({ args: [target], options, out, admin }) {
     const filter = readFilter(target, options);
-    const { webhookQueue } = connectClient(options, environment).admin;
+    const { webhookQueue } = admin;
     if (!options.yes) {
       let count = 0;
       for await (const _ of webhookQueue.each(filter)) count += 1;

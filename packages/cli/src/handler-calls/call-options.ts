@@ -8,7 +8,13 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { type ArgumentSpec, type CommandContext, type OptionSpecs, stringOption } from "../command.ts";
+import {
+  type ArgumentSpec,
+  type CommandContext,
+  type OptionSpecs,
+  stringOption,
+  listOption,
+} from "../command.ts";
 import { JSON_INPUT_HELP, readInputBytes, readJson } from "../shared/json-input.ts";
 import { readHeaders } from "../shared/option-parsers.ts";
 import { queueOptions, toQueueOptions } from "../shared/queue-options.ts";
@@ -25,7 +31,7 @@ export function callOptions(verb: "call" | "send") {
   return {
     key: stringOption("KEY", "key of the object or workflow, if the target does not include it"),
     "idempotency-key": { type: "string", value: "KEY", help },
-    header: { type: "string", value: "NAME:VALUE", multiple: true, help: "add a request header" },
+    header: listOption("NAME:VALUE", "add a request header"),
     raw: { type: "boolean", help: "send the input's bytes unchanged instead of parsing it as JSON" },
     scope: stringOption("SCOPE", "scope of the call, e.g. a tenant"),
     "limit-key": stringOption("KEY", "limit key within the scope: a or a/b"),

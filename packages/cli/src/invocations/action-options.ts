@@ -18,7 +18,6 @@ type ActionInput = Pick<CommandContext, "args" | "environment"> & {
 };
 
 type Reader = {
-  /** The placeholder shown in the help. */
   readonly placeholder: string;
   readonly read: (text: string, option: string, provided: ActionInput) => unknown;
 };
@@ -66,7 +65,6 @@ export function actionOptions(action: InvocationAction): OptionSpecs {
   return Object.fromEntries(specs);
 }
 
-/** Returns the request fields for the options that were given. */
 export async function readActionFields(
   action: InvocationAction,
   provided: ActionInput,

@@ -11,6 +11,7 @@ import {
   type InvocationAction,
   type InvocationActionRequest,
   type InvocationActionResponse,
+  type RestartStep,
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
@@ -22,7 +23,6 @@ import type { Output } from "../output/output.ts";
 import { readCount } from "../shared/option-parsers.ts";
 import { showBulkDetails, runBulk, showRestartSteps, type BulkReport } from "./bulk-run.ts";
 import { filterOptions } from "./filter-options.ts";
-import { formatRestartPlan } from "./restart-plan.ts";
 import { restartQuestionLines, type CommandLine } from "./restart-questions.ts";
 import { selectInvocations, type InvocationSelection } from "./selection.ts";
 import { printInvocations } from "./summary-table.ts";
@@ -62,7 +62,7 @@ type Job = {
 const MATCHES_SHOWN = 10;
 /** The maximum number of ids in one filter. */
 const IDS_MAX = 1_000;
-/** The number of ids that are hint up concurrently. */
+/** The number of ids that are looked up concurrently. */
 const LOOKUPS = 20;
 
 export async function applyAction(
@@ -78,7 +78,7 @@ export async function applyAction(
   const [only = "", other] = ids;
   if (other === undefined)
     return runSingle(action, only, options).catch((error) => showQuestions(action, error));
-  if (options["dry-run"]) return dryRun(action, await namedJob(action, ids));
+  if (options["dry-run"]) return showPlan(action, await namedJob(action, ids));
   const question = confirmationText(action, ids.length);
   if (!options.yes && !(await out.confirm(question))) return reportDeclined(out);
   return runListed(action, await namedJob(action, ids));
@@ -126,9 +126,9 @@ async function runSingle(action: Action, id: string, options: SelectionValues): 
     return ExitCode.ok;
   }
   if (isDryRun) {
-    const { id: whole } = await invocations.get(id);
-    return dryRun(action, {
-      requests: [toBulkRequest(action, { ids: [whole] })],
+    const { id: full } = await invocations.get(id);
+    return showPlan(action, {
+      requests: [toBulkRequest(action, { ids: [full] })],
       unknown: [],
       isPlanShown: true,
     });
@@ -225,16 +225,16 @@ async function namedJob(action: Action, ids: readonly string[]): Promise<Job> {
   for (let at = 0; at < ids.length; at += LOOKUPS) await Promise.all(ids.slice(at, at + LOOKUPS).map(lookUp));
   // Sort oldest first, so that callers precede their callees. The server can then skip a callee if restarting its caller
   // repeats the call anyway.
-  const wholeIds = found.toSorted((a, b) => (a.createdAt < b.createdAt ? -1 : 1)).map(({ id }) => id);
+  const fullIds = found.toSorted((a, b) => (a.createdAt < b.createdAt ? -1 : 1)).map(({ id }) => id);
   const requests: BulkRequest[] = [];
-  for (let at = 0; at < wholeIds.length; at += IDS_MAX)
-    requests.push(toBulkRequest(action, { ids: wholeIds.slice(at, at + IDS_MAX) }));
+  for (let at = 0; at < fullIds.length; at += IDS_MAX)
+    requests.push(toBulkRequest(action, { ids: fullIds.slice(at, at + IDS_MAX) }));
   return { requests, unknown };
 }
 
 async function runFiltered(action: Action, job: Job, options: SelectionValues): Promise<ExitCode> {
   const { out } = action;
-  if (options["dry-run"]) return dryRun(action, job);
+  if (options["dry-run"]) return showPlan(action, job);
   if (!options.yes) {
     const plan = await preview(action, job);
     if (plan.matched === 0) return reportNoMatch(action, job);
@@ -279,11 +279,8 @@ function preview({ client, out }: Action, { requests, unknown }: Job): Promise<B
   return runBulk(client, out, requested, unknown);
 }
 
-async function dryRun(action: Action, job: Job): Promise<ExitCode> {
-  return showPlan(action, job, await preview(action, job));
-}
-
-async function showPlan(action: Action, job: Job, plan: BulkReport): Promise<ExitCode> {
+async function showPlan(action: Action, job: Job, previewed?: BulkReport): Promise<ExitCode> {
+  const plan = previewed ?? (await preview(action, job));
   const { out } = action;
   if (plan.matched === 0 && !out.isJson) return reportNoMatch(action, job);
   if (!out.isJson) await showMatches(action, job);
@@ -327,4 +324,58 @@ function reportNoMatch(action: Action, { hasDefaultStatuses = false }: Job): Exi
 function reportDeclined(out: Output): ExitCode {
   out.note("No changes were made.");
   return ExitCode.failed;
+}
+
+const STEPS_SHOWN = 10;
+
+/**
+ * Returns the lines of a restart plan. Outside a dry run, returns nothing unless the restart would repeat work that
+ * succeeded, or needs a warning.
+ */
+export function formatRestartPlan(
+  { reason, plan }: InvocationActionResponse,
+  isDryRun: boolean,
+  isFromFailure = false,
+): readonly string[] {
+  if (plan === undefined) return [];
+  const { kept, keptCount, again, againCount, changes = [] } = plan;
+  const warnings = [...kept, ...again.filter(({ sameKey }) => sameKey)]
+    .flatMap(warningText)
+    .slice(0, STEPS_SHOWN);
+  if (!isDryRun && !again.some(({ succeeded }) => succeeded)) return warnings;
+  return [
+    ...(reason === undefined
+      ? []
+      : [`Restarts${plan.fromCommand === 0 && keptCount === 0 ? " from the beginning" : ""}: ${reason}`]),
+    ...(changes.length === 0 ? [] : ["Input:"]),
+    ...changes.map(({ path, before = "(none)", after = "(none)" }) => `  ${path}  ${before} → ${after}`),
+    ...stepLines("Kept:", kept, keptCount),
+    ...stepLines("Repeated:", again, againCount),
+    ...warnings,
+    ...(isFromFailure && kept.some(({ choiceName, succeeded }) => succeeded && choiceName !== undefined)
+      ? ["To repeat a kept step, add --repeat-step with its number or name."]
+      : []),
+  ];
+}
+
+/** Warns about a step that keeps its result or its idempotency key although its effect may have been reversed. */
+function warningText({ commandIndex, name, undo }: RestartStep): readonly string[] {
+  if (undo === undefined) return [];
+  const step = `step ${commandIndex}${name === undefined ? "" : ` (${name})`}`;
+  return [
+    undo === "succeeded"
+      ? `Warning: ${step} was undone, but the restart does not repeat its effect.`
+      : `Warning: the undo of ${step} failed or has an unknown outcome. If the step was reversed, even manually, the restart does not repeat its effect.`,
+  ];
+}
+
+function stepLines(title: string, steps: readonly RestartStep[], count: number): readonly string[] {
+  if (count === 0) return [];
+  const lines = steps
+    .slice(0, STEPS_SHOWN)
+    .map(
+      ({ commandIndex, type, name, detail, failure, sameKey }) =>
+        `  ${commandIndex}  ${detail ?? `${type} ${name ?? ""}`}${sameKey === true ? "  with the same idempotency key" : ""}${failure === undefined ? "" : `  failed: ${failure}`}`,
+    );
+  return [title, ...lines, ...(count > lines.length ? [`  … and ${count - lines.length} more`] : [])];
 }

@@ -98,7 +98,7 @@ export function showRestartSteps({ steps = [] }: BulkReport, out: Output): void 
 export function showBulkDetails(report: BulkReport, out: Output, command?: CommandLine): void {
   const { action, dryRun, reasons = [], leftOutCount, leftOut, failedCount, failed, stopped } = report;
   const { questions, waitingForLock, skippedCallees } = report;
-  noteEach(
+  printNotes(
     reasons.map(({ reason, count }) => `${count}  ${reason}`),
     out,
   );
@@ -109,14 +109,14 @@ export function showBulkDetails(report: BulkReport, out: Output, command?: Comma
         ? `${leftOutCount} already on the target deployment:`
         : `${leftOutCount} skipped because they were cancelled or would repeat work (--repeat allows repeated work):`,
     );
-    noteEach(
+    printNotes(
       leftOut.map(({ id, reason }) => `${id}  ${reason}`),
       out,
     );
   }
   if (failedCount > 0) {
     out.note(dryRun ? `${failedCount} would be rejected:` : `${failedCount} failed:`);
-    noteEach(
+    printNotes(
       failed.map(({ id, message, code }) => `${id}  ${message}  (${code})`),
       out,
     );
@@ -135,7 +135,7 @@ export function showBulkDetails(report: BulkReport, out: Output, command?: Comma
     for (const line of restartQuestionLines(questions, { command })) out.note(line);
 }
 
-function noteEach(lines: readonly string[], out: Output): void {
+function printNotes(lines: readonly string[], out: Output): void {
   for (const line of lines.slice(0, SHOWN_MAX)) out.note(`  ${escapeLine(line)}`);
   if (lines.length > SHOWN_MAX) out.note(`  … use --json to list ${lines.length} of them`);
 }

@@ -59,7 +59,7 @@ export function readFilter(options: FilterValues, now: number): InvocationFilter
 }
 
 const READERS: Readonly<
-  Record<FilterKind, (given: readonly string[], option: string, now: number) => unknown>
+  Record<FilterKind, (input: readonly string[], option: string, now: number) => unknown>
 > = {
   text: ([text]) => text,
   texts: (texts) => texts,

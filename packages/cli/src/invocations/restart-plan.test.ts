@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { formatRestartPlan } from "./restart-plan.ts";
+import { formatRestartPlan } from "./apply-action.ts";
 
 const pay = { commandIndex: 1, type: "Run", name: "pay", succeeded: true };
 

@@ -73,7 +73,8 @@ export async function resolveInvocationId(
  */
 async function addressFilter(address: string, client: Client): Promise<InvocationFilter> {
   const [service = "", ...rest] = address.split("/");
-  if (service === "" || rest.at(-1) === "") throw badAddress(address);
+  if (service === "" || rest.at(-1) === "")
+    throw usageError(`"${address}" is not a valid address`, { hint: `Specify an ${CALL_ADDRESS_HELP}.` });
   if (rest.length === 0) return { service };
   const info = await client.admin.services.get(service).catch((error: unknown) => {
     if (!(error instanceof HoldfastClientError) || error.code !== "service-not-found") throw error;
@@ -121,8 +122,4 @@ function mixedArgsError(what: string): Error {
   return usageError(`IDs cannot be combined with ${what}`, {
     hint: "Specify either IDs, or an address and filters.",
   });
-}
-
-function badAddress(address: string): Error {
-  return usageError(`"${address}" is not a valid address`, { hint: `Specify an ${CALL_ADDRESS_HELP}.` });
 }

@@ -69,7 +69,6 @@ export class Output {
     return this.#environment.stdin.isTTY === true && this.#environment.stderr.isTTY === true && !this.isJson;
   }
 
-  /** Prints one line of the result. */
   print(line = ""): void {
     this.#environment.stdout.write(`${safeLine(line)}\n`);
   }

@@ -41,7 +41,7 @@ export class ReplayCheckerProcess {
   #open = 0;
   #isReady = false;
   #isStopped = false;
-  #isSilent = false;
+  #isUnresponsive = false;
 
   constructor(file: string, environment: Environment, { onVerdict, onLost }: ReplayCheckerListener) {
     const { file: program, args } = cliSpawnCommand();
@@ -72,13 +72,13 @@ export class ReplayCheckerProcess {
       child.once("error", reject);
       child.once("close", (code, signal) => {
         clearTimeout(this.#timer);
-        const how = this.#isSilent
+        const how = this.#isUnresponsive
           ? "blocks the event loop"
           : `terminates the process (${signal ?? `exit code ${code}`})`;
         if (!this.#isReady)
           reject(
             loadError({
-              message: `Importing ${file} ${this.#isSilent ? "takes more than a minute. The file may be waiting for something, or the machine may be overloaded" : how}`,
+              message: `Importing ${file} ${this.#isUnresponsive ? "takes more than a minute. The file may be waiting for something, or the machine may be overloaded" : how}`,
               places: [],
             }),
           );
@@ -96,7 +96,7 @@ export class ReplayCheckerProcess {
 
   #endIfIdle(): void {
     if (this.#isReady && this.#open === 0) return;
-    this.#isSilent = true;
+    this.#isUnresponsive = true;
     this.#child.kill("SIGKILL");
   }
 
@@ -107,10 +107,14 @@ export class ReplayCheckerProcess {
 }
 
 function loadError({ message, places, hint }: ServicesLoadError): CliError {
-  return new CliError("services-file-failed", [message, ...places.map((place) => `  ${place}`)].join("\n"), {
-    exitCode: ExitCode.failed,
-    hint:
-      hint ??
-      "The check imports the file in the same way as holdfast dev, with this shell's environment variables.",
-  });
+  return new CliError(
+    "services-file-failed",
+    [message, ...places.map((location) => `  ${location}`)].join("\n"),
+    {
+      exitCode: ExitCode.failed,
+      hint:
+        hint ??
+        "The check imports the file in the same way as holdfast dev, with this shell's environment variables.",
+    },
+  );
 }

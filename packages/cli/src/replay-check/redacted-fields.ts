@@ -66,13 +66,13 @@ export class FieldRedactor {
   #fromBatch(input: InputCommand): InputCommand {
     const { at, events, values } = readBatch(input);
     if (values === undefined) return input;
-    const kept = this.#fromPart(values) as Uint8Array[];
+    const retained = this.#fromPart(values) as Uint8Array[];
     const header = JSON.stringify(
-      events.map(([name, key, id], index) => [name, key, id, kept[index]?.length]),
+      events.map(([name, key, id], index) => [name, key, id, retained[index]?.length]),
     );
     return {
       ...input,
-      value: joinEventBatch(kept),
+      value: joinEventBatch(retained),
       headers: input.headers.with(at, [EVENTS_HEADER, header]),
     };
   }

@@ -1,7 +1,8 @@
 /** Options of the commands that start a server, and their conversion to settings. */
+import { connect, type AdminClient } from "@holdfast/client";
 import { loadConfig, settings, type LoadedConfig } from "@holdfast/server";
 
-import { type OptionSpecs, type OptionValues, stringOption } from "../command.ts";
+import { type OptionSpecs, type OptionValues, stringOption, listOption } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { readKeyValues, readPort } from "../shared/option-parsers.ts";
 
@@ -20,12 +21,7 @@ export const serverOptions = {
     `admin API port; default ${settings["admin.port"].default}; 0 picks a free port`,
   ),
   config: stringOption("FILE", "JSON settings file; default HOLDFAST_CONFIG"),
-  set: {
-    type: "string",
-    value: "KEY=VALUE",
-    multiple: true,
-    help: "override a setting (see docs/reference/configuration.md)",
-  },
+  set: listOption("KEY=VALUE", "override a setting (see docs/reference/configuration.md)"),
 } as const satisfies OptionSpecs;
 
 export type ServerOptionValues = OptionValues<typeof serverOptions>;
@@ -49,4 +45,13 @@ export function loadServerConfig(
       ...readKeyValues(options.set, "--set"),
     },
   });
+}
+
+/** Returns a client for the admin API of a server that this command has started. */
+export function inProcessAdmin(
+  server: { readonly adminFetch: typeof fetch },
+  { values }: LoadedConfig,
+): AdminClient {
+  const adminToken = values["admin.token"];
+  return connect({ fetch: server.adminFetch, ...(adminToken === "" ? {} : { adminToken }) }).admin;
 }

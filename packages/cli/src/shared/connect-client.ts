@@ -1,7 +1,7 @@
 import { connect, type Client } from "@holdfast/client";
 
 import { usageError } from "../cli-error.ts";
-import type { ConnectionOptionValues } from "../command.ts";
+import { type ConnectionOptionValues, definedFields } from "../command.ts";
 import { isConfiguredServer, type Environment } from "../environment.ts";
 
 /** Returns a client for the server given by the options, the environment variables or the defaults. */
@@ -16,8 +16,7 @@ export function connectClient(
   const token = HOLDFAST_CALLER_TOKEN?.trim() ?? "";
   return connect({
     exactValues: true,
-    ...(url === undefined ? {} : { url }),
-    ...(adminUrl === undefined ? {} : { adminUrl }),
+    ...definedFields({ url, adminUrl }),
     ...(token === "" ? {} : { token }),
     ...(adminToken === "" ? {} : { adminToken }),
     ...(options.because === undefined ? {} : { reason: options.because }),

@@ -42,10 +42,6 @@ export function readPauseTarget(name: string | undefined, scope: string | undefi
   });
 }
 
-export function formatRuleName({ pattern, handler }: Pick<LimitRuleInfo, "pattern" | "handler">): string {
-  return handler ?? pattern;
-}
-
 export function formatLimit(rule: LimitRuleInfo): string {
   if (rule.afterPause === undefined) return plainText(rule);
   const pause = formatLimitRule({ concurrency: 0, refuse: rule.refuse === true });

@@ -6,7 +6,7 @@ import type { ItemColumn, Output } from "../output/output.ts";
 import { readCount } from "./option-parsers.ts";
 
 const LIMIT_DEFAULT = 100;
-const PAGE_MAX = 1_000;
+export const PAGE_MAX = 1_000;
 
 export const pagingOptions = {
   limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
@@ -30,6 +30,16 @@ export async function showRows<Row>(
   if (out.isJson) return;
   out.list(table, columns, empty);
   if (count > limit) out.note("More are available. Use --limit N or --all to show them.");
+}
+
+/** Yields the items of a listing, and fetches each page only when it is needed. */
+export async function* pagedItems<Item>(
+  fetchPage: (page: { readonly cursor?: string }) => Promise<Page<Item>>,
+): AsyncGenerator<Item> {
+  for (let page = await fetchPage({}); ; page = await fetchPage({ cursor: page.nextCursor })) {
+    yield* page.items;
+    if (page.nextCursor === undefined) return;
+  }
 }
 
 /** Fetches pages until the listing ends or has `limit` items. */

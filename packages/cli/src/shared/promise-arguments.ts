@@ -1,6 +1,6 @@
 /** Helpers shared by the commands for durable promises. */
 
-import type { AdminClient, PromisePeek, PromiseSettled } from "@holdfast/client";
+import type { AdminClient, PromisePeek } from "@holdfast/client";
 import {
   errorCatalogue,
   isSameJson,
@@ -60,7 +60,6 @@ export function reportAwakeable(id: string, isFirst: boolean, out: Output): Exit
   return ExitCode.ok;
 }
 
-/** The options shared by all promise commands. */
 export const promiseOptions = {
   scope: stringOption("SCOPE", "scope that the workflow was started in"),
   ...connectionOptions,
@@ -81,16 +80,20 @@ export function promiseStatusCell(status: PromiseInfo["status"]): Cell {
 }
 
 /**
- * Reports the result of settling a promise. Throws an error with the conflict exit code if the promise already had a
+ * Settles a promise and reports the result. Throws an error with the conflict exit code if the promise already had a
  * different outcome.
  */
-export function reportPromiseSettled(
+export async function settlePromise(
+  admin: AdminClient,
   { service, key, name }: PromiseAddress,
-  settled: PromiseSettled<unknown>,
-  requested: Peek,
+  flow: FlowControl,
+  requested: Exclude<Peek, { reason: "pending" }>,
   out: Output,
-): ExitCode {
-  const { first, outcome } = settled;
+): Promise<ExitCode> {
+  const promise = admin.settlePromise(service, key, name, flow);
+  const { first, outcome } = await (requested.ok
+    ? promise.resolve(requested.value)
+    : promise.reject(requested.message));
   const present = toJson(outcome);
   if (!first && !isSameJson(present, toJson(requested))) {
     const message = `Promise "${name}" of "${service}/${key}" is already ${outcomeText(outcome)}`;
@@ -102,6 +105,7 @@ export function reportPromiseSettled(
   }
   const text = first ? outcomeText(outcome) : `already ${outcomeText(outcome)}`;
   out.result({ settled: first ? "now" : "already", ...present }, () => out.print(escapeLine(text)));
+  await warnIfNoWorkflowRun(admin, { service, key, name }, flow, out);
   return ExitCode.ok;
 }
 

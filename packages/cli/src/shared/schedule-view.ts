@@ -7,7 +7,6 @@ import {
   scheduleTimingText,
   escapeLine,
   type ScheduleInfo,
-  type ScheduleTime,
 } from "@holdfast/protocol";
 
 import { fullTime, relativeTime } from "../output/format-time.ts";
@@ -72,7 +71,7 @@ export function showSchedule(out: Output, info: ScheduleInfo): void {
   if (info.times.length === 0) return;
   out.heading("Outcomes, newest first");
   out.list(info.times, [
-    ["DUE", dueText],
+    ["DUE", ({ due, lastDue }) => (lastDue === undefined ? due : `${due} to ${lastDue}`)],
     ["BY", ({ by }) => by ?? "schedule"],
     ["INVOCATION", ({ invocationId }) => invocationId],
     ["OUTCOME", scheduleOutcomeText],
@@ -87,10 +86,6 @@ function showNext(out: Output, info: ScheduleInfo, count: number): void {
     ["SCHEDULE TIME ZONE", (due) => wallTime(due, info.zone)],
     ["RELATIVE", (due) => relativeTime(due, out.now)],
   ]);
-}
-
-function dueText({ due, lastDue }: ScheduleTime): string {
-  return lastDue === undefined ? due : `${due} to ${lastDue}`;
 }
 
 /**

@@ -6,7 +6,6 @@ export type DiskSpace = { readonly totalBytes: number; readonly freeBytes: numbe
 export type DiskUsage = DiskSpace & {
   /** The total size of the files in the data directory. */
   readonly usedBytes: number;
-  /** The size of the log files. */
   readonly logBytes: number;
 };
 

@@ -146,6 +146,7 @@ export { RequestMeter } from "./metrics/request-meter.ts";
 export { type MetricSample, sample } from "./metrics/metric-families.ts";
 export { WebhookRejections } from "./metrics/webhook-rejections.ts";
 export { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "./process-lifecycle.ts";
+export { serialQueue } from "./serial-queue.ts";
 export type { ServerProblem } from "./server-problem.ts";
 export { shape, type ShapeCheck, StoredDocument } from "./stored-document.ts";
 export { decodeUtf8, exceededJsonLimit, jsonLimitReason } from "./strict-json.ts";

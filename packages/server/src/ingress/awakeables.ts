@@ -58,7 +58,8 @@ function sendSignal(
   context.engine.submit(
     { kind: "signal", id: invocationId, index: signalIndex, name: undefined, result, cause: context.source },
     (outcome) => {
-      if (!outcome.ok && !isOver(outcome.code)) {
+      // A completed or missing invocation is not an error, because a webhook sender could not fix it and would keep retrying.
+      if (!outcome.ok && outcome.code !== "invocation-completed" && outcome.code !== "invocation-not-found") {
         const error = rejectionError(outcome, { awakeableId: awakeable.text, invocationId });
         sendError(res, error, context.source, context.onInternalError);
         return;
@@ -124,12 +125,4 @@ function recordedSchema(
 function isReadByHandler({ engine: { tables } }: PromiseContext, { invocationId }: AwakeableId): boolean {
   const row = tables.invocations.get(invocationId);
   return row !== undefined && usesRestateSdk(row);
-}
-
-/**
- * Returns true if the invocation has completed or does not exist. Neither is reported as an error, because a webhook sender
- * could not fix it and would keep retrying.
- */
-function isOver(code: string): boolean {
-  return code === "invocation-completed" || code === "invocation-not-found";
 }

@@ -149,7 +149,7 @@ export function handleCall(
     catchErrors(
       () => (isDelivery ? admitWebhook(context, { req, res, address, body }, start) : start(body)),
       (error) => {
-        engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });
+        engine.meters.rejected.record(error, { body, contentType: req.headers["content-type"] });
         reject(error);
       },
     );
@@ -256,7 +256,7 @@ function call(
     if (status === "completed") {
       context.engine.whenDurable(
         () => sendResult(context, res, id, result, output),
-        (error) => sendError(res, error, "ingress", context.onInternalError),
+        errorSender(context, res),
       );
     } else wait();
   };
@@ -324,7 +324,7 @@ function join(
   { id, result }: Readonly<Invocation>,
 ): void {
   const { engine } = context;
-  const fail = (error: HoldfastError): void => sendError(res, error, "ingress", context.onInternalError);
+  const fail = errorSender(context, res);
   const output = outputOf(address);
   if (address.mode === "send") {
     const response = toSendResponse(engine, record, { id, existed: true });

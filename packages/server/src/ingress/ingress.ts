@@ -63,7 +63,7 @@ export function createIngress(
   const { authenticate, admission } = settings;
   return (req, res) => {
     const reject = (error: unknown): void => {
-      engine.meters.rejected.note(error);
+      engine.meters.rejected.record(error);
       sendError(res, error, "ingress", onInternalError);
     };
     const start = (): void => {
@@ -84,7 +84,7 @@ export function createIngress(
       checkAccess(rules, req);
       if (settings.corsOrigins.length > 0 && handleCors(rules, req, res)) return;
       if (admission === undefined || req.url === "/restate/health") start();
-      else admission.admit({ bytes: "body" in req ? req.body.length : 0, start, reject: reject });
+      else admission.admit({ bytes: "body" in req ? req.body.length : 0, start, reject });
     } catch (error) {
       reject(error);
     }

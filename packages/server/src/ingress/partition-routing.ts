@@ -57,7 +57,7 @@ export function forwardCall(
   const read = typeof text === "string" ? parseQueueing(text) : undefined;
   // Invalid options are rejected later.
   const queueing = typeof read === "string" ? undefined : read;
-  const place = groupedRoutingKey(tables, {
+  const routingKey = groupedRoutingKey(tables, {
     service,
     handler: handler.name,
     key,
@@ -65,10 +65,10 @@ export function forwardCall(
     idempotencyKey,
     queueing,
   });
-  const isSpread = place === undefined && mode === "send";
+  const isSpread = routingKey === undefined && mode === "send";
   const { forwarded } = req;
   const requestId = forwarded?.requestId ?? (isSpread ? availableRequestId(context) : undefined);
-  const owner = tables.partitions.remoteOwnerAt(isSpread ? requestId : place);
+  const owner = tables.partitions.remoteOwnerAt(isSpread ? requestId : routingKey);
   if (owner === undefined) return false;
   const call = { service, key, scope, idempotencyKey };
   if (forwarded === undefined || !mayBeRerouted(tables, earliestAttemptAt(context.engine, forwarded), call))

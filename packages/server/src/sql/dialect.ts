@@ -102,13 +102,13 @@ function nameOfSubquery(tokens: readonly Token[], at: number): Rewriting | undef
   if (!isSymbol(tokens[at], ")") || !isWord(tokens[at + 1], "where")) return undefined;
   const open = matchingParen(tokens, at);
   const [from, , select, all, innerFrom, , name] = tokens.slice(Math.max(0, open - 1), at);
-  const isWhole = isWord(select, "select") && isSymbol(all, "*") && isWord(innerFrom, "from");
-  if (!isWord(from, "from") || !isWhole || name?.kind !== "word") return undefined;
-  const isSaid = tokens.some(
+  const isComplete = isWord(select, "select") && isSymbol(all, "*") && isWord(innerFrom, "from");
+  if (!isWord(from, "from") || !isComplete || name?.kind !== "word") return undefined;
+  const isReported = tokens.some(
     (token, index) =>
       index > at && isWord(token, name.text.toLowerCase()) && isSymbol(tokens[index + 1], "."),
   );
-  return isSaid ? { text: `) AS ${name.text}`, length: 1 } : undefined;
+  return isReported ? { text: `) AS ${name.text}`, length: 1 } : undefined;
 }
 
 /** Returns the index of the matching parenthesis, or an out-of-range index if there is none. */

@@ -71,17 +71,19 @@ export class QueryAuthorizer {
     action: number,
     first: string | null,
     second: string | null,
-    place: { readonly schema: string | null; readonly accessor: string | null },
+    location: { readonly schema: string | null; readonly accessor: string | null },
   ): boolean {
     if (this.#isTrusted || action === SQLITE_SELECT || action === SQLITE_RECURSIVE) return true;
     // A view may access its underlying tables. Users cannot forge the name of such a view, because its prefix is secret.
-    const isInside = place.accessor?.startsWith(this.#prefix) === true;
+    const isInside = location.accessor?.startsWith(this.#prefix) === true;
     if (action === SQLITE_READ) {
       const table = first ?? "";
       if (isInside) this.#readInside.add(table);
       // If a view uses only the row number of a table, SQLite reports the access a second time without naming the view.
       const isReported = second === "" && this.#readInside.has(table);
-      return isInside || isReported || this.#mayRead(table, place.schema) || this.#deny(`the table ${table}`);
+      return (
+        isInside || isReported || this.#mayRead(table, location.schema) || this.#deny(`the table ${table}`)
+      );
     }
     if (action === SQLITE_FUNCTION) {
       return (

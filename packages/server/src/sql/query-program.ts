@@ -10,7 +10,9 @@ export type QueryProgram = { readonly file: string; readonly args: readonly stri
  * subcommand.
  */
 export function queryProgram(): QueryProgram {
-  if (isSingleExecutable()) return { file: process.execPath, args: [QUERY_PROCESS_COMMAND] };
+  // Bun and Deno do not have the `node:sea` module.
+  if (process.getBuiltinModule("node:sea")?.isSea() === true)
+    return { file: process.execPath, args: [QUERY_PROCESS_COMMAND] };
   return { file: process.execPath, args: ["--disable-warning=ExperimentalWarning", programFile()] };
 }
 
@@ -24,9 +26,4 @@ function programFile(): string {
       { cause },
     );
   }
-}
-
-/** Returns true in a single executable application. Bun and Deno do not have the `node:sea` module. */
-function isSingleExecutable(): boolean {
-  return process.getBuiltinModule("node:sea")?.isSea() ?? false;
 }

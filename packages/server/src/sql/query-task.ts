@@ -26,7 +26,6 @@ export type PartitionsTask = {
 };
 
 export type QueryTask = {
-  /** The path of the store file. */
   readonly path: string;
   readonly sql: string;
   readonly parameters: readonly QueryParameter[];

@@ -71,7 +71,8 @@ function collect(statement: StatementSync, { parameters, limits }: QueryTask): R
     statement.setReturnArrays(true);
     for (const row of statement.iterate(...parameters) as unknown as Iterable<Cell[]>) {
       if (rows.length === rowsMax) throw limitError("The result", "query.rowsMax", rowsMax);
-      for (const cell of row) bytes += CELL_BYTES + sizeOf(cell);
+      for (const cell of row)
+        bytes += CELL_BYTES + (typeof cell === "string" || cell instanceof Uint8Array ? cell.length : 0);
       if (bytes > resultBytesMax) throw limitError("The result", "query.resultBytesMax", resultBytesMax);
       rows.push(row);
     }
@@ -79,10 +80,6 @@ function collect(statement: StatementSync, { parameters, limits }: QueryTask): R
     throw sqlRuntimeError(error);
   }
   return rows;
-}
-
-function sizeOf(cell: Cell): number {
-  return typeof cell === "string" || cell instanceof Uint8Array ? cell.length : 0;
 }
 
 function sendText(parts: Iterable<string>, send: (bytes: Uint8Array) => void): void {

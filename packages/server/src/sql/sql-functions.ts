@@ -110,6 +110,9 @@ function durationOf(text: string): number {
 }
 
 function noDuration(text: string): QueryRefusal {
-  const shown = text.slice(0, DURATION_LENGTH_MAX);
-  return invalidQuery(`"${shown}" is not a valid duration`, "Write it as '90s', '1h30m' or '10 minutes'.");
+  const formatted = text.slice(0, DURATION_LENGTH_MAX);
+  return invalidQuery(
+    `"${formatted}" is not a valid duration`,
+    "Write it as '90s', '1h30m' or '10 minutes'.",
+  );
 }

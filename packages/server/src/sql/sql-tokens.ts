@@ -9,7 +9,6 @@ export type SqlTokenKind = "word" | "quoted" | "string" | "number" | "symbol";
 
 export type Token = {
   readonly kind: SqlTokenKind;
-  /** The token's source text. */
   readonly text: string;
   /** The token's offset in the statement. */
   readonly at: number;

@@ -24,10 +24,10 @@ export function statementFailure(error: unknown, sql: string): QueryRefusal {
   if (column === undefined) return invalidQuery(message);
   const named = referencedViews(sql);
   const names = [...new Set(named.flatMap(({ columns }) => columns.map(({ name }) => name)))];
-  const places = named.map(({ name }) => name).join(" and ");
+  const viewNames = named.map(({ name }) => name).join(" and ");
   return invalidQuery(
     `column "${column}" does not exist`,
-    hint(column, names, `Columns of ${places === "" ? "the views" : places}:`),
+    hint(column, names, `Columns of ${viewNames === "" ? "the views" : viewNames}:`),
   );
 }
 
@@ -51,10 +51,7 @@ export function sqlRuntimeError(error: unknown): QueryRefusal {
   if (error instanceof QueryRefusal) return error;
   if (error instanceof StoreCorruptError) return new QueryRefusal({ kind: "failed", message: error.message });
   // The statement failed on its data, such as invalid JSON, a numeric overflow or a value of the wrong type.
-  if (isSqliteError(error)) return invalidQuery(truncate(error.message));
+  if (error instanceof Error && "code" in error && error.code === "ERR_SQLITE_ERROR")
+    return invalidQuery(truncate(error.message));
   throw error;
-}
-
-function isSqliteError(error: unknown): error is Error {
-  return error instanceof Error && "code" in error && error.code === "ERR_SQLITE_ERROR";
 }

@@ -30,7 +30,6 @@ export function readStatement(sql: string): string {
   return toSqliteDialect(sql, tokens);
 }
 
-/** Returns the string literals of a statement. */
 export function stringLiterals(sql: string): readonly string[] {
   return tokenize(sql)
     .filter(({ kind }) => kind === "string")

@@ -209,9 +209,9 @@ export function defineTimeFunctions(database: DatabaseSync): void {
     if (value === null) return null;
     const time = typeof value === "string" ? comparable(value) : undefined;
     if (time !== undefined) return time;
-    const shown = value instanceof Uint8Array ? "bytes" : JSON.stringify(String(value).slice(0, 40));
+    const formatted = value instanceof Uint8Array ? "bytes" : JSON.stringify(String(value).slice(0, 40));
     throw invalidQuery(
-      `it compares a time with ${shown}`,
+      `it compares a time with ${formatted}`,
       "Write a time as '2026-12-19 23:59:59' (UTC) or '2026-12-19T23:59:59+01:00', or use ago('1h') or to_timestamp(seconds).",
     );
   });

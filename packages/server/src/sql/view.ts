@@ -93,8 +93,9 @@ export function defineView<Row>(view: ViewDefinition<Row>): SqlView {
       const value = found.read(find(snapshot, ...row), snapshot);
       // Do not truncate payloads, because users select them to see them in full. Do not truncate JSON either, because the
       // strings in it are already truncated.
-      const isWhole = found.type !== "text" || found.isPayload === true || /_json$|^tags$/.test(found.name);
-      return typeof value === "string" && !isWhole ? truncateForDetail(value) : value;
+      const isComplete =
+        found.type !== "text" || found.isPayload === true || /_json$|^tags$/.test(found.name);
+      return typeof value === "string" && !isComplete ? truncateForDetail(value) : value;
     },
   };
 }

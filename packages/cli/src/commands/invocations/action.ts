@@ -5,7 +5,6 @@ import { mutationOptions, defineCommand, type Command } from "../../command.ts";
 import { actionArguments, actionOptions, readActionFields } from "../../invocations/action-options.ts";
 import { applyAction, applyActionToOne, selectionOptions } from "../../invocations/apply-action.ts";
 import { CALL_ADDRESS_HELP } from "../../invocations/selection.ts";
-import { connectClient } from "../../shared/connect-client.ts";
 
 export function actionCommand(name: InvocationAction): Command {
   const { description } = ACTION_HELP[name];
@@ -22,13 +21,10 @@ export function actionCommand(name: InvocationAction): Command {
       options: { ...own, ...mutationOptions },
       examples,
       run: async (context) => {
-        const { args, options, out, environment } = context;
+        const { args, options, out, client } = context;
         const fields = await readActionFields(name, context);
         const command = { name: `invocations ${name}`, args, options };
-        await applyActionToOne(
-          { name, fields, command, client: connectClient(options, environment), out },
-          args[0] ?? "",
-        );
+        await applyActionToOne({ name, fields, command, client, out }, args[0] ?? "");
       },
     });
   }
@@ -39,15 +35,11 @@ export function actionCommand(name: InvocationAction): Command {
     options: { ...own, ...selectionOptions, ...(own as object) },
     examples,
     run: async (context) => {
-      const { args, options, out, environment } = context;
+      const { args, options, out, client } = context;
       const fields = await readActionFields(name, context);
       const others = Object.fromEntries(Object.entries(options).filter(([option]) => !(option in own)));
       const command = { name: `invocations ${name}`, args, options };
-      return applyAction(
-        { name, fields, command, client: connectClient(options, environment), out },
-        args,
-        others as typeof options,
-      );
+      return applyAction({ name, fields, command, client, out }, args, others as typeof options);
     },
   });
 }

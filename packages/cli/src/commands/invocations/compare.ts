@@ -13,7 +13,6 @@ import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selectio
 import { statusCell } from "../../invocations/summary-table.ts";
 import { previewText } from "../../output/print-value.ts";
 import type { Cell } from "../../output/table.ts";
-import { connectClient } from "../../shared/connect-client.ts";
 
 export const compare: Command = defineCommand({
   args: [
@@ -38,8 +37,7 @@ export const compare: Command = defineCommand({
       help: "show all steps of two invocations",
     },
   ],
-  async run({ args: [id = "", provided], options, out, environment }) {
-    const client = connectClient(options, environment);
+  async run({ args: [id = "", provided], options, out, client }) {
     const { invocations } = client.admin;
     const read = async (one: string): Promise<InvocationDetail> =>
       invocations.withJournal(await invocations.get(await resolveInvocationId(one, { client, out })));

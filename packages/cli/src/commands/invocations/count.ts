@@ -9,7 +9,6 @@ import { usageError } from "../../cli-error.ts";
 import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
 import { CALL_ADDRESS_HELP, selectInvocations } from "../../invocations/selection.ts";
-import { connectClient } from "../../shared/connect-client.ts";
 import { showOrWatch, watchOption } from "../../shared/watch.ts";
 
 export const count: Command = defineCommand({
@@ -39,9 +38,8 @@ export const count: Command = defineCommand({
       help: "count failures in the last hour by handler",
     },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args, options, out, client }) {
     const by = parseGrouping(options.by ?? "status");
-    const client = connectClient(options, environment);
     const selection = await selectInvocations(args, options, { client, now: out.now });
     if (selection.kind === "ids")
       throw usageError("Invocations cannot be counted by ID", {

@@ -29,7 +29,6 @@ import type { Output } from "../../output/output.ts";
 import { previewText } from "../../output/print-value.ts";
 import type { Cell } from "../../output/table.ts";
 import { showBlockers, showSlotHolders } from "../../shared/blocker-view.ts";
-import { connectClient } from "../../shared/connect-client.ts";
 import { showOrWatch, watchOption } from "../../shared/watch.ts";
 
 const ENTRIES_AT_END = 30;
@@ -53,8 +52,7 @@ export const describe: Command = defineCommand({
     { line: "holdfast invocations describe deploy/shop@42/run", help: "show the latest run of a workflow" },
     { line: "holdfast invocations describe inv_1bcDe --json", help: "for scripts: all details as JSON" },
   ],
-  async run({ args: [provided = ""], options, out, environment }) {
-    const client = connectClient(options, environment);
+  async run({ args: [provided = ""], options, out, client }) {
     const { invocations } = client.admin;
     const invocation = await resolveInvocationId(provided, { client, out });
     if (options.entry !== undefined) {
@@ -273,7 +271,7 @@ function showJournal(
     return;
   }
   out.heading(`Journal (${journalEntries} ${journalEntries === 1 ? "entry" : "entries"})`);
-  const shown = entries.flatMap((entry, position) => {
+  const visible = entries.flatMap((entry, position) => {
     const row = journalRow(entry, status === "completed", out.now);
     return entry.index > (entries[position - 1]?.index ?? 0) + 1 ? [["", "", "…"], row] : [row];
   });
@@ -286,7 +284,7 @@ function showJournal(
       { title: "AT" },
       { title: "RESULT", shrinks: true },
     ],
-    shown,
+    visible,
   );
 }
 
@@ -339,9 +337,10 @@ function showSteps(
 function showEvents(events: readonly InvocationEvent[], out: Output): void {
   if (events.length === 0) return;
   out.heading("Events");
-  const shown = events.slice(-EVENTS_SHOWN);
-  if (shown.length < events.length) out.print(out.paint("dim", `… ${events.length - shown.length} earlier`));
-  const rows = shown.map(({ at, kind, detail, count }) => [
+  const visible = events.slice(-EVENTS_SHOWN);
+  if (visible.length < events.length)
+    out.print(out.paint("dim", `… ${events.length - visible.length} earlier`));
+  const rows = visible.map(({ at, kind, detail, count }) => [
     relativeTime(at, out.now) ?? "",
     count === undefined ? kind : `${kind} ×${count}`,
     detail,

@@ -1,10 +1,15 @@
 import { toSingleLine, tagColumns, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 
-import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
+import {
+  type Command,
+  connectionOptions,
+  defineCommand,
+  stringOption,
+  definedFields,
+} from "../../command.ts";
 import { filterOptions, readInstant } from "../../invocations/filter-options.ts";
 import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
-import { connectClient } from "../../shared/connect-client.ts";
 import { readTags } from "../../shared/tags.ts";
 import { showOrWatch, watchOption } from "../../shared/watch.ts";
 
@@ -35,13 +40,11 @@ export const failures: Command = defineCommand({
     },
     { line: "holdfast invocations failures --tag customer=ada", help: "show one customer's failures" },
   ],
-  async run({ args, options, out, environment }) {
-    const client = connectClient(options, environment);
+  async run({ args, options, out, client }) {
     const [service, handler] = args[0]?.split("/") ?? [];
     await showOrWatch(options.watch, { client, out }, async () => {
       const report = await client.admin.invocations.failures({
-        ...(service === undefined ? {} : { service }),
-        ...(handler === undefined ? {} : { handler }),
+        ...definedFields({ service, handler }),
         ...(options.tag.length === 0 ? {} : { tags: readTags(options.tag, "--tag customer=ada") }),
         after: new Date(readInstant(options.after ?? DAY, "--after", out.now)),
       });

@@ -3,7 +3,6 @@ import {
   closestName,
   INVOCATION_SORTS,
   SORT_DIRECTIONS,
-  type InvocationFilter,
   type InvocationSort,
   type InvocationSummary,
   type SortDirection,
@@ -17,11 +16,10 @@ import {
   type InvocationSelection,
 } from "../../invocations/selection.ts";
 import { printInvocations, type InvocationColumn } from "../../invocations/summary-table.ts";
-import { connectClient } from "../../shared/connect-client.ts";
 import { readChoice, readCount } from "../../shared/option-parsers.ts";
+import { PAGE_MAX, pagedItems } from "../../shared/paged-output.ts";
 
 const LIMIT_DEFAULT = 50;
-const PAGE_MAX = 1_000;
 
 export const list: Command = defineCommand({
   args: [{ name: "address", help: CALL_ADDRESS_HELP, optional: true, many: true }],
@@ -54,8 +52,7 @@ export const list: Command = defineCommand({
       help: "for scripts: one JSON object per line",
     },
   ],
-  async run({ args, options, out, environment }) {
-    const client = connectClient(options, environment);
+  async run({ args, options, out, client }) {
     const selection = await selectInvocations(args, options, { client, now: out.now });
     const limit = options.all ? Number.POSITIVE_INFINITY : readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const { sort, order } = options;
@@ -130,30 +127,11 @@ async function unknownTag(client: Client, selection: InvocationSelection): Promi
 async function* listSelected(
   client: Client,
   selection: InvocationSelection,
-  options: ListView,
-): AsyncGenerator<InvocationSummary> {
-  if (selection.kind === "filter") {
-    yield* pages(client, selection.filter, options);
-    return;
-  }
-  for (const id of selection.ids) yield* pages(client, { idPrefix: id }, options);
-}
-
-async function* pages(
-  client: Client,
-  filter: InvocationFilter,
   { limit, ...sorting }: ListView,
 ): AsyncGenerator<InvocationSummary> {
-  const pageSize = Math.min(limit + 1, PAGE_MAX);
-  let cursor: string | undefined;
-  do {
-    const page = await client.admin.invocations.list({
-      ...filter,
-      ...sorting,
-      limit: pageSize,
-      ...(cursor === undefined ? {} : { cursor }),
-    });
-    yield* page.items;
-    cursor = page.nextCursor;
-  } while (cursor !== undefined);
+  const filters =
+    selection.kind === "filter" ? [selection.filter] : selection.ids.map((idPrefix) => ({ idPrefix }));
+  const view = { ...sorting, limit: Math.min(limit + 1, PAGE_MAX) };
+  for (const filter of filters)
+    yield* pagedItems((page) => client.admin.invocations.list({ ...filter, ...view, ...page }));
 }

@@ -5,7 +5,6 @@ import { describeError, type KafkaClusterInfo } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { mutationOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { connectClient } from "../../shared/connect-client.ts";
 import { readProperties } from "./properties.ts";
 
 const NAME = { name: "name", help: "cluster name" } as const;
@@ -32,10 +31,10 @@ function saveCommand(verb: "create" | "update", description: string): Command {
       },
       { line: `holdfast kafka-clusters ${verb} main -f main.properties`, help: "keep credentials in a file" },
     ],
-    async run({ args: [name = "", ...pairs], options, out, environment }) {
+    async run({ args: [name = "", ...pairs], options, out, environment, admin }) {
       const lines =
         options.file === undefined ? [] : await readLines(resolve(environment.directory, options.file));
-      const { kafkaClusters } = connectClient(options, environment).admin;
+      const { kafkaClusters } = admin;
       const cluster = await kafkaClusters[verb](name, readProperties([...lines, ...pairs]));
       out.result(cluster, () => {
         out.print(`${name} ${verb}d`);
@@ -63,8 +62,8 @@ function propertiesText({ properties }: KafkaClusterInfo): string {
 export const list: Command = defineCommand({
   options: connectionOptions,
   examples: [{ line: "holdfast kafka-clusters list", help: "list the clusters without their credentials" }],
-  async run({ options, out, environment }) {
-    const items = await connectClient(options, environment).admin.kafkaClusters.list();
+  async run({ out, admin }) {
+    const items = await admin.kafkaClusters.list();
     if (out.isJson) return items.forEach((item) => out.jsonLine(item));
     out.list(
       items,
@@ -86,8 +85,8 @@ const remove: Command = defineCommand({
   examples: [
     { line: "holdfast kafka-clusters delete main", help: "delete a cluster that is no longer used" },
   ],
-  async run({ args: [name = ""], options, out, environment }) {
-    await connectClient(options, environment).admin.kafkaClusters.delete(name, { force: options.force });
+  async run({ args: [name = ""], options, out, admin }) {
+    await admin.kafkaClusters.delete(name, { force: options.force });
     out.result({ name, removed: true }, () => out.print(`${name} deleted`));
   },
 });

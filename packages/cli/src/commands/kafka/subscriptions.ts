@@ -9,7 +9,6 @@ import {
 } from "../../command.ts";
 import { relativeTime } from "../../output/format-time.ts";
 import type { ItemColumn, Output } from "../../output/output.ts";
-import { connectClient } from "../../shared/connect-client.ts";
 import { readProperties } from "./properties.ts";
 
 const COLUMNS: ReadonlyArray<ItemColumn<SubscriptionInfo>> = [
@@ -41,8 +40,8 @@ export const create: Command = defineCommand({
       help: "call cart/add for every record of the topic orders",
     },
   ],
-  async run({ args: [source = "", sink = "", ...pairs], options, out, environment }) {
-    const created = await connectClient(options, environment).admin.subscriptions.create({
+  async run({ args: [source = "", sink = "", ...pairs], out, admin }) {
+    const created = await admin.subscriptions.create({
       source: withScheme("kafka", source),
       sink: withScheme("service", sink),
       options: readProperties(pairs),
@@ -68,8 +67,8 @@ export const list: Command = defineCommand({
   examples: [
     { line: "holdfast subscriptions list", help: "show the lag and last error of each subscription" },
   ],
-  async run({ options, out, environment }) {
-    const items = await connectClient(options, environment).admin.subscriptions.list();
+  async run({ out, admin }) {
+    const items = await admin.subscriptions.list();
     if (out.isJson) items.forEach((item) => out.jsonLine(item));
     else out.list(items, COLUMNS, "No subscriptions found.");
   },
@@ -81,8 +80,8 @@ export const describe: Command = defineCommand({
   examples: [
     { line: "holdfast subscriptions describe sub_1…", help: "show the group and the failed records" },
   ],
-  async run({ args: [id = ""], options, out, environment }) {
-    const detail = await connectClient(options, environment).admin.subscriptions.get(id);
+  async run({ args: [id = ""], out, admin }) {
+    const detail = await admin.subscriptions.get(id);
     out.result(detail, () => show(detail, out));
   },
 });
@@ -135,8 +134,8 @@ export const update: Command = defineCommand({
   examples: [
     { line: "holdfast subscriptions update sub_1… --sink basket/add", help: "follow a renamed service" },
   ],
-  async run({ args: [id = "", ...pairs], options, out, environment }) {
-    const updated = await connectClient(options, environment).admin.subscriptions.update(id, {
+  async run({ args: [id = "", ...pairs], options, out, admin }) {
+    const updated = await admin.subscriptions.update(id, {
       ...(options.sink === undefined ? {} : { sink: withScheme("service", options.sink) }),
       ...(pairs.length === 0 ? {} : { options: readProperties(pairs) }),
     });
@@ -153,8 +152,8 @@ const remove: Command = defineCommand({
   args: [ID],
   options: mutationOptions,
   examples: [{ line: "holdfast subscriptions delete sub_1…", help: "stop reading the topic" }],
-  async run({ args: [id = ""], options, out, environment }) {
-    const deleted = await connectClient(options, environment).admin.subscriptions.delete(id);
+  async run({ args: [id = ""], out, admin }) {
+    const deleted = await admin.subscriptions.delete(id);
     out.result({ ...deleted, removed: true }, () => {
       out.print(`${id} deleted`);
       out.print(`Group: ${deleted.groupId}`);

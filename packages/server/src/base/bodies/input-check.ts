@@ -154,9 +154,9 @@ function contentTypeMismatch({ what }: CheckedInput, contentType: string): Holdf
 
 function inputInvalid(input: CheckedInput, problems: readonly SchemaProblem[]): HoldfastError {
   const [first] = problems;
-  const place = first === undefined || first.at === "" ? "" : `at ${first.at}: `;
+  const location = first === undefined || first.at === "" ? "" : `at ${first.at}: `;
   const more = problems.length > 1 ? ` (and ${problems.length - 1} more)` : "";
-  const reason = `${place}${first?.message ?? "the value is invalid"}${more}`;
+  const reason = `${location}${first?.message ?? "the value is invalid"}${more}`;
   const { service, promise, awakeable } = input.what;
   const [kind, name] =
     awakeable === undefined ? ["promise", `"${promise}" of "${service}"`] : ["awakeable", awakeable];

@@ -34,7 +34,7 @@ type PackedResults = { readonly stored: PackedResult | undefined; readonly given
 /** Moves the values into one body. `stored` is the promise's result, and `given` is a result to compare it with. */
 export function packPromiseResults(
   stored: Result | undefined,
-  given: Result | undefined,
+  input: Result | undefined,
 ): PackedResults & { readonly values: Uint8Array } {
   const parts: Uint8Array[] = [];
   let end = 0;
@@ -43,7 +43,7 @@ export function packPromiseResults(
     parts.push(result.value);
     return { kind: "value", start: end, end: (end += result.value.length) };
   };
-  const packed = { stored: pack(stored), given: pack(given) };
+  const packed = { stored: pack(stored), given: pack(input) };
   const [only] = parts;
   return { ...packed, values: only !== undefined && parts.length === 1 ? only : Buffer.concat(parts) };
 }

@@ -58,12 +58,12 @@ export function readStateChange(
 /** Parses the request of Restate's admin API, which ignores unknown fields. */
 export function readRestateState(body: Uint8Array, contentType: string | undefined): RestateStateChange {
   const shape = { object_key: text, scope: text, version: text, new_state: record(bytes) };
-  const given = readFields(dropUnknownFields(parseBody(body, contentType), shape), shape);
+  const input = readFields(dropUnknownFields(parseBody(body, contentType), shape), shape);
   return {
-    key: required(given.object_key, "object_key"),
-    scope: given.scope,
-    version: given.version,
-    edits: packEdits([], required(given.new_state, "new_state")),
+    key: required(input.object_key, "object_key"),
+    scope: input.scope,
+    version: input.version,
+    edits: packEdits([], required(input.new_state, "new_state")),
   };
 }
 

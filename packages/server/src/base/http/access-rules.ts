@@ -82,8 +82,8 @@ function isOwnOrigin(origin: string, host: string): boolean {
 
 function isOneOf(hosts: readonly string[], authority: RegExpExecArray | null): boolean {
   if (authority === null) return false;
-  const [whole, name = ""] = authority;
-  return hosts.includes(name.toLowerCase()) || hosts.includes(whole.toLowerCase());
+  const [full, name = ""] = authority;
+  return hosts.includes(name.toLowerCase()) || hosts.includes(full.toLowerCase());
 }
 
 /**

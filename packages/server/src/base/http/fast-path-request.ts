@@ -18,7 +18,6 @@ export type FastPathRequest = {
   readonly httpVersion: "1.1";
   readonly headers: IncomingHttpHeaders;
   readonly headerCount: number;
-  /** The client's address. */
   readonly socket: { readonly remoteAddress?: string | undefined };
   /** The whole body, which is received before the request is handled. It is only valid while the request is being handled. */
   readonly body: Uint8Array;

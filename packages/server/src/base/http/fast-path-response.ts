@@ -2,7 +2,6 @@
 
 import { STATUS_CODES } from "node:http";
 
-/** Sends the bytes of one response. */
 export interface ResponseSink {
   readonly isOpen: boolean;
   /** `rest` is a large body to send after `bytes`. */

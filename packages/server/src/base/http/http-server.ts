@@ -6,14 +6,13 @@
 
 import { once } from "node:events";
 import { createServer, ServerResponse, type IncomingMessage, type Server } from "node:http";
-import type { AddressInfo, Socket } from "node:net";
+import { type AddressInfo, Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
 
 import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
 
 import type { RequestMeter } from "../metrics/request-meter.ts";
 import { FastPathConnection } from "./fast-path-connection.ts";
-import { watchHalfClosed } from "./half-closed.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "./http-messages.ts";
 import { Http2Adapter, isHttp2 } from "./http2-adapter.ts";
 import { OpenSockets } from "./open-sockets.ts";
@@ -190,7 +189,6 @@ export class HttpServer {
     return (this.#server.address() as AddressInfo | null)?.port ?? this.#options.port;
   }
 
-  /** URL for clients on this machine. */
   get url(): string {
     return listenerUrl(this.#options.host, this.port, this.#options.tls !== undefined);
   }
@@ -288,13 +286,13 @@ export class HttpServer {
   }
 
   #count({ statusCode, refusal }: HttpResponse): void {
-    this.#options.meter?.answered(statusCode, refusal);
+    this.#options.meter?.recordResponse(statusCode, refusal);
   }
 
   /** Builds the response to input that could not be handled as a request. */
   #rejection(error: HoldfastError, headers?: string): string {
     const { meter, source } = this.#options;
-    meter?.answered(error.status, error.code);
+    meter?.recordResponse(error.status, error.code);
     return rawProblemResponse(error, source, headers);
   }
 
@@ -416,4 +414,41 @@ export const OVERFLOW_CONNECTIONS_MAX = 64;
 /** Returns the number of connections that a listener accepts only to send them an error. */
 export function overflowConnections(connectionsMax: number): number {
   return Math.min(OVERFLOW_CONNECTIONS_MAX, Math.ceil(connectionsMax / 3));
+}
+
+// Detects clients that have disconnected after closing their sending side. Until something is sent, TCP cannot distinguish
+// such a client from one that is still waiting for its response. The first byte of the response is therefore sent early.
+// Every response starts with the same byte, so a waiting client notices nothing, while the operating system of a
+// disconnected client resets the connection.
+
+const FIRST_BYTE = "H";
+/** The delay before the first check, in ms. Most responses are complete by then, and are sent in one piece. */
+const FIRST_CHECK_MS = 100;
+const CHECK_MS_MAX = 10_000;
+
+/**
+ * Watches a socket whose client has closed its sending side, and closes it once the client has disconnected. Responses must
+ * be written whole, one after another.
+ */
+function watchHalfClosed(socket: Socket): void {
+  const checkAfter = (waitMs: number, sent: string): void => {
+    setTimeout(() => {
+      // The socket has been closed or ended, so no response is outstanding.
+      if (socket.destroyed || socket.writableEnded) return;
+      // If the client's operating system responded to the early byte with a reset, the next write fails, even an empty one.
+      Socket.prototype.write.call(socket, sent);
+      if (sent !== "") skipFirstByte(socket);
+      checkAfter(Math.min(2 * waitMs, CHECK_MS_MAX), "");
+    }, waitMs).unref();
+  };
+  checkAfter(FIRST_CHECK_MS, FIRST_BYTE);
+}
+
+/** Drops the first byte of the next write, because it has already been sent. */
+function skipFirstByte(socket: Socket): void {
+  socket.write = (chunk: Uint8Array | string, ...rest: unknown[]): boolean => {
+    Reflect.deleteProperty(socket, "write");
+    const left = typeof chunk === "string" ? chunk.slice(1) : chunk.subarray(1);
+    return Reflect.apply(socket.write, socket, [left, ...rest]) as boolean;
+  };
 }

@@ -126,8 +126,8 @@ async function translate(
 }
 
 function withoutConnection(headers: NodeJS.Dict<string | string[]>): NodeJS.Dict<string | string[]> {
-  const kept = Object.entries(headers).filter(
+  const retained = Object.entries(headers).filter(
     ([name]) => !name.startsWith(":") && !CONNECTION_HEADERS.has(name),
   );
-  return Object.fromEntries(kept);
+  return Object.fromEntries(retained);
 }

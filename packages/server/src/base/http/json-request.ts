@@ -98,7 +98,6 @@ export function readFields<S extends Shape>(value: unknown, shape: S, path = "")
   return fields as ParsedFields<S>;
 }
 
-/** Removes the fields that are not in `shape` from an object. */
 export function dropUnknownFields(value: unknown, shape: object): unknown {
   if (!isJsonObject(value)) return value;
   return Object.fromEntries(Object.entries(value).filter(([name]) => Object.hasOwn(shape, name)));

@@ -35,18 +35,12 @@ export function readBody(
     done(EMPTY);
     return;
   }
-  if (length !== undefined && Number(length) > limit.bytesMax) {
-    failed(bodyTooLarge(limit));
-    discardRest(req);
-    return;
-  }
   const encoding = headers["content-encoding"];
-  if (encoding !== undefined && encoding !== "identity") {
-    failed(encodingUnsupported(encoding));
+  const isTooLarge = length !== undefined && Number(length) > limit.bytesMax;
+  if (isTooLarge || (encoding !== undefined && encoding !== "identity")) {
+    failed(isTooLarge ? bodyTooLarge(limit) : encodingUnsupported(encoding ?? ""));
     discardRest(req);
-    return;
-  }
-  if ("body" in req) done(req.body);
+  } else if ("body" in req) done(req.body);
   else collect(req, limit, done, failed);
 }
 

@@ -23,8 +23,8 @@ export function splitTarget(target: string): {
   readonly url: string;
 } {
   if (target.charCodeAt(0) === SLASH) return { authority: undefined, url: target };
-  const whole = /^https?:\/\/([^/?#]*)(.*)$/i.exec(target);
-  const [, authority, url = target] = whole ?? [];
+  const full = /^https?:\/\/([^/?#]*)(.*)$/i.exec(target);
+  const [, authority, url = target] = full ?? [];
   return { authority, url };
 }
 

@@ -35,8 +35,8 @@ const REMEMBERED_MAX = 1_000;
  */
 export function headerFilter(patterns: readonly string[]): HeaderFilter {
   for (const pattern of patterns) requirePattern(pattern);
-  const wanted = patterns.filter((pattern) => !pattern.startsWith("!")).map(matcher);
-  const unwanted = patterns
+  const requested = patterns.filter((pattern) => !pattern.startsWith("!")).map(matcher);
+  const excluded = patterns
     .filter((pattern) => pattern.startsWith("!"))
     .map((pattern) => matcher(pattern.slice(1)));
   const decisions = new Map<string, boolean>();
@@ -45,8 +45,8 @@ export function headerFilter(patterns: readonly string[]): HeaderFilter {
     // These headers only apply to the connection.
     !HOP_BY_HOP.has(name) &&
     !isReservedHeader(name) &&
-    wanted.some((matches) => matches(name)) &&
-    !unwanted.some((matches) => matches(name));
+    requested.some((matches) => matches(name)) &&
+    !excluded.some((matches) => matches(name));
   return (headers) => {
     const stored: Header[] = [];
     const { connection = "keep-alive" } = headers;

@@ -27,9 +27,9 @@ export async function readKeyPair({ certFile, keyFile }: KeyPairFiles): Promise<
   const cert = await readText(certFile);
   const key = keyFile === "" ? cert : await readText(keyFile);
   const own = parseCertificate(cert, certFile);
-  const keyPlace = keyFile === "" ? certFile : keyFile;
-  if (!own.checkPrivateKey(parsePrivateKey(key, keyPlace))) {
-    throw new Error(`the key in ${keyPlace} does not match the first certificate in ${certFile}`);
+  const keyPath = keyFile === "" ? certFile : keyFile;
+  if (!own.checkPrivateKey(parsePrivateKey(key, keyPath))) {
+    throw new Error(`the key in ${keyPath} does not match the first certificate in ${certFile}`);
   }
   try {
     // This validates the whole chain, and rejects keys that are too short.

@@ -36,7 +36,7 @@ export function logTo(
   eventOf: (line: LogLine) => string | undefined = () => undefined,
 ): (line: LogLine) => void {
   const isText = format === "text" || (format === "auto" && stream.isTTY === true);
-  const shown = isText ? formatTextLine : (line: LogLine): string => formatJsonLine(line, eventOf(line));
+  const formatted = isText ? formatTextLine : (line: LogLine): string => formatJsonLine(line, eventOf(line));
   let left = 0;
   return (line) => {
     if ((stream.writableLength ?? 0) > WAITING_MAX) {
@@ -46,10 +46,10 @@ export function logTo(
     if (left > 0) {
       const message = `Dropped ${left} log ${left === 1 ? "line" : "lines"} because the log output was not being read`;
       stream.write(
-        `${shown({ ...line, level: "warn", kind: "left-out", message, fields: { count: left } })}\n`,
+        `${formatted({ ...line, level: "warn", kind: "left-out", message, fields: { count: left } })}\n`,
       );
       left = 0;
     }
-    stream.write(`${shown(line)}\n`);
+    stream.write(`${formatted(line)}\n`);
   };
 }

@@ -6,7 +6,6 @@
 
 import type { LogLine } from "./log-line.ts";
 
-/** The length of a counting period. */
 export const REPEAT_PERIOD_MS = 60_000;
 /**
  * The number of lines per group and period that are written immediately. If more than this many were suppressed in the

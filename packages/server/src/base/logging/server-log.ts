@@ -29,10 +29,10 @@ export class ServerLog {
     group: string = maskMessageValues(message),
   ): void {
     if (!this.#levels.has(level)) return;
-    const shown: Record<string, LogFields[string]> = {};
+    const formatted: Record<string, LogFields[string]> = {};
     for (const [name, value] of Object.entries(fields))
-      shown[name] = typeof value === "string" ? truncateForLog(value) : value;
-    const line = { time: Date.now(), level, kind, message: truncateForLog(message), fields: shown };
+      formatted[name] = typeof value === "string" ? truncateForLog(value) : value;
+    const line = { time: Date.now(), level, kind, message: truncateForLog(message), fields: formatted };
     if (group === NEVER_SUPPRESSED) this.#write(line);
     else this.#repeats.take(line, `${kind} ${group}`);
   }
@@ -40,7 +40,7 @@ export class ServerLog {
   readonly warn = (message: string): void => this.write("warn", "warning", message);
 
   /** Logs an internal server error. */
-  readonly defect = (error: unknown): void => {
+  readonly internalError = (error: unknown): void => {
     if (error instanceof HoldfastError && error.code === "document-unreadable")
       return this.write("error", error.code, `${error.message}. ${error.hint}`);
     const { message, stack } = error instanceof Error ? error : { message: String(error), stack: undefined };

@@ -36,7 +36,7 @@ export class FailedUndos {
   #byHandler = new Map<string, HandlerFailedUndos>();
 
   /** Records failed and skipped undos. Ignores invocations that have neither or are already listed. */
-  note(row: Readonly<Invocation>): void {
+  record(row: Readonly<Invocation>): void {
     this.#add("failed-undo", row, causeOf(row));
     this.#add("skipped-undo", row, skippedUndoCause(row));
   }

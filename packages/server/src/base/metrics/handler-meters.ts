@@ -30,7 +30,7 @@ class DroppedCalls {
   readonly #byGroup = new Map<string, number>();
 
   /** Call for each invocation that completes. */
-  noteEnd(row: Readonly<Invocation>): void {
+  recordEnd(row: Readonly<Invocation>): void {
     const group = dropGroupOf(row);
     if (group === undefined) return;
     const failure = row.attempt === 0 && row.result?.kind === "failure" ? row.result.failure : undefined;
@@ -269,11 +269,11 @@ export class HandlerMeters implements ApplyObserver {
     meter.byStatus[row.status] -= 1;
     meter.byStatus[status] += 1;
     // Record failed undo steps during recovery too, because the process may have died before it stored the incident.
-    if (row.result?.kind === "failure") this.failedUndos.note(row);
+    if (row.result?.kind === "failure") this.failedUndos.record(row);
     if (!this.#isLive) return;
     if (status === "completed") {
       if (row.result !== undefined) meter.ended[hasTimedOut(row) ? "failed" : outcomeOf(row.result)] += 1;
-      this.dropped.noteEnd(row);
+      this.dropped.recordEnd(row);
       this.onCompleting?.(row);
       if (hasExpired(row)) meter.expired += 1;
       if (row.attempt === 1 && row.result?.kind !== "failure")

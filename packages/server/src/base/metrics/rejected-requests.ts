@@ -36,7 +36,7 @@ export class RejectedRequests {
   }
 
   /** Counts the error if it means that the request is incompatible with the registered code. Ignores all other errors. */
-  note(error: unknown, request?: RejectedBody): void {
+  record(error: unknown, request?: RejectedBody): void {
     if (!(error instanceof HoldfastError)) return;
     const { service, handler = ALL_HANDLERS, promise, awakeable } = error.details;
     if (typeof service !== "string" || typeof handler !== "string" || (promise ?? awakeable) !== undefined)
@@ -49,10 +49,10 @@ export class RejectedRequests {
     const { count = 0, samples = [] } = this.#byHandler.get(key) ?? {};
     if (count === 0 && this.#byHandler.size >= HANDLERS_MAX) return;
     const message = truncateText(error.message, MESSAGE_LENGTH_MAX);
-    const isKept =
+    const isRetained =
       request !== undefined && samples.length < SAMPLES_MAX && request.body.length <= SAMPLE_BYTES_MAX;
     // Copy the body, so that the connection's buffer can be released.
-    const added = isKept ? [{ ...request, body: new Uint8Array(request.body) }] : [];
+    const added = isRetained ? [{ ...request, body: new Uint8Array(request.body) }] : [];
     this.#byHandler.set(key, {
       service,
       handler,

@@ -13,7 +13,7 @@ export class RequestMeter {
   readonly #rejections = new Map<string, number>(REJECTIONS);
 
   /** Counts a response. `rejection` is the error code if the server itself rejected the request. */
-  answered(status: number, rejection: string | undefined): void {
+  recordResponse(status: number, rejection: string | undefined): void {
     this.#statuses.set(status, (this.#statuses.get(status) ?? 0) + 1);
     if (rejection !== undefined) this.#rejections.set(rejection, (this.#rejections.get(rejection) ?? 0) + 1);
   }

@@ -66,7 +66,7 @@ export async function openConsole(
   const log = new ServerLog("warn", ({ message }) => onWarning(message));
   opened.defer(() => log.close());
   const tls = await openTls(values, opened);
-  const listeners = await Listeners.open(values, tls, log.defect, ["admin"]);
+  const listeners = await Listeners.open(values, tls, log.internalError, ["admin"]);
   opened.defer(() => listeners.close(0));
   const { server, gate } = listeners.admin;
   return {
@@ -91,8 +91,8 @@ function configOf(options: ConsoleOptions, dir: string): LoadedConfig {
       `console has no option "${unknown}". Valid options are port, host, token and settings.`,
     );
   const named = Object.entries({ "admin.port": port, "admin.host": host, "admin.token": token });
-  const given = Object.fromEntries(named.filter(([, value]) => value !== undefined));
-  const config = loadConfig({ arguments: { ...settings, ...given, data: dir } });
+  const input = Object.fromEntries(named.filter(([, value]) => value !== undefined));
+  const config = loadConfig({ arguments: { ...settings, ...input, data: dir } });
   const foreign = Object.keys(settings).find((key) => !isConsoleSetting(key));
   if (foreign === undefined) return config;
   throw configError(

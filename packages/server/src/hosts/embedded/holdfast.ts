@@ -91,21 +91,13 @@ export type HoldfastOptions = {
   readonly onWarning?: (message: string) => void;
 };
 
-const OUTBOX_OPTIONS: OptionNames<OutboxOptions> = {
-  url: true,
-  table: true,
-  interval: true,
-  retention: true,
-  largeIntegers: true,
-};
-
 const OPTIONS: OptionNames<HoldfastOptions> = {
   dir: true,
   services: true,
   release: true,
   settings: SETTING_NAMES.settings,
   limits: SETTING_NAMES.limits,
-  outbox: OUTBOX_OPTIONS,
+  outbox: { url: true, table: true, interval: true, retention: true, largeIntegers: true },
   kafka: { clusters: true },
   drainTimeout: true,
   onFailed: true,

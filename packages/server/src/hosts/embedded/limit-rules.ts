@@ -18,9 +18,9 @@ const NAMES = new Set(
 
 /** Converts the rules to changes for the engine. Throws `limit-rule-invalid`. */
 export function toRuleChanges(rules: LimitRules): readonly LimitRuleChange[] {
-  return Object.entries(rules).map(([text, given]) => {
+  return Object.entries(rules).map(([text, input]) => {
     const pattern = requirePattern(text);
-    const options = typeof given === "object" ? given : { concurrency: given ?? Number.NaN };
+    const options = typeof input === "object" ? input : { concurrency: input ?? Number.NaN };
     // A misspelled option would otherwise create a rule without any limit.
     const unknown = Object.keys(options ?? {}).find((name) => !NAMES.has(name));
     if (unknown !== undefined) {

@@ -280,7 +280,6 @@ export class LocalClient {
     };
   }
 
-  /** Returns a handle to the invocation with this ID. */
   handle<Output = unknown>(invocationId: string): LocalHandle<Output> {
     return {
       invocationId,

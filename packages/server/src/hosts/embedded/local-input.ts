@@ -43,11 +43,11 @@ const storedHeaders = headerFilter(["*"]);
 export function prepareLocalInput(
   engine: EngineAccess,
   handler: HandlerManifest | undefined,
-  { service, key, idempotencyKey, input, url, headers: given }: LocalCall,
+  { service, key, idempotencyKey, input, url, headers: provided }: LocalCall,
 ): LocalInput | Promise<LocalInput> {
   const bytes = handler?.isRaw === true ? requireRawBytes(input) : undefined;
   const value = encodeValue(bytes ?? input, "input");
-  const headers: Header[] = Object.entries(given ?? {})
+  const headers: Header[] = Object.entries(provided ?? {})
     .filter(([, text]) => text !== undefined && text !== null)
     .map(([name, text]) => [name, String(text)]);
   if (handler?.verifies !== true && handler?.idempotencyHeader === undefined)
@@ -102,8 +102,8 @@ export function warnOfServerHeaders(
   const warnOnce = (message: string): void => {
     if (isFirstWarning(warn, message)) warn(message);
   };
-  for (const [given] of headers) {
-    const name = given.toLowerCase();
+  for (const [input] of headers) {
+    const name = input.toLowerCase();
     if (name === IngressHeader.idempotencyKey && hasIdempotencyKey) continue;
     const option = OPTION_HEADERS.get(name);
     if (option !== undefined)

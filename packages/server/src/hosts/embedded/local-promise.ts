@@ -21,8 +21,8 @@ export class LocalPromise<Input = unknown> {
    * Resolves the promise. Returns false, and changes nothing, if the promise was already settled. If the engine can
    * determine that the value violates the promise's schema, throws `input-invalid` and leaves the promise pending.
    */
-  async resolve(...[given]: undefined extends Input ? [value?: Input] : [value: Input]): Promise<boolean> {
-    const value = encodeValue(given, "promise");
+  async resolve(...[input]: undefined extends Input ? [value?: Input] : [value: Input]): Promise<boolean> {
+    const value = encodeValue(input, "promise");
     const { service, name } = this.#address;
     const certain = declaredPromises(this.#engine.tables, this.#address)?.get(name);
     checkEncoded(value, { what: { service, handler: name, promise: name }, certain });

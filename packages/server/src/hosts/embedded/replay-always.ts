@@ -154,8 +154,8 @@ export class ReplayAlways {
       if (start === undefined || known === undefined) continue;
       const frames = callers();
       const own = frames.findIndex((frame) => !FOREIGN_FRAME.test(frame));
-      const place = /([^/\\()\s]+:\d+):\d+\)?$/.exec(frames[own] ?? "")?.[1];
-      const text = `reads ${of === "chance" ? "a random value" : of} outside of a step: ${name}${own === 0 ? "" : " in a package"}${place === undefined ? "" : ` at ${place}`}`;
+      const location = /([^/\\()\s]+:\d+):\d+\)?$/.exec(frames[own] ?? "")?.[1];
+      const text = `reads ${of === "chance" ? "a random value" : of} outside of a step: ${name}${own === 0 ? "" : " in a package"}${location === undefined ? "" : ` at ${location}`}`;
       if (own === 0)
         this.#find(
           start,

@@ -246,7 +246,6 @@ export class TestEngine extends LocalClient {
     return () => (this.engine.tables.invocations.get(id) === undefined ? result : undefined);
   }
 
-  /** Returns a handle to the invocation with this ID. */
   override handle<Output = unknown>(invocationId: string): LocalHandle<Output> {
     const handle = super.handle<Output>(invocationId);
     return {

@@ -94,14 +94,14 @@ export class ClusterPartition implements Disposable {
    * of a new leader while its own server's process for that partition is frozen or down.
    */
   headers(): Record<string, string> {
-    const leaders = this.#leads().map((lead) => ({ leader: lead?.node, epoch: lead?.epoch ?? 0 }));
+    const leaders = this.#leaderTerms().map((term) => ({ leader: term?.node, epoch: term?.epoch ?? 0 }));
     return { [PARTITION_HEADER]: String(this.number), [LEADERS_HEADER]: JSON.stringify(leaders) };
   }
 
   /** Passes the reported leaders to the supervisor, which treats them as hints. */
   learn({ [LEADERS_HEADER]: text }: IncomingHttpHeaders): void {
     if (typeof text !== "string") return;
-    const known = this.#leads();
+    const known = this.#leaderTerms();
     for (const [partition, leader] of (JSON.parse(text) as PartitionLeader[]).entries())
       if (leader.epoch > (known[partition]?.epoch ?? 0))
         this.#parts.shared.tell({ kind: "heard", partition, ...leader });
@@ -147,7 +147,7 @@ export class ClusterPartition implements Disposable {
     if (roster.hasSuccessor) void member.handOver(this.#successor());
   }
 
-  #leads() {
+  #leaderTerms() {
     const { peers } = this.#parts.host;
     return Array.from({ length: peers.placement.count }, (_, partition) => peers.watchOf(partition).lead);
   }
@@ -155,7 +155,7 @@ export class ClusterPartition implements Disposable {
   #successor(): string | undefined {
     const { node, roster, isFit } = this.#parts;
     const moves = planLeaderMoves({
-      leaders: this.#leads().map((lead) => lead?.node.name),
+      leaders: this.#leaderTerms().map((term) => term?.node.name),
       candidates: [...roster.candidates, ...(isFit() ? [node.name] : [])],
       leaving: this.#isCoolingDown ? node.name : undefined,
     });
@@ -173,7 +173,8 @@ export class ClusterPartition implements Disposable {
 
   async #balance(): Promise<void> {
     const { member, node, log } = this.#parts;
-    const isLeading = member.state.role === "leading" && this.#leads()[this.number]?.node.name === node.name;
+    const isLeading =
+      member.state.role === "leading" && this.#leaderTerms()[this.number]?.node.name === node.name;
     const to = this.#move.due(isLeading ? this.#successor() : undefined);
     const engine = this.#engine;
     if (to === undefined || engine === undefined || systemClock.elapsed() < this.#moveAt) return;

@@ -193,9 +193,9 @@ class ClusterServer implements ClusterAccess {
   /** Belongs to this server's most recent term as the leader. */
   #repair: LogRepair | undefined;
   /** The current leader if this server cannot reach it, and otherwise undefined. */
-  #silent: ClusterNode | undefined;
+  #unreachableLeader: ClusterNode | undefined;
   /** The last log position that `#recordLastEntry` recorded. */
-  #noted = 0;
+  #recordedPosition = 0;
   /** The backend's warning when `#logBackendWarning` last ran. */
   #backendWarning: string | undefined;
   /** Makes `open` reject. Undefined once the server has started. */
@@ -212,7 +212,7 @@ class ClusterServer implements ClusterAccess {
     const host = values["cluster.host"] || entries.localAddress;
     /** Set once the server's address is known. */
     const holder: { server?: ClusterServer } = {};
-    const onInternalError = prepared.log.defect;
+    const onInternalError = prepared.log.internalError;
     const forwarded = receiveForwarded(
       (source) => holder.server?.handlerFor(source),
       onInternalError,
@@ -246,7 +246,7 @@ class ClusterServer implements ClusterAccess {
       news: made.partition,
       onInterrupted: () => shared?.tell({ kind: "silent" }),
       onSilent: (leader) => {
-        made.#silent = leader;
+        made.#unreachableLeader = leader;
         if (leader === undefined) return;
         prepared.log.warn(
           `Requests to this server are waiting: ${unreachableLeaderText(leader)}. If the leader is running, set its cluster.host to an address that the other servers can reach`,
@@ -255,11 +255,11 @@ class ClusterServer implements ClusterAccess {
     });
     opened.defer(stopReporting);
     made.#logBackendWarning();
-    const noting = setInterval(() => {
+    const recording = setInterval(() => {
       made.#recordLastEntry();
       made.#logBackendWarning();
     }, RECORD_ENTRY_MS).unref();
-    opened.defer(() => clearInterval(noting));
+    opened.defer(() => clearInterval(recording));
     await made.#member.start().catch(async (error: unknown) => {
       throw (await made.#lostRace()) ?? error;
     });
@@ -328,7 +328,9 @@ class ClusterServer implements ClusterAccess {
     const isFit = (): boolean => this.#eligibility.whyIneligible() === undefined;
     const own = { node, member: this.#member, roster: this.roster, isFit, takeOverMs, log };
     this.partition = ClusterPartition.of(options.partition, own);
-    parts.listeners.engine = { health: () => memberHealth(this.#member, this.#engine, this.#silent) };
+    parts.listeners.engine = {
+      health: () => memberHealth(this.#member, this.#engine, this.#unreachableLeader),
+    };
   }
 
   /**
@@ -395,10 +397,10 @@ class ClusterServer implements ClusterAccess {
 
   #recordLastEntry(): void {
     const { log } = this.#member;
-    if (log === undefined || log.tail() === this.#noted) return;
+    if (log === undefined || log.tail() === this.#recordedPosition) return;
     try {
       recordLastEntry(this.#parts.directory.path, log);
-      this.#noted = log.tail();
+      this.#recordedPosition = log.tail();
     } catch {
       // Ignore the error: the disk might be full, and the write is retried in a second. The recorded entry is used only to
       // detect that the shared log has lost data, so a skipped write merely delays detection.
@@ -414,7 +416,7 @@ class ClusterServer implements ClusterAccess {
   #forward(client: PeerClient): void {
     const { prepared, listeners } = this.#parts;
     const { values } = prepared.config;
-    const { defect: onInternalError } = prepared.log;
+    const { internalError: onInternalError } = prepared.log;
     const rules = accessRules(values);
     const handlerFor = (source: "ingress" | "admin"): HttpHandler =>
       createForwarder({
@@ -465,7 +467,7 @@ class ClusterServer implements ClusterAccess {
         partition === undefined ? this.#followerSamples() : await collectServerMetrics(partition),
       );
     } catch (error) {
-      sendError(res, error, "admin", log.defect);
+      sendError(res, error, "admin", log.internalError);
     }
   }
 
@@ -606,9 +608,9 @@ class ClusterServer implements ClusterAccess {
 
   problems(): readonly ServerProblem[] {
     const { name } = this.#node;
-    const unfit = this.#eligibility.whyIneligible();
+    const ineligibility = this.#eligibility.whyIneligible();
     return [
-      ...(unfit === undefined ? [] : [ineligibleProblem(name, unfit)]),
+      ...(ineligibility === undefined ? [] : [ineligibleProblem(name, ineligibility)]),
       ...this.roster.problems(name),
       ...(this.#bucket?.problems() ?? []),
       ...(this.#repair?.problems() ?? []),
@@ -647,7 +649,7 @@ async function openListeners(
   let { values } = config;
   for (;;) {
     try {
-      return await Listeners.open(values, tls, log.defect, undefined, peers);
+      return await Listeners.open(values, tls, log.internalError, undefined, peers);
     } catch (error) {
       const { code, port } = error as NodeJS.ErrnoException & { readonly port?: number };
       const taken = (["ingress.port", "admin.port"] as const).find(

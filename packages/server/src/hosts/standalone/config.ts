@@ -66,7 +66,6 @@ type ValueOf<S extends Setting> = S["type"] extends "number"
     ? readonly string[]
     : string;
 
-/** The value of every setting. */
 export type Config = { readonly [Key in SettingKey]: ValueOf<(typeof settings)[Key]> };
 
 export type ConfigSource = "default" | "file" | "environment" | "argument";
@@ -162,7 +161,7 @@ function checkAlertSettings(values: Config, warnings: string[]): void {
   if (consoleUrl !== "") readHttpUrl("incidents.consoleUrl", consoleUrl);
 }
 
-function settingEntries(): Array<[SettingKey, Setting]> {
+export function settingEntries(): Array<[SettingKey, Setting]> {
   return Object.entries(settings) as Array<[SettingKey, Setting]>;
 }
 

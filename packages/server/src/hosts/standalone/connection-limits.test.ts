@@ -5,7 +5,7 @@ import { needsLinux } from "@holdfast/testkit";
 
 import { overflowConnections } from "../../base/http/http-server.ts";
 import { loadConfig, type LoadedConfig } from "./config.ts";
-import { capConnections, openFilesMax, parseOpenFilesMax } from "./connection-limits.ts";
+import { capConnections, openFilesMax, parseOpenFilesMax } from "./server.ts";
 
 function connectionsOf({ values }: LoadedConfig): readonly [ingress: number, admin: number] {
   return [values["ingress.connectionsMax"], values["admin.connectionsMax"]];

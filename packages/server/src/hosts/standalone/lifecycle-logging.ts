@@ -41,14 +41,14 @@ export function logStarted(
 /** Returns a listener that logs a line when the leader changes and when the shared log becomes reachable again. */
 export function roleChangeLogger(log: ServerLog): (state: MemberState) => void {
   let known = "";
-  let wasTroubled = false;
+  let wasFailing = false;
   return ({ role, leader, epoch, trouble }) => {
     // There is briefly no leader during a leader change.
     if (role === "starting" || leader === undefined) return;
     const isLeading = role === "leading";
     const now = `${role} ${leader.name} ${epoch}`;
-    const isOver = wasTroubled && trouble === undefined;
-    wasTroubled = trouble !== undefined;
+    const isOver = wasFailing && trouble === undefined;
+    wasFailing = trouble !== undefined;
     if (now === known && !isOver) return;
     known = now;
     const who = isLeading

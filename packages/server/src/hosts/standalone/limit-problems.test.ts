@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { DiskWatch, isNearlyFull } from "./disk-watch.ts";
-import { diskBudgetProblem, connectionLimitProblem, waitingCallersProblem } from "./limit-problems.ts";
+import { diskBudgetProblem, connectionLimitProblem, waitingCallersProblem } from "./problem-watch.ts";
 
 const GIB = 1024 ** 3;
 

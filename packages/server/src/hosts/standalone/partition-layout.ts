@@ -62,9 +62,9 @@ export function configuredLayout({ values, sources }: LoadedConfig): StoredLayou
 function layoutMismatchError(
   data: string,
   stored: string,
-  wanted: string,
+  requested: string,
   advice = "To add partitions to existing data, run holdfast partitions grow.",
 ): HoldfastError {
-  const message = `The data in ${data} has ${stored}, but the settings specify ${wanted}`;
+  const message = `The data in ${data} has ${stored}, but the settings specify ${requested}`;
   return configError(message, `Remove the setting. ${advice}`);
 }

@@ -69,7 +69,7 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
   opened.adopt(await lockDirectory(directory), (lock) => lock.release());
   const { generation, ...layout } = readLayout(directory) as StoredLayout;
   const base = opened.adopt(wrapBackendErrors(await open(url)), (entries) => entries.close());
-  const places = Array.from({ length: layout.count }, (_, partition) => ({
+  const sources = Array.from({ length: layout.count }, (_, partition) => ({
     directory: partitionDirectory(directory, generation, partition),
     placement: { ...layout, partition },
   }));
@@ -81,12 +81,12 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
   ) {
     requireNotMoved(directory);
     const copyId = await claimAddress(base, directory, layout);
-    for (const place of places) copies.push(await copyLogToShared({ ...options, ...place, copyId }));
+    for (const source of sources) copies.push(await copyLogToShared({ ...options, ...source, copyId }));
     await requirePartitionLogs(base, options, layout.count);
     const key = identityKeyPath(directory);
     if (existsSync(key)) await base.agree(IDENTITY_KEY_NAME, readFileSync(key));
   }
-  for (const each of [{ directory }, ...places]) markDirectoryMoved(each.directory, redactAddress(url));
+  for (const each of [{ directory }, ...sources]) markDirectoryMoved(each.directory, redactAddress(url));
   await base.agree(COPY_COMPLETE_NAME, Buffer.from("yes"));
   rmSync(join(directory, EXPORT_FILE));
   return sumOf(copies, layout.count);

@@ -3,7 +3,6 @@
 import { problemKey } from "../../admin/index.ts";
 import type { ServerProblem } from "../../base/index.ts";
 
-/** The interval between checks. */
 const INTERVAL_MS = 1_000;
 
 type ProblemListener = (problem: ServerProblem, lastedMs: number | undefined) => void;

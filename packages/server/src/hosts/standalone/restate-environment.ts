@@ -68,9 +68,6 @@ function bindAddress(host: SettingKey, port: SettingKey): (text: string) => Valu
 }
 
 function newestProtocol(text: string): Values {
-  const version = new Map([
-    ["true", "7"],
-    ["false", "6"],
-  ]).get(text);
-  return [["restate.protocolVersionMax", version ?? text]];
+  const version = text === "true" ? "7" : text === "false" ? "6" : text;
+  return [["restate.protocolVersionMax", version]];
 }

@@ -31,7 +31,6 @@ export type ServerOptions = {
 };
 
 export type ClusterPart = {
-  /** The name of this server. */
   readonly name: string;
   readonly isLeading: boolean;
   /** The name of the leader. Undefined while this server knows of no leader. */

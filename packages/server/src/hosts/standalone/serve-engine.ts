@@ -54,15 +54,13 @@ import {
 } from "../../runtime/index.ts";
 import { QueryPool } from "../../sql/index.ts";
 import { trustedBackends } from "./authentication-settings.ts";
-import { configuredLimits, type Config, type LoadedConfig } from "./config.ts";
+import { configuredLimits, type Config, type LoadedConfig, settingEntries } from "./config.ts";
 import { logOperator } from "./lifecycle-logging.ts";
 import type { Listeners } from "./listeners.ts";
 import { serverWideConfig } from "./partition-config.ts";
 import { measureLinks } from "./partition-link-health.ts";
 import { watchProblems } from "./problem-watch.ts";
 import { ServerBackups } from "./server-backups.ts";
-import type { Setting } from "./setting-kinds.ts";
-import { settings } from "./settings.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
 export type ServeEngineDeps = {
@@ -95,12 +93,12 @@ export async function serveEngine(
 ): Promise<ApiHandlers> {
   const { config, listeners, log, authenticate, peers } = parts;
   if (peers !== undefined && engine.links !== undefined)
-    engine.partitions = opened.use(peers.lead(engine.links, log.defect)).calls;
-  if (engine.partitions !== undefined) opened.use(new DeadlockWatch(engine, log.defect));
+    engine.partitions = opened.use(peers.lead(engine.links, log.internalError)).calls;
+  if (engine.partitions !== undefined) opened.use(new DeadlockWatch(engine, log.internalError));
   serveStreamProcedures(engine);
   const versions = new VersionWatch(engine, {
     listedBy: "holdfast deployments unserved",
-    onInternalError: log.defect,
+    onInternalError: log.internalError,
   });
   opened.defer(() => versions.close());
   opened.use(warnOfStoredSchedules(engine, log.warn));
@@ -117,12 +115,17 @@ export async function serveEngine(
     engine,
     systemClock,
     config.values["ingress.streamReadersMax"],
-    log.defect,
+    log.internalError,
   );
   // End the readers as soon as the port starts to close, because it waits for their responses.
   opened.use(addAbortListener(listeners.closing, () => streamReaders.close()));
   opened.defer(() => streamReaders.close());
-  const webhookQueue = webhookQueueOf(engine, parts, opened);
+  const webhookQueue = new WebhookQueue(engine, config.values["ingress.webhookQueueBytesMax"]);
+  const verifying = {
+    jsonDepthMax: config.values["ingress.jsonDepthMax"],
+    onInternalError: log.internalError,
+  };
+  opened.use(new WebhookQueueWorker(engine, webhookQueue, verifying));
   const operated = { ...parts, outbox, kafka, versions, streamReaders, webhookQueue };
   const admin = await serveAdminApi(engine, operated, opened);
   const { budget } = listeners;
@@ -141,7 +144,7 @@ export async function serveEngine(
       partitions: forwardersOf(parts, "ingress"),
       hasLeader: (partition) => parts.peers?.watchOf(partition).lead !== undefined,
     },
-    log.defect,
+    log.internalError,
   );
   return { ingress, admin };
 }
@@ -168,7 +171,7 @@ export async function serveAdminApi(
     ? readAlertReceivers(values["incidents.webhook"], values["incidents.receivers"])
     : [];
   const alerts = opened.adopt(
-    new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onInternalError: log.defect }),
+    new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onInternalError: log.internalError }),
     (part) => part.close(),
   );
   const watch = await watchProblems({ ...parts, engine, backups, alerts, cluster, values }, opened);
@@ -177,7 +180,7 @@ export async function serveAdminApi(
       clock: systemClock,
       disk: watch.disk,
       longestQueues: (most) => longestQueuesOf(engine, most),
-      onUnreadable: log.defect,
+      onUnreadable: log.internalError,
     }),
     (part) => part.close(),
   );
@@ -188,7 +191,7 @@ export async function serveAdminApi(
     unserved: () => versions.known(),
     consoleUrl,
     alerts,
-    onInternalError: log.defect,
+    onInternalError: log.internalError,
   });
 
   return createAdmin(
@@ -214,7 +217,7 @@ export async function serveAdminApi(
       hourly: (run) => opened.adopt(startHourly(run), clearInterval),
       ...(cluster === undefined ? {} : { cluster }),
     },
-    log.defect,
+    log.internalError,
   );
 }
 
@@ -241,7 +244,7 @@ function forwardersOf(
     rules: accessRules(values)[source],
     closing,
     limit,
-    onInternalError: log.defect,
+    onInternalError: log.internalError,
   });
 }
 
@@ -253,21 +256,6 @@ function metersOf(deps: AdminApiDeps) {
   );
 }
 
-function webhookQueueOf(
-  engine: Engine,
-  { config: { values }, log }: ServeEngineDeps,
-  opened: AsyncDisposableStack,
-): WebhookQueue {
-  const queue = new WebhookQueue(engine, values["ingress.webhookQueueBytesMax"]);
-  opened.use(
-    new WebhookQueueWorker(engine, queue, {
-      jsonDepthMax: values["ingress.jsonDepthMax"],
-      onInternalError: log.defect,
-    }),
-  );
-  return queue;
-}
-
 async function outboxOf(
   engine: Engine,
   { config: { values }, log }: ServeEngineDeps,
@@ -276,7 +264,7 @@ async function outboxOf(
   const { "outbox.url": url, "outbox.table": table, "outbox.interval": intervalMs } = values;
   if (url === "") return undefined;
   if (engine.partitions !== undefined && !engine.tables.partitions.isCoordinator)
-    return void opened.use(followOutbox(engine, engine.partitions, log.defect));
+    return void opened.use(followOutbox(engine, engine.partitions, log.internalError));
   const acceptsLargeIntegers = values["outbox.largeIntegers"] === "accept";
   const limits = { ...ingressSettings(values), acceptsLargeIntegers };
   const retentionMs = values["outbox.retention"];
@@ -372,7 +360,7 @@ export function versionInfo(
 }
 
 function configEntries({ values, sources }: LoadedConfig): ConfigEntryInfo[] {
-  return (Object.entries(settings) as Array<[keyof Config, Setting]>).map(([key, setting]) => ({
+  return settingEntries().map(([key, setting]) => ({
     key,
     value: setting.isSecret === true ? "(secret)" : redactAddresses(String(values[key])),
     default: String(setting.default),

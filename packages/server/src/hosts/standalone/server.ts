@@ -1,5 +1,7 @@
 /** Starts a server, which consists of an engine with its ingress and admin API. */
 
+import { readFileSync } from "node:fs";
+
 import { type OptionNames, warnOfUnknownOptions } from "@holdfast/protocol";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { measureSyncLatency } from "@holdfast/storage/internals";
@@ -15,13 +17,14 @@ import {
   ServerLog,
   standardError,
   systemClock,
+  OVERFLOW_CONNECTIONS_MAX,
+  overflowConnections,
 } from "../../base/index.ts";
 import { checkOutbox, parseKafkaClusters, requireKafkaClient } from "../../ingress/index.ts";
 import { Engine } from "../../runtime/index.ts";
 import { createAuthentication } from "./authentication-settings.ts";
 import { startInCluster } from "./cluster-server.ts";
-import type { Config } from "./config.ts";
-import { capConnections, openFilesMax } from "./connection-limits.ts";
+import type { Config, LoadedConfig } from "./config.ts";
 import { engineOptions } from "./engine-options.ts";
 import { logStarted } from "./lifecycle-logging.ts";
 import { Listeners } from "./listeners.ts";
@@ -83,7 +86,7 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
   opened.defer(() => directory.close());
   for (const warning of measureSyncLatency({ dir: values.data }).warnings) log.warn(warning);
   const { partition } = options;
-  const listeners = await Listeners.open(values, tls, log.defect, undefined, partition?.peers);
+  const listeners = await Listeners.open(values, tls, log.internalError, undefined, partition?.peers);
   const { ingress, admin } = listeners;
   opened.defer(() => listeners.close(0));
   partition?.onListening(listeners);
@@ -109,7 +112,7 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
     { config, store, listeners, tls, log, authenticate, processMeter, peers: partition?.peers },
     opened,
   );
-  if (partition !== undefined) await servePeers(partition, handlers, log.defect, opened);
+  if (partition !== undefined) await servePeers(partition, handlers, log.internalError, opened);
   ingress.gate.open(handlers.ingress);
   admin.gate.open(handlers.admin);
   if (partition !== undefined) opened.defer(() => drainWithSiblings(partition, () => engine));
@@ -185,4 +188,67 @@ function warnOfOpenIngress(values: Config, onWarning: (message: string) => void)
   const { "ingress.host": host, "ingress.port": port } = values;
   if (!isLoopbackAddress(host))
     onWarning(`ingress.auth is off: anyone who can reach ${host}:${port} can call every public handler`);
+}
+
+// Lowers the connection limits to fit the open file limit. Each client connection uses a file descriptor, as do each log
+// segment, the checkpoint and each handler connection. Idle client connections must not exhaust the descriptors that the
+// log, the checkpoint and the handlers need.
+
+/** The descriptors reserved for the log, the checkpoint, handlers and Node itself. An idle server uses about 40. */
+const RESERVED_FILES = 64;
+/** The minimum number of connections, even if the open file limit is lower. */
+const CONNECTIONS_MIN = 16;
+/** The fraction of the available connections that is reserved for the admin API. */
+const ADMIN_PART = 1 / 4;
+
+/**
+ * Returns this process's open file limit, or undefined if the system does not report it. Node raises the soft limit at
+ * startup.
+ */
+export function openFilesMax(): number | undefined {
+  if (process.platform !== "linux") return undefined;
+  try {
+    return parseOpenFilesMax(readFileSync("/proc/self/limits", "utf8"));
+  } catch {
+    return undefined; // Without /proc, the limit is unknown and the configured values apply.
+  }
+}
+
+/** Parses the soft limit from the contents of /proc/PID/limits. */
+export function parseOpenFilesMax(limits: string): number | undefined {
+  const soft = /^Max open files +(\d+) /m.exec(limits)?.[1];
+  return soft === undefined ? undefined : Number(soft);
+}
+
+type ConnectionLimits = {
+  /** The configuration, with its connection limits lowered if necessary to fit the open file limit. */
+  readonly config: LoadedConfig;
+  /** A warning for the operator if the limits were lowered. */
+  readonly warning: string | undefined;
+};
+
+export function capConnections(config: LoadedConfig, filesMax: number | undefined): ConnectionLimits {
+  const { "ingress.connectionsMax": ingress, "admin.connectionsMax": admin } = config.values;
+  const capacity = Math.max(CONNECTIONS_MIN, (filesMax ?? Number.POSITIVE_INFINITY) - RESERVED_FILES);
+  const adminRequested = admin + overflowConnections(admin);
+  if (capacity >= ingress + overflowConnections(ingress) + adminRequested)
+    return { config, warning: undefined };
+  const adminCapacity = Math.min(adminRequested, Math.floor(capacity * ADMIN_PART));
+  const fitted = {
+    "ingress.connectionsMax": Math.min(ingress, servableConnections(capacity - adminCapacity)),
+    "admin.connectionsMax": Math.min(admin, servableConnections(adminCapacity)),
+  };
+  const numbers = Object.entries(fitted).map(([key, value]) => `${key} is ${value}`);
+  return {
+    config: { ...config, values: { ...config.values, ...fitted } },
+    warning: `the open file limit of this process is ${filesMax}, so ${numbers.join(" and ")}: increase ulimit -n to allow more connections`,
+  };
+}
+
+/**
+ * Returns how many connections can be served with `capacity` descriptors. Some descriptors are reserved for connections that are
+ * accepted only to be rejected.
+ */
+function servableConnections(capacity: number): number {
+  return capacity - Math.min(OVERFLOW_CONNECTIONS_MAX, Math.ceil(capacity / 4));
 }

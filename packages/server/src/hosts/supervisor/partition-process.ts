@@ -28,6 +28,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   let rest: (() => void) | undefined;
   const siblings = new Map<number, ClusterNode>();
   const onRest = (listener: () => void): void => void (rest = listener);
+  const notify = (notice: SiblingNotice): void => sendToSupervisor({ kind: "notice", notice });
   const stopping = Promise.withResolvers<void>();
   const phases: Array<() => void> = [];
   followSupervisor();
@@ -118,10 +119,6 @@ async function startWhenUnlocked(options: ServerOptions): Promise<RunningServer>
       if (!(error instanceof DirectoryLockedError) || performance.now() > until) throw error;
     }
   }
-}
-
-function notify(notice: SiblingNotice): void {
-  sendToSupervisor({ kind: "notice", notice });
 }
 
 function sendToSupervisor(message: MessageFromProcess): void {

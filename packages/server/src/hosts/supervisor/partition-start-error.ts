@@ -1,6 +1,5 @@
 import type { ProcessFailure } from "./process-messages.ts";
 
-/** A partition could not start. */
 export class PartitionStartError extends Error {
   override readonly name = "PartitionStartError";
   readonly failure: ProcessFailure;

@@ -51,18 +51,18 @@ async function openLocal(config: LoadedConfig, opened: AsyncDisposableStack): Pr
 }
 
 async function openShared(
-  given: LoadedConfig,
+  input: LoadedConfig,
   log: ServerLog,
   opened: AsyncDisposableStack,
 ): Promise<ServerResources> {
-  const { "cluster.port": port, "partitions.count": count } = given.values;
+  const { "cluster.port": port, "partitions.count": count } = input.values;
   if (port + count - 1 > PORT_MAX) {
     const message = `${count} partitions need the ports ${port} to ${port + count - 1}`;
     throw new HoldfastError("config-invalid", {}, { message, hint: "Choose a lower cluster.port." });
   }
-  const { path, lock, name } = await openMemberDirectory(given);
+  const { path, lock, name } = await openMemberDirectory(input);
   opened.defer(() => lock.release());
   requireNoOwnLog(path);
-  const config = { ...given, values: { ...given.values, data: path } };
+  const config = { ...input, values: { ...input.values, data: path } };
   return { config, name, generation: SHARED_GENERATION, ...(await joinPartitioned(config, log)) };
 }

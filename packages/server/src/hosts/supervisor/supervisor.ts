@@ -43,16 +43,16 @@ export async function startSupervisor({
   ...options
 }: SupervisorOptions): Promise<RunningSupervisor> {
   const startedAt = performance.now();
-  const { config: given, log } = prepareServer(options);
-  rejectUnsupported(given.values);
+  const { config: input, log } = prepareServer(options);
+  rejectUnsupported(input.values);
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
-  const { config, layout, generation, secret, name } = await openServerResources(given, log, opened);
+  const { config, layout, generation, secret, name } = await openServerResources(input, log, opened);
   const { values } = config;
   const partitions: SupervisedPartition[] = [];
   opened.defer(() => SupervisedPartition.stopAll(partitions, values["session.drainTimeout"] + MINUTE));
   const listen = async (port: Port, candidates: () => readonly SupervisedPartition[]): Promise<SharedPort> =>
-    opened.adopt(await openPort(config, port, candidates, log.defect), (each) => each.close());
+    opened.adopt(await openPort(config, port, candidates, log.internalError), (each) => each.close());
   const ingress = await listen("ingress", () => preferLeading(partitions));
   const admin = await listen("admin", () => partitions.slice(COORDINATOR, COORDINATOR + 1));
   const coordinator = new LeaderWatch(systemClock);
@@ -99,7 +99,7 @@ export async function startSupervisor({
     get pids() {
       return partitions.map(({ pid }) => pid);
     },
-    adminFetch: coordinatorFetch(values, { watch: coordinator, client, onInternalError: log.defect }),
+    adminFetch: coordinatorFetch(values, { watch: coordinator, client, onInternalError: log.internalError }),
     close: () => closeServer(log, running),
   };
 }
@@ -112,7 +112,6 @@ type Server = Pick<SupervisionDeps, "program" | "log" | "onMoved"> & {
   readonly ports: readonly SharedPort[];
 };
 
-/** Starts a partition, and connects it to the rest of the server. */
 function supervise(start: SupervisionDeps["start"], server: Server): SupervisedPartition {
   const { program, log, partitions } = server;
   const number = start.placement.partition;

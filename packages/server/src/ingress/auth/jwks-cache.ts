@@ -15,11 +15,9 @@ import { createLocalJWKSet } from "jose/jwks/local";
 
 import { jwtAlgorithm, jwtAlgorithms, type JwtAlgorithm, type UnverifiedJwt } from "./jwt.ts";
 
-/** Fetches and parses the document at the configured URL. Rejects if that fails. */
-export type FetchJwks = () => Promise<unknown>;
-
 export type JwksOptions = {
-  readonly fetchKeys: FetchJwks;
+  /** Fetches and parses the document at the configured URL. Rejects if that fails. */
+  readonly fetchKeys: () => Promise<unknown>;
   /** A monotonic clock, in ms. With a wall clock that is set back, keys would be used for too long. */
   readonly elapsed: () => number;
   readonly onWarning: (message: string) => void;

@@ -69,7 +69,7 @@ export function readTokenLine(line: string, key: string, form: string): StaticTo
   const name = line.slice(0, at);
   const digest = line.slice(at + 1);
   if (at > 0 && isPrincipal(name) && DIGEST.test(digest)) return { name, digest: Buffer.from(digest, "hex") };
-  const shown = at > 0 ? `the entry for "${name.slice(0, 100)}"` : "an entry";
-  const reason = `${shown} does not have the form ${form}, where SHA256 is the token's digest as 64 hex digits`;
+  const formatted = at > 0 ? `the entry for "${name.slice(0, 100)}"` : "an entry";
+  const reason = `${formatted} does not have the form ${form}, where SHA256 is the token's digest as 64 hex digits`;
   throw new HoldfastError("config-invalid", { key, reason });
 }

@@ -21,7 +21,6 @@ export type OffsetMetadata = {
   readonly deploymentId: string | undefined;
 };
 
-/** Returns the commits for the next offset of each partition. */
 export function buildOffsetCommits(
   tables: Tables,
   {

@@ -15,7 +15,7 @@ import {
   type SubscriptionUpdate,
 } from "@holdfast/protocol";
 
-import type { MetricSample, ServerProblem } from "../../base/index.ts";
+import { type MetricSample, type ServerProblem, serialQueue } from "../../base/index.ts";
 import { type EngineAccess, outcomeError } from "../../runtime/index.ts";
 import type { KafkaClusters } from "./configured-clusters.ts";
 import { handOverOffsets, previousConsumerGroup, takeOverOffsets } from "./offset-handover.ts";
@@ -70,7 +70,7 @@ export class Kafka {
   /** The subscriptions that cannot run, because one of their documents is unreadable. */
   #unreadable: ServerProblem[] = [];
   /** Changes run one after another, so that each is validated against the result of the previous one. */
-  #changes: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
   #isClosed = false;
 
   /** Starts the stored subscriptions. The Kafka client is loaded only if there are any. */
@@ -104,11 +104,11 @@ export class Kafka {
   }
 
   /** Replaces the properties. A hidden value keeps the stored one, so that a client can send back what it has read. */
-  updateCluster(name: string, given: KafkaProperties, audit: AuditChange): Promise<KafkaClusterInfo> {
+  updateCluster(name: string, input: KafkaProperties, audit: AuditChange): Promise<KafkaClusterInfo> {
     return this.#change(async () => {
       const before = this.#changeableCluster(name);
       const properties = Object.fromEntries(
-        Object.entries(given).map(([key, value]) => [
+        Object.entries(input).map(([key, value]) => [
           key,
           value === REDACTED ? (before.properties[key] ?? value) : value,
         ]),
@@ -419,9 +419,7 @@ export class Kafka {
   }
 
   #change<T>(change: () => Promise<T>): Promise<T> {
-    const result = this.#changes.then(change).finally(() => this.#startReaders());
-    this.#changes = result.catch(() => undefined);
-    return result;
+    return this.#enqueue(() => change().finally(() => this.#startReaders()));
   }
 
   /** Starts a reader for each subscription that has none, and replaces a reader after an update or a failed deletion. */

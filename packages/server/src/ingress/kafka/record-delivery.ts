@@ -244,11 +244,11 @@ export class KafkaDelivery {
 
   /** Stores positions and `changes` in one record. */
   async moveTo(
-    places: readonly TopicPosition[],
+    locations: readonly TopicPosition[],
     signal: AbortSignal,
     changes: readonly DocumentChange[] = [],
   ): Promise<void> {
-    const positions = places.map((position) => this.#position(position));
+    const positions = locations.map((position) => this.#position(position));
     const rejection = await this.#propose(KEEP, [...positions, ...changes], signal);
     if (rejection !== undefined) throw rejection;
   }

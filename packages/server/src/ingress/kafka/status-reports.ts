@@ -49,9 +49,9 @@ export function formatKafkaFailure({
   message,
   invocationId,
 }: KafkaRecordFailure): string {
-  const kept =
+  const retained =
     invocationId === undefined ? "" : ` (kept as invocation ${invocationId}, which can be restarted)`;
-  return `Topic ${topic}, partition ${partition}, offset ${offset}: ${message}${kept}`;
+  return `Topic ${topic}, partition ${partition}, offset ${offset}: ${message}${retained}`;
 }
 
 function partitionsOf(tables: Tables, { id, reader }: RunningSubscription): SubscriptionDetail["partitions"] {

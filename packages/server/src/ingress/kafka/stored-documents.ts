@@ -184,7 +184,6 @@ export function storedOffsets(tables: Tables, id: string): TopicOffsets | undefi
   return first && { topicId: first.topicId, offsets };
 }
 
-/** Returns the changes that remove a subscription and all of its progress. */
 export function subscriptionRemoval(tables: Tables, id: string): DocumentChange[] {
   const prefix = progressPrefix(id);
   const progress = namesUnder(tables, prefix).map((name) => ({ key: prefix + name, text: undefined }));

@@ -9,6 +9,7 @@
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 import type * as KafkaClient from "@platformatic/kafka";
 
+import { configError } from "../../base/index.ts";
 import { loadKafkaCredentials } from "./credentials.ts";
 import {
   decodeKafkaRecords,
@@ -58,11 +59,7 @@ async function loadKafka(): Promise<typeof KafkaClient> {
     return await import("@platformatic/kafka");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_MODULE_NOT_FOUND") throw error;
-    const text = {
-      message: "The Kafka client is not installed",
-      hint: "Run: npm install @platformatic/kafka",
-    };
-    throw new HoldfastError("config-invalid", {}, text);
+    throw configError("The Kafka client is not installed", "Run: npm install @platformatic/kafka");
   }
 }
 
@@ -143,7 +140,7 @@ export class TopicClient {
     const timestamp = at === "earliest" ? EARLIEST : at === "latest" ? LATEST : BigInt(at);
     const { listOffsetsV7, ProtocolError } = this.#kafka;
     const found = new Map<number, unknown>();
-    const ask = async ([node, own]: [number | undefined, number[]]): Promise<void> => {
+    const query = async ([node, own]: [number | undefined, number[]]): Promise<void> => {
       const partitions = own.map((partitionIndex) => ({ partitionIndex, currentLeaderEpoch: -1, timestamp }));
       try {
         const request = [{ name: this.#topic, partitions }];
@@ -156,7 +153,7 @@ export class TopicClient {
         for (const partition of own) found.set(partition, error);
       }
     };
-    await Promise.all([...Map.groupBy(indexes, (partition) => leaders[partition])].map(ask));
+    await Promise.all([...Map.groupBy(indexes, (partition) => leaders[partition])].map(query));
     return found;
   }
 

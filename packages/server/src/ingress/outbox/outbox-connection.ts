@@ -31,8 +31,8 @@ const SCHEMES: ReadonlyArray<readonly [RegExp, SqlDialect]> = [
 const NAME = /^[a-z_][a-z0-9_]{0,54}$/;
 
 /** Throws `config-invalid`. */
-export function readOutboxAddress(given: string, name: string): OutboxAddress {
-  const url = given.trim();
+export function readOutboxAddress(input: string, name: string): OutboxAddress {
+  const url = input.trim();
   const dialect = SCHEMES.find(([scheme]) => scheme.test(url))?.[1];
   if (dialect === undefined)
     throw invalidOutbox("outbox.url must start with postgres://, mysql:// or sqlite:");

@@ -97,10 +97,10 @@ export class AlertQueue {
     const thread = this.#threads.get(alert.incident) ?? this.#newThread(alert, false);
     // Replace earlier alerts for the same event, so that repeated acknowledgements do not grow a thread without bound. Keep
     // the first alert and the alert in flight, because the receiver may already have them.
-    const kept = thread.pending.filter(
+    const retained = thread.pending.filter(
       (entry, index) => index === 0 || entry.alert === this.inFlight || entry.alert.event !== alert.event,
     );
-    const pending = [...kept, { order: ++this.#lastOrder, alert }];
+    const pending = [...retained, { order: ++this.#lastOrder, alert }];
     this.#put(alert.incident, { ...thread, latest: alert, pending });
     if (alert.event === "healed") this.#dropOldest();
   }

@@ -16,7 +16,6 @@ export type Alert = {
   /** The same in every attempt to deliver this alert. */
   readonly id: string;
   readonly event: (typeof ALERT_EVENTS)[number];
-  /** The incident ID. */
   readonly incident: string;
   readonly kind: string;
   readonly severity: IncidentSeverity;

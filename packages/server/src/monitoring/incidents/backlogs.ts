@@ -167,7 +167,7 @@ async function findStarvation(
   const { engine, now } = scan;
   const front: Call[] = calls.slice(0, SAMPLE_SIZE);
   for await (const row of scan.rows({ service, status: ["running"] }, SAMPLE_SIZE))
-    if (row.status === "running") front.push({ ...scan.see(row), target: row.target });
+    if (row.status === "running") front.push({ ...scan.summarize(row), target: row.target });
   const dominant = mostCommon(front, tenantOf);
   const [lead] = dominant;
   if (lead === undefined || tenantOf(lead) === "" || 2 * dominant.length < front.length) return undefined;

@@ -21,7 +21,7 @@ export async function findCalleeWaits(scan: InvocationScan): Promise<Finding[]> 
       const { since = scan.now, calls = 0, failure } = row.extras?.ending ?? {};
       if (calls === 0 || since > before) continue;
       const callee = [...row.open.values()].find(({ kind }) => kind === "call")?.detail ?? "";
-      waiting.push({ ...scan.see(row), since, callee, runsUndo: failure === undefined });
+      waiting.push({ ...scan.summarize(row), since, callee, runsUndo: failure === undefined });
     }
     const [longest] = waiting.toSorted((a, b) => a.since - b.since);
     if (longest !== undefined) findings.push(await findingOf(scan, handler, longest, waiting));
@@ -35,7 +35,7 @@ async function findingOf(
   { id, since, callee, runsUndo }: Waiting,
   all: readonly Waiting[],
 ): Promise<Finding> {
-  const { who, behind, queued: _queued, ...hit } = await scan.hit(all, { ...of, reason: "callees" });
+  const { who, behind, queued: _queued, ...hit } = await scan.impactOf(all, { ...of, reason: "callees" });
   const page = consolePath(["invocations", id]);
   return {
     identity: `callees ${formatHandler(of)}`,

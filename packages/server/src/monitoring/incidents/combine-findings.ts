@@ -60,14 +60,14 @@ function combine(identity: string, parts: readonly PartitionFinding[]): Finding 
   const merged = mergeFindings(findings.map((finding) => ({ ...finding, identity })))[0] as Finding;
   const { calls, severity, since, firstFailureAt, graceMs = 0, callIds = [], causes = [] } = merged;
   const invocations = findings.flatMap((finding) => finding.invocations ?? []).slice(0, FAILED_UNDOS_MAX);
-  const { impact: _impact, firstFailureAt: _firstFailureAt, state: ownState, ...kept } = worst;
+  const { impact: _impact, firstFailureAt: _firstFailureAt, state: ownState, ...retained } = worst;
   const isSameState = findings.every((finding) => finding.state?.isFinal === ownState?.isFinal);
   const example = findings.find(({ impact }) => impact !== undefined)?.impact;
   const affected = findings.filter((finding) => finding.calls > 0).length;
   const verb = findings.every(reportsCompletedWork) ? "were" : "are";
   const total = `${countNoun(calls, "call")} ${verb} affected in ${countNoun(partitions.length, "partition")}`;
   return {
-    ...kept,
+    ...retained,
     ...(isSameState && ownState && { state: ownState }),
     ...(ownState?.stopped && { title: stoppedTitle(worst, findings, since) }),
     ...(example && { impact: affected > 1 ? `${total} (in one of them: ${example})` : example }),
@@ -150,16 +150,16 @@ export function withoutPropagated(
 ): Finding[] {
   const finals = findings.filter(({ identity }) => failedAt.has(identity));
   const byCall = new Map(finals.map((finding) => [`call ${finding.service}/${finding.handler}`, finding]));
-  const kept = new Map(findings.map((finding) => [finding.identity, finding]));
+  const retained = new Map(findings.map((finding) => [finding.identity, finding]));
   for (const finding of finals.filter(({ state }) => state?.isFinal === true)) {
     const chain = new Set([finding]);
     for (const { identity } of chain) chain.add(byCall.get(failedAt.get(identity) ?? "") ?? finding);
-    const origin = kept.get([...chain].at(-1)?.identity ?? "");
+    const origin = retained.get([...chain].at(-1)?.identity ?? "");
     if (origin === undefined || origin.identity === finding.identity) continue;
-    kept.delete(finding.identity);
-    kept.set(origin.identity, { ...origin, severity: worstSeverity(origin.severity, finding.severity) });
+    retained.delete(finding.identity);
+    retained.set(origin.identity, { ...origin, severity: worstSeverity(origin.severity, finding.severity) });
   }
-  return [...kept.values()];
+  return [...retained.values()];
 }
 
 /**

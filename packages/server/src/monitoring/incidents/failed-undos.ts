@@ -76,7 +76,7 @@ export class FailedUndoWatch {
       for (const key of [FAILED_UNDOS_KEY, SKIPPED_UNDO_KEY]) {
         const conditions = { ...handler, result: "failure", containing: [key] };
         for await (const row of scan.rows(conditions, FAILED_UNDOS_MAX, "newest"))
-          if (this.#isNew(row.id, row.completedAt)) this.#engine.meters.failedUndos.note(row);
+          if (this.#isNew(row.id, row.completedAt)) this.#engine.meters.failedUndos.record(row);
       }
     }
     this.#hasSearched = true;

@@ -99,7 +99,7 @@ export async function readStoppedCalls(
     const pause = row.status === "paused" ? row.events.findLast(({ kind }) => kind === "paused") : undefined;
     const stopped = stoppedOf(scan, tables, row, pause);
     if (stopped !== undefined) failing.set(row.id, stopped);
-    else if (pause !== undefined) held.set(row.id, { ...scan.see(row), since: pause.at });
+    else if (pause !== undefined) held.set(row.id, { ...scan.summarize(row), since: pause.at });
   };
   for (const status of searches.filter((each) => stored(each) > 0)) {
     const age = status === STOPPED_STATUSES ? {} : { createdBefore: scan.now - PERSISTENT_FAILURE_MS / 2 };
@@ -132,7 +132,7 @@ function stoppedOf(
   if (seen === undefined || newestFailure(row)?.code === "deployment-unavailable") return undefined;
   const steps = [...row.open.values()].filter(({ failures }) => failures > 0);
   return {
-    ...scan.see(row),
+    ...scan.summarize(row),
     since: steps.reduce(
       (first, { since }) => Math.min(first, since),
       Math.min(seen.at, failingSince(row), failureBeforeRetry(tables, row)),

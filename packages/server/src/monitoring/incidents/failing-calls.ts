@@ -124,10 +124,10 @@ export async function findStoppedCalls(
 async function sampleWorking(scan: InvocationScan): Promise<void> {
   const { sharing } = scan;
   if (sharing === undefined) return;
-  const isWanted = (name: string): boolean =>
+  const isRequested = (name: string): boolean =>
     !sharing.failing.has(name) &&
     sharing.elsewhere.some((samples) => samples.get(name)?.failing[0] !== undefined);
-  for (const [handler] of scan.handlers((group) => isWanted(formatHandler(group))))
+  for (const [handler] of scan.handlers((group) => isRequested(formatHandler(group))))
     sharing.failing.set(formatHandler(handler), { failing: [], newest: await newestOf(scan, handler, []) });
 }
 
@@ -144,35 +144,35 @@ async function extentOf(
   const others = sharing?.elsewhere.flatMap((samples) => samples.get(formatHandler(handler)) ?? []) ?? [];
   const own = failing.map(({ since, tags }) => ({ since, tags }));
   const all = [...own, ...others.flatMap((sample) => sample.failing)];
-  const lasting = all.filter(({ since }) => now - since >= PERSISTENT_FAILURE_MS);
+  const persistent = all.filter(({ since }) => now - since >= PERSISTENT_FAILURE_MS);
   const known = scan.known.get(failingIncidentKey(handler))?.since;
   const continues =
     known !== undefined && all.filter(({ since }) => since >= known - PERSISTENT_FAILURE_MS).length >= FEW;
-  const isSampled = sharing === undefined ? lasting.length >= FEW : own.length > 0;
+  const isSampled = sharing === undefined ? persistent.length >= FEW : own.length > 0;
   const newest = isSampled ? await newestOf(scan, handler, failing) : [];
   if (isSampled)
     sharing?.failing.set(formatHandler(handler), {
       failing: own.toSorted((a, b) => a.since - b.since).slice(-NEWEST),
       newest,
     });
-  if (lasting.length < FEW) return { severity: continues ? "ticket" : "note", isTotal: false };
+  if (persistent.length < FEW) return { severity: continues ? "ticket" : "note", isTotal: false };
   const fails = [...newest, ...others.flatMap((sample) => sample.newest)]
     .toSorted((a, b) => b.createdAt - a.createdAt)
     .slice(0, NEWEST)
     .map(({ isFailing }) => isFailing);
-  const isEverybody =
+  const affectsAll =
     (fails.length >= FEW && fails.slice(0, FEW).every(Boolean)) ||
     fails.filter(Boolean).length >= Math.max(FEW + 2, fails.length / 2);
   // Long workflows can fail at a late step while their newest calls still look healthy.
-  const isSudden = lasting.filter(({ since }) => now - since < HOUR).length >= MANY;
-  const tags = affectedTags(lasting, {});
+  const isSudden = persistent.filter(({ since }) => now - since < HOUR).length >= MANY;
+  const tags = affectedTags(persistent, {});
   const isOneCustomer =
-    lasting.length < MANY && tags.length > 0 && tags.every(({ distinct }) => distinct === 1);
+    persistent.length < MANY && tags.length > 0 && tags.every(({ distinct }) => distinct === 1);
   // The list is newest first. Successes from before the first failure do not count.
   const isTotal =
     !fails.includes(false) || (fails.includes(true) && fails.indexOf(false) > fails.lastIndexOf(true));
-  if (isEverybody || isSudden) return { severity: isOneCustomer ? "ticket" : "page", isTotal };
-  return { severity: continues || lasting.length >= MANY ? "ticket" : "note", isTotal };
+  if (affectsAll || isSudden) return { severity: isOneCustomer ? "ticket" : "page", isTotal };
+  return { severity: continues || persistent.length >= MANY ? "ticket" : "note", isTotal };
 }
 
 async function newestOf(
@@ -207,17 +207,17 @@ async function manyFailingFinding(
   { severity, isTotal, since, unread }: Extent & { readonly since: number; readonly unread: number },
 ): Promise<Finding> {
   const { engine } = scan;
-  const { who, behind, queued, ...hit } = await scan.hit(calls, listOf(handler), unread);
-  const usual = mostCommon(calls, ({ group }) => group);
+  const { who, behind, queued, ...hit } = await scan.impactOf(calls, listOf(handler), unread);
+  const typical = mostCommon(calls, ({ group }) => group);
   const { words, rollBack } = await findFailureOnset(
     scan,
     handler,
-    usual.map(({ failedOn }) => failedOn),
+    typical.map(({ failedOn }) => failedOn),
     since,
     queued > 0,
   );
   const areLeftBehind = areOnEarlierCode(scan, handler, calls);
-  const others = calls.length - usual.length;
+  const others = calls.length - typical.length;
   const stranded = strandedOf(scan, handler, calls);
   // A pause stops every caller, so it is suggested only if the handler fails for all of them.
   const mayPause =
@@ -239,7 +239,7 @@ async function manyFailingFinding(
     since,
     title: `${formatHandler(handler)} has been failing ${words}`,
     impact: `${who} ${calls.length + unread === 1 ? "is" : "are"} failing${areLeftBehind ? " on code that new calls no longer use" : ""}${behind}`,
-    cause: `${usual.at(-1)?.cause}${others === 0 ? "" : ` (and ${countNoun(others, "call")} with other errors)`}`,
+    cause: `${typical.at(-1)?.cause}${others === 0 ? "" : ` (and ${countNoun(others, "call")} with other errors)`}`,
     outlook: outlook + ((stranded ?? moves)?.advice ?? ""),
     ...hit,
     causes: [failedReleaseCause(engine, handler) ?? [], errorsOf(calls, FEW)].flat(),
@@ -287,7 +287,7 @@ async function fewFailingFinding(
   calls: readonly StoppedCall[],
   unread: number,
 ): Promise<Finding> {
-  const { who, behind, queued, ...hit } = await scan.hit(calls, listOf(handler), unread);
+  const { who, behind, queued, ...hit } = await scan.impactOf(calls, listOf(handler), unread);
   // "Retry now" resets a call's failure history, so the previous finding may have an earlier start time.
   const known = knownFailing(scan, handler).find(
     ({ kind, callIds }) => kind !== "failing" && calls.some(({ id }) => id === callIds?.[0]),
@@ -449,7 +449,7 @@ async function pausedRuns(
   isOnlyPaused: boolean,
 ): Promise<Finding> {
   const list = { ...handler, status: "paused" };
-  const { who, behind, queued, ...hit } = await scan.hit(calls, list, unread);
+  const { who, behind, queued, ...hit } = await scan.impactOf(calls, list, unread);
   const since = Math.min(...calls.map((one) => one.since));
   const count = calls.length + unread;
   const selection =

@@ -114,7 +114,7 @@ export function mergeFindings(findings: readonly Finding[]): Finding[] {
 
 /** Merges two findings. The worse one provides the title. They may have unrelated causes, so both causes are shown. */
 function merge(worse: Finding, other: Finding): Finding {
-  const { graceMs = 0, state: _state, firstFailureAt: _firstFailureAt, ...kept } = worse;
+  const { graceMs = 0, state: _state, firstFailureAt: _firstFailureAt, ...retained } = worse;
   const impact = [worse.impact, other.impact].filter(Boolean).join("; ");
   const join = (field: "cause" | "outlook", separator: string) => {
     const texts = [...new Set([worse[field], other[field]])].filter(Boolean);
@@ -125,7 +125,7 @@ function merge(worse: Finding, other: Finding): Finding {
   const isExact = [worse, other].every((each) => each.since > since || exactFailureStart(each) !== undefined);
   const labels = new Set(worse.actions.map(({ label }) => label));
   return {
-    ...kept,
+    ...retained,
     since,
     ...(isExact && { firstFailureAt: Math.min(...starts) }),
     calls: worse.calls + other.calls,

@@ -33,11 +33,11 @@ export class HistoryBaselines {
     return this.#read(now, RECENT_MS, ["failed", "duration", "step"], MINUTE / 2);
   }
 
-  async #read(now: number, lastMs: number, kinds: readonly MetricSeriesKind[], keptMs: number) {
-    const kept = this.#cache.get(lastMs);
-    if (kept !== undefined && now < kept.until) return kept.series;
+  async #read(now: number, lastMs: number, kinds: readonly MetricSeriesKind[], retentionMs: number) {
+    const retained = this.#cache.get(lastMs);
+    if (retained !== undefined && now < retained.until) return retained.series;
     const { series } = await this.#history.read({ lastMs, kinds });
-    this.#cache.set(lastMs, { until: now + keptMs, series });
+    this.#cache.set(lastMs, { until: now + retentionMs, series });
     return series;
   }
 }

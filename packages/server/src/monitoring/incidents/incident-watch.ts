@@ -9,33 +9,36 @@ import {
   type Incident,
   type IncidentCounts,
   type IncidentReport,
+  acknowledgementText,
+  incidentClosureReason,
+  formatIncidentPeriod,
 } from "@holdfast/protocol";
 
 import type { TimelineEvent } from "../../admin/index.ts";
-import { type Clock, type MetricSample, sample, toIso } from "../../base/index.ts";
+import { type Clock, type MetricSample, sample, toIso, serialQueue } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
+import type { Alert } from "../alerts/alert.ts";
 import type { Alerts } from "../alerts/alerts.ts";
-import { incidentUrl, toAlert, currentAlertsOf } from "./alert-message.ts";
 import { Detectors, type DetectorSources, type FindingSource, type TakeFindings } from "./detectors.ts";
+import { consolePath } from "./finding.ts";
 import { MERGED_INCIDENT_PREFIX } from "./ledger-entry.ts";
-import { IncidentLedger, type IncidentUpdate } from "./ledger.ts";
+import { IncidentLedger, type IncidentUpdate, type IncidentNotice } from "./ledger.ts";
 import { MergedFindings } from "./partition-detectors.ts";
 import { alertEvent } from "./timeline.ts";
 
 /**
- * The interval between checks is `REST_FACTOR` times the duration of the last check, clamped to the range from `REST_MS_MIN`
- * to `REST_MS_MAX`. A request can trigger a new check after a tenth of that time.
+ * The interval between checks is `INTERVAL_FACTOR` times the duration of the last check, clamped to the range from `INTERVAL_MS_MIN`
+ * to `INTERVAL_MS_MAX`. A request can trigger a new check after a tenth of that time.
  */
-const REST_FACTOR = 100;
-const REST_MS_MIN = 15_000;
-const REST_MS_MAX = 60_000;
-const ASKED_SHARE = 1 / 10;
+const INTERVAL_FACTOR = 100;
+const INTERVAL_MS_MIN = 15_000;
+const INTERVAL_MS_MAX = 60_000;
+const ON_REQUEST_SHARE = 1 / 10;
 const SERIES_MAX = 100;
 
 export type IncidentSources = DetectorSources & {
   /** Schedules the periodic checks. */
   readonly clock: Pick<Clock, "after">;
-  /** The public address of the console. */
   readonly consoleUrl: string;
   readonly alerts: Pick<Alerts, "update" | "onDelivered">;
   readonly onInternalError: (error: unknown) => void;
@@ -48,7 +51,7 @@ export class IncidentWatch {
   readonly #ledger: IncidentLedger;
   readonly #findings: FindingSource;
   /** Checks and acknowledgements run one at a time, so a check never works with the state from before an acknowledgement. */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
   #checking: Promise<void> | undefined;
   #checkedAt = 0;
   /** The time, on the `elapsed` clock, until which requests are served from the result of the last check. */
@@ -69,7 +72,7 @@ export class IncidentWatch {
     sources.alerts.onDelivered((alert, receiver) =>
       this.#record(alert.incident, alertEvent(alert, receiver, engine.now())),
     );
-    this.#stop = sources.clock.after(REST_MS_MIN, () => this.#checkInBackground());
+    this.#stop = sources.clock.after(INTERVAL_MS_MIN, () => this.#checkInBackground());
   }
 
   /** Returns the current report. Rejects if the check fails, because a stale report could wrongly suggest that all is well. */
@@ -134,12 +137,6 @@ export class IncidentWatch {
     this.#stop();
   }
 
-  #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#queue.then(work);
-    this.#queue = result.catch(() => undefined);
-    return result;
-  }
-
   #refresh(): Promise<void> | undefined {
     return this.#engine.clock.elapsed() >= this.#freshUntil ? this.#check() : undefined;
   }
@@ -167,7 +164,7 @@ export class IncidentWatch {
   async #checkOnce(): Promise<void> {
     const { clock } = this.#engine;
     const began = clock.elapsed();
-    const restMs = (): number => Math.min(REST_MS_MAX, REST_FACTOR * (clock.elapsed() - began));
+    const intervalMs = (): number => Math.min(INTERVAL_MS_MAX, INTERVAL_FACTOR * (clock.elapsed() - began));
     this.#stop();
     try {
       if (this.#isClosed) throw new HoldfastError("shutting-down");
@@ -175,10 +172,10 @@ export class IncidentWatch {
       const take = await this.#findings.check(this.#ledger);
       if (this.#isClosed) throw new HoldfastError("shutting-down");
       this.#keep(take);
-      this.#freshUntil = clock.elapsed() + restMs() * ASKED_SHARE;
+      this.#freshUntil = clock.elapsed() + intervalMs() * ON_REQUEST_SHARE;
     } finally {
       if (!this.#isClosed)
-        this.#stop = this.#sources.clock.after(Math.max(REST_MS_MIN, restMs()), () =>
+        this.#stop = this.#sources.clock.after(Math.max(INTERVAL_MS_MIN, intervalMs()), () =>
           this.#checkInBackground(),
         );
     }
@@ -219,4 +216,55 @@ function headlineOf(open: readonly Incident[]): string {
   if (worst.acknowledged !== undefined) return `${worst.title} (acknowledged)`;
   if (unhandled.length <= 1) return worst.title;
   return `${worst.title}, and ${countNoun(unhandled.length - 1, "more incident needs", "more incidents need")} attention`;
+}
+
+const NEW_CAUSES_SHOWN = 2;
+
+function incidentUrl(consoleUrl: string, { id }: Incident): string {
+  return `${consoleUrl.replace(/\/+$/, "")}/#${consolePath(["incidents", id])}`;
+}
+
+function toAlert({ event, sequence, incident, newCauses = [] }: IncidentNotice, consoleUrl: string): Alert {
+  const { id, kind, severity, service, handler, key, receiver, since, healedAt, calls } = incident;
+  const fields = { kind, severity, service, handler, key, receiver, calls, since, healedAt };
+  const url = incidentUrl(consoleUrl, incident);
+  const alertId = sequence === 1 ? `${id}-${event}` : `${id}-${event}-${sequence}`;
+  return { id: alertId, event, incident: id, ...fields, url, lines: linesOf(event, incident, newCauses) };
+}
+
+/** Returns the alerts that bring a new receiver up to date on an open incident. */
+function currentAlertsOf(incident: Incident, consoleUrl: string): [Alert, ...Alert[]] {
+  const current = (event: IncidentNotice["event"]): Alert =>
+    toAlert({ event, sequence: 1, incident }, consoleUrl);
+  return incident.acknowledged === undefined
+    ? [current("began")]
+    : [current("began"), current("acknowledged")];
+}
+
+function linesOf(event: IncidentNotice["event"], incident: Incident, newCauses: readonly string[]): string[] {
+  const { severity, title, impact, cause, outlook, acknowledged } = incident;
+  const isClosed = event === "healed" && incident.requiresAcknowledgement === true;
+  if (acknowledged !== undefined && (isClosed || event === "acknowledged"))
+    return [
+      `${isClosed ? "Closed" : "Acknowledged"}: ${inUtc(title)}`,
+      inUtc(acknowledgementText(acknowledged)),
+    ];
+  const closure = incidentClosureReason(incident);
+  if (event === "healed" && closure !== undefined) return [`Closed: ${inUtc(title)}`, closure];
+  if (event === "healed")
+    return [`Resolved: ${inUtc(title)}`, `The incident lasted ${inUtc(formatIncidentPeriod(incident))}`];
+  // PagerDuty opens a new alert for an unacknowledged incident, so that event also needs the details.
+  const urgency = { page: "Urgent", ticket: "Non-urgent", note: "Low priority" }[severity];
+  const headline = `${event === "unacknowledged" ? "No longer acknowledged" : urgency}: ${inUtc(title)}`;
+  return [
+    headline,
+    ...newCauses.slice(0, NEW_CAUSES_SHOWN),
+    impact,
+    cause,
+    outlook && inUtc(outlook),
+  ].flatMap((line) => (line ? [line] : []));
+}
+
+function inUtc(sentence: string): string {
+  return sentence.replaceAll(/\b(\d{4}-\d\d-\d\d)T(\d\d:\d\d)Z/g, "$1 $2 UTC");
 }

@@ -135,7 +135,7 @@ export class InvocationScan {
     }
   }
 
-  see(row: ScannedRow): ScannedCall {
+  summarize(row: ScannedRow): ScannedCall {
     const { id, target, extras, waiters } = row;
     const { tables } = this.engine;
     const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(target));
@@ -155,7 +155,7 @@ export class InvocationScan {
    * Computes the impact of these stopped invocations, including the calls that they are blocking. `list` is the query of the
    * console page that lists the invocations, and `unread` is the number of further invocations that were not read.
    */
-  async hit(
+  async impactOf(
     own: readonly ScannedCall[],
     list: Readonly<Record<string, string>>,
     unread = 0,
@@ -204,7 +204,7 @@ export class InvocationScan {
       const row = this.engine.tables.invocations.get(id);
       if (row === undefined || row.status === "completed") continue;
       this.explained.add(id);
-      const seen = this.see(row);
+      const seen = this.summarize(row);
       callers.push(seen);
       ids.push(...seen.callers.slice(0, CALLERS_MAX));
     }

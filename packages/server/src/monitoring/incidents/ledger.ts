@@ -225,11 +225,11 @@ export class IncidentLedger {
     if (healedAt !== undefined && !(isAcknowledged && isClosedByIt)) throw changed("is already resolved");
     const newer = entry.isOver === true ? this.#ongoing.get(entry.worst.identity) : undefined;
     if (newer !== undefined) throw changed(`cannot be reopened while the newer incident ${newer.id} is open`);
-    const { calls: seen = calls, ...given } = request ?? {};
+    const { calls: seen = calls, ...input } = request ?? {};
     if (isClosedByIt && calls > seen) throw changed(`has grown from ${seen} to ${calls} calls`);
     const next: IncidentEntry = {
       ...entry,
-      acknowledgement: request && { ...given, at: now, severity, calls },
+      acknowledgement: request && { ...input, at: now, severity, calls },
       storedAt: now,
       ...(entry.isOver === true ? { isOver: undefined, healedAt: undefined, counted: undefined } : {}),
     };
@@ -441,9 +441,9 @@ export class IncidentLedger {
       worst.requiresAcknowledgement === true && (worst.kind !== "failed" || acknowledgement !== undefined)
         ? -1
         : Number(counted === "note");
-    const kept = new Set(young.toSorted((a, b) => order(a) - order(b)).slice(0, CLOSED_MAX));
-    const old = this.#over.filter((entry) => !kept.has(entry));
-    this.#over = this.#over.filter((entry) => kept.has(entry));
+    const retained = new Set(young.toSorted((a, b) => order(a) - order(b)).slice(0, CLOSED_MAX));
+    const old = this.#over.filter((entry) => !retained.has(entry));
+    this.#over = this.#over.filter((entry) => retained.has(entry));
     return old.map((entry) => incidentRemoval(entry, this.#prefix));
   }
 
@@ -458,9 +458,9 @@ export class IncidentLedger {
       causes: _causes,
       state: _state,
       firstFailureAt: _firstFailureAt,
-      ...shown
+      ...visible
     } = finding;
-    let incident: Incident = { id, ...shown, severity, since: toIso(firstFailureOf(entry) ?? since) };
+    let incident: Incident = { id, ...visible, severity, since: toIso(firstFailureOf(entry) ?? since) };
     if (acknowledgement !== undefined) {
       const { severity: _severity, calls: _calls, at, ...who } = acknowledgement;
       incident = { ...incident, acknowledged: { at: toIso(at), ...who } };

@@ -23,8 +23,8 @@ export function missedIncidentKey(handler: HandlerName): string {
  */
 export function findMissedRuns({ row, history }: Schedule, after: number): MissedRuns[] {
   const { catchUp } = scheduleSettings(row);
-  const matters = ({ why, due, at }: Readonly<ScheduleHistoryRow>, place: number): boolean => {
-    const nextDue = history[place - 1]?.due ?? at;
+  const matters = ({ why, due, at }: Readonly<ScheduleHistoryRow>, position: number): boolean => {
+    const nextDue = history[position - 1]?.due ?? at;
     return (
       why === "backlog" ||
       (why === "late" && catchUp !== undefined) ||
@@ -33,8 +33,8 @@ export function findMissedRuns({ row, history }: Schedule, after: number): Misse
   };
   return history
     .filter(
-      (entry, place) =>
-        entry.outcome === "missed" && entry.by === undefined && entry.at > after && matters(entry, place),
+      (entry, position) =>
+        entry.outcome === "missed" && entry.by === undefined && entry.at > after && matters(entry, position),
     )
     .map(({ due, several }) => ({
       schedule: row.name,

@@ -5,6 +5,7 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
+import { serialQueue } from "../../base/index.ts";
 import {
   type Engine,
   type PartitionJob,
@@ -47,7 +48,7 @@ export class PartitionDetectors {
   readonly #sample = new WaitGraphSampler();
   readonly #closing = new AbortController();
   /** Checks and acknowledgements run one at a time. */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
 
   constructor(engine: Engine, sources: DetectorSources) {
     this.#engine = engine;
@@ -62,12 +63,6 @@ export class PartitionDetectors {
 
   [Symbol.dispose](): void {
     this.#closing.abort();
-  }
-
-  #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#queue.then(work);
-    this.#queue = result.catch(() => undefined);
-    return result;
   }
 
   async #check({ acknowledged, elsewhere }: FindingsRequest): Promise<DetectorReport> {

@@ -49,7 +49,7 @@ async function findingOf(
       (handler === "*" || group.handler === handler),
   );
   const ready = held.filter(({ status }) => status === "ready");
-  const { behind, queued, calls: withBlocked } = await scan.hit(ready, {});
+  const { behind, queued, calls: withBlocked } = await scan.impactOf(ready, {});
   // Avoid counting calls twice. The `behind` text already includes the paused calls that are queued behind the ready ones.
   const calls = Math.max(stored, queued > 0 ? ready.length : held.length);
   const isForgotten =

@@ -71,12 +71,12 @@ type Cause = { readonly finding: Finding; readonly where: string };
  */
 export async function findPermanentFailures(
   scan: InvocationScan,
-  usual: HistoryBaselines,
+  baselines: HistoryBaselines,
 ): Promise<Finding[]> {
   const { engine, now } = scan;
   const isKnown = [...scan.known.values()].some(({ finding }) => finding.kind === "failing");
   if (!isKnown && [...engine.meters.all()].every(({ ended }) => ended.failed === 0)) return [];
-  const recent = await usual.recent(now);
+  const recent = await baselines.recent(now);
   const surges: Array<readonly [HandlerName, FailureSurge]> = [];
   for (const { kind, service = "", handler = "" } of recent) {
     if (kind !== "failed" || engine.tables.service(service) === undefined) continue;
@@ -84,7 +84,7 @@ export async function findPermanentFailures(
     const of = { service, handler };
     const known = scan.known.get(failingIncidentKey(of))?.since;
     const before = Math.min(now - RECENT_MS, known ?? Infinity) - HOUR;
-    const older = intervalCounts(await usual.week(now), of).filter(({ at }) => at <= before);
+    const older = intervalCounts(await baselines.week(now), of).filter(({ at }) => at <= before);
     // A handler that rejects most calls may be working as designed, but expiring calls always indicate a problem.
     const isExpiring = engine.meters.of(of).expired >= SURGE_FAILURES_MIN;
     const surge =
@@ -230,15 +230,15 @@ async function causeOf(
   const { tables } = scan.engine;
   const read = await readFailures(scan, of, surge);
   if (read === undefined) return undefined;
-  const usual = mostCommon(read, ({ group }) => group);
+  const typical = mostCommon(read, ({ group }) => group);
   // If calls keep failing after a release or a rollback, report the error of those later calls instead of the earlier error.
   const change = failedReleaseCause(scan.engine, of);
   const later = read.filter(({ at }) => at >= (change?.at ?? Infinity));
-  const [newest] = later.length > 0 ? mostCommon(later, ({ group }) => group) : usual;
-  const first = Math.min(scan.now, ...usual.map(({ at }) => at));
+  const [newest] = later.length > 0 ? mostCommon(later, ({ group }) => group) : typical;
+  const first = Math.min(scan.now, ...typical.map(({ at }) => at));
   const isComplete = read.length > 0 && read.length < ROWS;
   const began = isComplete ? first : surge.at;
-  const deployments = usual.map(({ deployment }) => deployment);
+  const deployments = typical.map(({ deployment }) => deployment);
   const isAfterUndo = mayBeDelayed(scan, of, read);
   // If undo steps delayed the failures, their completion times cannot be used to blame a release. The failure rate measured
   // during the delay was also too low.

@@ -38,7 +38,7 @@ const SOON_MS = 15 * MINUTE;
  */
 const BLAMED_MS = DAY;
 /** How long the result of probing a target's address is cached, and how long an incident check waits for the probe. */
-const PROBE_KEPT_MS = 30_000;
+const PROBE_CACHE_MS = 30_000;
 const PROBE_WAIT_MS = 2_000;
 
 export type FailureOnset = {
@@ -106,11 +106,13 @@ export async function findFailureOnset(
 
 function countsOf(blamed: readonly RatedRelease[], handler: string): NonNullable<FailureOnset["blamed"]> {
   const healths = blamed.map((release) => healthOn(release, handler)).filter(mayBeFailing);
-  const usual = healths[0]?.baseline;
+  const typical = healths[0]?.baseline;
   return {
     failed: healths.reduce((sum, health) => sum + (health?.outcomes.failed ?? 0), 0),
     usualShare:
-      usual && totalOutcomes(usual) >= BASELINE_CALLS_MIN ? usual.failed / totalOutcomes(usual) : undefined,
+      typical && totalOutcomes(typical) >= BASELINE_CALLS_MIN
+        ? typical.failed / totalOutcomes(typical)
+        : undefined,
   };
 }
 
@@ -419,7 +421,7 @@ function isServed(engine: Engine, history: ServiceReleases, target: RatedRelease
   const last = known.get(history.service);
   if (last?.release === release && engine.now() < last.until) return last.result;
   const { promise: result, resolve } = Promise.withResolvers<boolean>();
-  const probe = { release, until: engine.now() + PROBE_KEPT_MS, result };
+  const probe = { release, until: engine.now() + PROBE_CACHE_MS, result };
   known.set(history.service, probe);
   const timer = setTimeout(() => resolve(false), PROBE_WAIT_MS).unref();
   const settle = (isThere: boolean): void => {

@@ -56,7 +56,7 @@ export async function findSlowSteps(
         0,
       );
       running.push({
-        ...scan.see(row),
+        ...scan.summarize(row),
         step: step.detail,
         isUndo: isNamedUndoStep(row, step.detail),
         since: began + rested,
@@ -90,7 +90,7 @@ async function findingOf(
   slow: readonly Running[],
   baselineMs: number | undefined,
 ): Promise<Finding> {
-  const { who, behind, queued: _queued, ...hit } = await scan.hit(slow, { ...of, status: "running" });
+  const { who, behind, queued: _queued, ...hit } = await scan.impactOf(slow, { ...of, status: "running" });
   const { id, step, isUndo, since } = longest;
   const usually = baselineMs === undefined ? "" : `, normally ${formatDuration(baselineMs, 1)}`;
   return {

@@ -41,7 +41,7 @@ export class SlowdownDetector {
 
   async find(
     scan: InvocationScan,
-    usual: HistoryBaselines,
+    baselines: HistoryBaselines,
     all: readonly DurationSeries[],
   ): Promise<Finding[]> {
     const { engine, known } = scan;
@@ -53,7 +53,7 @@ export class SlowdownDetector {
       if (series.latest.length < LATEST_MIN || series.service === OTHER_LABEL) continue;
       await engine.pause();
       unevaluated.delete(identityOf(series));
-      const finding = await this.#evaluate(scan, usual, series);
+      const finding = await this.#evaluate(scan, baselines, series);
       if (finding !== undefined) slow.push([series, finding]);
     }
     const continued = [...unevaluated.values()].filter(
@@ -64,7 +64,7 @@ export class SlowdownDetector {
 
   async #evaluate(
     scan: InvocationScan,
-    usual: HistoryBaselines,
+    baselines: HistoryBaselines,
     series: DurationSeries,
   ): Promise<Finding | undefined> {
     const { now } = scan;
@@ -81,7 +81,7 @@ export class SlowdownDetector {
         ? undefined
         : (known?.finding.state?.baselineMs ??
           normal.baselineMs ??
-          (await storedMean(usual, series, normal.at, now)) ??
+          (await storedMean(baselines, series, normal.at, now)) ??
           normal.meanMs);
     const factor = known === undefined ? FACTOR : RECOVERED_FACTOR;
     const isSlow = (ms: number): boolean =>
@@ -114,7 +114,7 @@ function identityOf({ service, handler, step }: DurationSeries): string {
 
 /** Returns the mean of the history intervals that ended before `until`. */
 async function storedMean(
-  usual: HistoryBaselines,
+  baselines: HistoryBaselines,
   of: DurationSeries,
   until: number,
   now: number,
@@ -122,8 +122,10 @@ async function storedMean(
   const kind = of.step === undefined ? "duration" : "step";
   const endedBy = (end: number, stepMs: number) => (point: MetricPoint) => point[0] + stepMs <= end;
   const points = [
-    ...findSeries(await usual.week(now), kind, of).filter(endedBy(Math.min(until, now - RECENT_MS), HOUR)),
-    ...findSeries(await usual.recent(now), kind, of).filter(endedBy(until, FINE_STEP_MS)),
+    ...findSeries(await baselines.week(now), kind, of).filter(
+      endedBy(Math.min(until, now - RECENT_MS), HOUR),
+    ),
+    ...findSeries(await baselines.recent(now), kind, of).filter(endedBy(until, FINE_STEP_MS)),
   ];
   return meanOf(points, BASELINE_MIN);
 }

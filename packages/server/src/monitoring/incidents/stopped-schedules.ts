@@ -37,7 +37,7 @@ import {
 } from "./schedule-problems.ts";
 
 const SCANNED_MAX = 1_000;
-const TROUBLED_MAX = 1_000;
+const FAILING_MAX = 1_000;
 /**
  * The number of history entries read for a schedule. More are read after a missed occurrence, because catch-up runs may push
  * its entry out of the newest `ENTRIES`.
@@ -57,18 +57,18 @@ type AffectedSchedule = ScheduleProblem & {
 export class StoppedSchedules {
   /** The last schedule that was scanned. */
   #cursor: string | undefined;
-  #troubled: readonly string[] = [];
+  #failing: readonly string[] = [];
 
   /** Finds stopped schedules. `others` holds the findings about invocations. For `closedAt`, see `Ledger`. */
   async find(
     scan: InvocationScan,
-    usual: HistoryBaselines,
+    baselines: HistoryBaselines,
     others: readonly Finding[],
     closedAt: (identity: string) => number,
   ): Promise<Finding[]> {
     const { engine, known, now } = scan;
     const { tables } = engine;
-    const troubled: AffectedSchedule[] = [];
+    const failing: AffectedSchedule[] = [];
     const missed = new Map<string, { readonly of: HandlerName; readonly ranges: MissedRuns[] }>();
     for (const [identity, { finding }] of known) {
       const { service = "", handler = "", state } = finding;
@@ -82,14 +82,14 @@ export class StoppedSchedules {
       if (row === undefined) continue;
       const { service, handler } = scheduleSettings(row);
       const of = { service, handler };
-      const schedule = scheduleOf(scan, usual, row, of);
+      const schedule = scheduleOf(scan, baselines, row, of);
       const problem = await findScheduleProblem(await withRemoteRuns(scan, schedule, unavailable));
       const identity = `schedule ${problem?.type} ${formatHandler(of)}`;
       const isOld = row.ended !== undefined && now - (problem?.since ?? now) > EVENT_AGE_MS_MAX;
       const isReported =
         problem?.type === "failed" && others.some((one) => one.identity === failingIncidentKey(of));
       if (problem !== undefined && (known.has(identity) || (!isOld && !isReported)))
-        troubled.push({ ...problem, name, of, identity });
+        failing.push({ ...problem, name, of, identity });
       // Do not report missed occurrences until runs can start again, because a backfill would not work before then.
       if (
         row.counts.lastMissedAt === 0 ||
@@ -104,11 +104,11 @@ export class StoppedSchedules {
       );
       missed.set(missedIncidentKey(of), group);
     }
-    troubled.sort((a, b) => severityRank(a.severity) - severityRank(b.severity) || a.since - b.since);
-    this.#troubled = troubled.slice(0, TROUBLED_MAX).map(({ name }) => name);
+    failing.sort((a, b) => severityRank(a.severity) - severityRank(b.severity) || a.since - b.since);
+    this.#failing = failing.slice(0, FAILING_MAX).map(({ name }) => name);
     const isPart = tables.schedules.totals.schedules > SCANNED_MAX;
     return [
-      ...[...Map.groupBy(troubled, ({ identity }) => identity).values()].flatMap((group) =>
+      ...[...Map.groupBy(failing, ({ identity }) => identity).values()].flatMap((group) =>
         findingOf(group, isPart),
       ),
       ...[...missed.values()].flatMap(({ of, ranges }) => missedRunsFinding(tables, of, ranges, now) ?? []),
@@ -117,7 +117,7 @@ export class StoppedSchedules {
 
   async #names({ engine, known }: InvocationScan): Promise<ReadonlySet<string>> {
     const names = new Set([
-      ...this.#troubled,
+      ...this.#failing,
       ...[...known.values()].flatMap(({ finding }) => finding.schedules ?? []),
     ]);
     const after = this.#cursor;
@@ -136,14 +136,14 @@ export class StoppedSchedules {
 
 function scheduleOf(
   { engine: { tables }, now }: InvocationScan,
-  usual: HistoryBaselines,
+  baselines: HistoryBaselines,
   row: Readonly<ScheduleRow>,
   of: HandlerName,
 ): Schedule {
   const entries = now - row.counts.lastMissedAt < AFTER_MISS_MS ? ENTRIES_AFTER_MISS : ENTRIES;
   const normalMs = async (): Promise<number | undefined> =>
-    meanOf(findSeries(await usual.week(now), "duration", of), 1) ??
-    meanOf(findSeries(await usual.recent(now), "duration", of), 1);
+    meanOf(findSeries(await baselines.week(now), "duration", of), 1) ??
+    meanOf(findSeries(await baselines.recent(now), "duration", of), 1);
   return { tables, now, row, history: tables.schedules.history(row, entries), normalMs };
 }
 

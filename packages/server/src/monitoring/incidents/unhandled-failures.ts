@@ -26,7 +26,7 @@ const FINDINGS_MAX = 50;
 const HITS_MAX = 500;
 const ROWS_MAX = 100;
 /** A search may read all failures of its handler, so its result is reused for this multiple of its duration. */
-const REST_FACTOR = 200;
+const INTERVAL_FACTOR = 200;
 const COMPLETED: readonly InvocationStatus[] = ["completed"];
 
 type Search = { readonly hits: readonly InvocationHit[]; readonly freshUntil: number };
@@ -79,7 +79,7 @@ export class UnhandledFailures {
       order: "newest",
       limit: HITS_MAX,
     });
-    return { hits, freshUntil: began + REST_FACTOR * (clock.elapsed() - began) };
+    return { hits, freshUntil: began + INTERVAL_FACTOR * (clock.elapsed() - began) };
   }
 }
 

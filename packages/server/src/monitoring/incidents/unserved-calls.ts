@@ -62,7 +62,7 @@ export class UnservedCalls {
   async find(scan: InvocationScan, { away, report }: UnservedReport): Promise<Finding[]> {
     const { tables } = scan.engine;
     const findings: Finding[] = [];
-    for (const id of [...new Set([...away, ...(await this.#silent(scan))])].slice(0, FINDINGS_MAX)) {
+    for (const id of [...new Set([...away, ...(await this.#unresponsive(scan))])].slice(0, FINDINGS_MAX)) {
       const row = tables.deployments.get(id);
       const found = row === undefined ? undefined : await switchedOff(scan, row);
       if (found !== undefined) findings.push(found);
@@ -75,7 +75,12 @@ export class UnservedCalls {
       );
       if (seen.length === 0) continue;
       const list = { service, handler, status: OPEN_STATUSES.join() };
-      const { who, behind, queued: _queued, ...hit } = await scan.hit(seen, list, Math.max(0, count - ROWS));
+      const {
+        who,
+        behind,
+        queued: _queued,
+        ...hit
+      } = await scan.impactOf(seen, list, Math.max(0, count - ROWS));
       const moves = movesToHandler(scan, group, seen);
       findings.push({
         identity: `unserved ${formatHandler(group)} ${group.cause}`,
@@ -101,7 +106,7 @@ export class UnservedCalls {
    * Probes the deployments that delayed sends will use, and returns those that do not respond. Without a probe, nothing
    * contacts such a deployment until a send is due, which may be a month away.
    */
-  async #silent({ engine, groups, now }: InvocationScan): Promise<readonly string[]> {
+  async #unresponsive({ engine, groups, now }: InvocationScan): Promise<readonly string[]> {
     const { tables, clock } = engine;
     const needed = new Set(
       groups.flatMap(({ status, service }) =>
@@ -111,17 +116,17 @@ export class UnservedCalls {
     for (const id of this.#probes.keys()) if (!needed.has(id)) this.#probes.delete(id);
     const questions = Array.from(needed, async (id) => {
       const row = tables.deployments.get(id);
-      const asked = this.#probes.get(id) ?? { at: -Infinity, isSilent: false };
-      if (row === undefined || now - asked.at < (asked.isSilent ? REPROBE_MS : PROBE_MS)) return;
-      this.#probes.set(id, asked);
-      asked.at = now;
-      asked.isSilent = await isUnresponsive(engine, row);
+      const lastProbe = this.#probes.get(id) ?? { at: -Infinity, isSilent: false };
+      if (row === undefined || now - lastProbe.at < (lastProbe.isSilent ? REPROBE_MS : PROBE_MS)) return;
+      this.#probes.set(id, lastProbe);
+      lastProbe.at = now;
+      lastProbe.isSilent = await isUnresponsive(engine, row);
     });
     const { promise: late, resolve: giveUp } = Promise.withResolvers<void>();
     const stop = clock.after(RESPONSE_MS, giveUp);
     await Promise.race([Promise.all(questions), late]);
     stop();
-    return [...this.#probes].flatMap(([id, asked]) => (asked.isSilent ? [id] : []));
+    return [...this.#probes].flatMap(([id, lastProbe]) => (lastProbe.isSilent ? [id] : []));
   }
 }
 
@@ -195,7 +200,7 @@ async function read(
   for (const rows of searches) {
     for await (const row of rows) {
       if (row.status === "completed" || scan.explained.has(row.id)) continue;
-      seen.push(scan.see(row));
+      seen.push(scan.summarize(row));
       if (row.status === "scheduled") firstStart = Math.min(firstStart, row.scheduledAt);
       else if (row.status !== "suspended") due += 1;
     }
@@ -228,7 +233,7 @@ async function switchedOff(
     behind,
     queued: _queued,
     ...hit
-  } = await scan.hit(seen, list, seen.length < ROWS ? 0 : Math.max(0, total - seen.length));
+  } = await scan.impactOf(seen, list, seen.length < ROWS ? 0 : Math.max(0, total - seen.length));
   const services = shortenText([...new Set(seen.map((one) => one.service))].join(", "));
   const rejection = engine.health().deploymentRefusals?.get(id);
   const rollBack = current.includes(service) ? await unreachableRollback(engine, service) : undefined;

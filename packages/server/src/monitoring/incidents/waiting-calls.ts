@@ -44,7 +44,7 @@ export async function readWaitingCalls(scan: InvocationScan): Promise<readonly W
           const { target, breaks } = row;
           const since = breaks.findLast(({ to }) => to === 0)?.from ?? waitStartedAt(row);
           const pause = findPauseRules(engine.tables, target)[0]?.pattern;
-          waiting.set(row.id, { ...scan.see(row), target, status, since, pause });
+          waiting.set(row.id, { ...scan.summarize(row), target, status, since, pause });
         }
       }
     }

@@ -4,7 +4,7 @@ import { IN_PROCESS_SCHEME, type DeploymentRow, type ServiceRow } from "@holdfas
 import type { ServiceKind } from "@holdfast/protocol";
 
 import { instantCell } from "../cell.ts";
-import { column, defineView, sqlColumn } from "../view.ts";
+import { column, defineView, sqlColumn, requireRow } from "../view.ts";
 
 const TYPES: Readonly<Record<ServiceKind, string>> = {
   service: "service",
@@ -17,7 +17,9 @@ export const deploymentView = defineView<DeploymentRow>({
   meaning: "Registered deployments.",
   columns: [
     sqlColumn("id", "text", "ID of the deployment", "d.key"),
-    column("ty", "text", "Type of the deployment: http or in_process", ({ url }) => typeOf(url)),
+    column("ty", "text", "Type of the deployment: http or in_process", ({ url }) =>
+      url.startsWith(IN_PROCESS_SCHEME) ? "in_process" : "http",
+    ),
     column("endpoint", "text", "URL of the deployment", ({ url }) => url),
     column("created_at", "instant", "Time of registration", ({ createdAt }) => instantCell(createdAt)),
     column(
@@ -38,7 +40,7 @@ export const deploymentView = defineView<DeploymentRow>({
   ],
   branches: { whole: { from: "main.deployments AS d" } },
   row: ["d.key"],
-  find: ({ tables }, id) => found(tables.deployments.get(String(id)), `deployment ${id}`),
+  find: ({ tables }, id) => requireRow(tables.deployments.get(String(id))),
 });
 
 export const serviceView = defineView<ServiceRow>({
@@ -68,14 +70,5 @@ export const serviceView = defineView<ServiceRow>({
   ],
   branches: { whole: { from: "json_each(holdfast_names('services')) AS s" } },
   row: ["s.value"],
-  find: ({ tables }, name) => found(tables.service(String(name)), `service ${name}`),
+  find: ({ tables }, name) => requireRow(tables.service(String(name))),
 });
-
-function typeOf(url: string): string {
-  return url.startsWith(IN_PROCESS_SCHEME) ? "in_process" : "http";
-}
-
-function found<Row>(row: Row | undefined, what: string): Row {
-  if (row === undefined) throw new Error(`The store has no ${what}`);
-  return row;
-}

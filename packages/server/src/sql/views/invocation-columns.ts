@@ -216,7 +216,6 @@ export const durableColumns: readonly Column[] = [
   ...waits,
 ];
 
-/** The columns that describe attempts. */
 export const attemptColumns: readonly Column[] = [
   read(
     "retry_count",

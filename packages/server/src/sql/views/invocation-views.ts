@@ -47,9 +47,9 @@ function statusBranches(renamed: Renamed, { fresh, begun }: Ready): ViewBranches
   const cases = lists.map(([name, list]) => `WHEN g.status IN (${list}) THEN '${name}'`);
   const others = listOf(["ready", ...Object.values(renamed).flat()]);
   const ready = `CASE WHEN holdfast_has_begun(i.number) THEN '${begun}' ELSE '${fresh}' END`;
-  const whole = `CASE ${cases.join(" ")} WHEN g.status = 'ready' THEN ${ready} ELSE g.status END`;
+  const full = `CASE ${cases.join(" ")} WHEN g.status = 'ready' THEN ${ready} ELSE g.status END`;
   return {
-    whole: { from: FROM, columns: { status: whole } },
+    whole: { from: FROM, columns: { status: full } },
     byStatus: [
       { from: FROM, where: `g.status NOT IN (${others})` },
       ...lists.map(([name, list]) => ({

@@ -8,7 +8,6 @@ function signed(bytes: Uint8Array): bigint {
   return view.getBigInt64(0);
 }
 
-/** Returns the `partition_key` column of a view of invocations. */
 export function idPartitionKey<Row>(idOf: (row: Row) => string): ViewColumn<Row> {
   const meaning = "First part of the invocation ID. Provided for Restate's tools";
   return column("partition_key", "unsigned", meaning, (row) => {
