@@ -238,7 +238,7 @@ export type ProposeSchemaNoteMessage = {
   readonly result: Result;
 };
 
-/** Returns the subject of the note that records the start of an `atMostOnce` step. */
+/** Returns the subject of the note that records the start of a step that waits until its command is durable. */
 export function stepStartNoteKey(completionId: number): string {
   return `start of step ${completionId}`;
 }

@@ -399,6 +399,7 @@ export class Session implements SdkSessionPort {
    * ensures that the duration of an asynchronous schema cannot change the winner of a race.
    */
   async inTurn<Value>(work: Promise<Value>): Promise<Value> {
+    this.#detectOutsideWait();
     this.#holds += 1;
     const turn = Promise.allSettled([this.#lastHold, work]).then(() => this.whenQuiet());
     this.#lastHold = turn;
@@ -428,6 +429,8 @@ export class Session implements SdkSessionPort {
   /** True if this attempt has sent a command or a step result. */
   #hasAddedEntries = false;
   #stopGrace: (() => void) | undefined = undefined;
+  /** True from a wait outside `ctx` until the next recorded command or step with an undo. See `#needsDurableStart`. */
+  #hasWaitedOutside = false;
 
   /** True while the handler is replaying the work of earlier attempts. */
   get isReplaying(): boolean {
@@ -485,6 +488,7 @@ export class Session implements SdkSessionPort {
       this.#send(command);
       return command;
     }
+    this.#takeOutsideWait();
     const mismatch = this.#commands.match(recorded, command, entry);
     if (mismatch !== undefined) this.#fail(mismatch);
     if (this.#cancellations?.isHeld === true) this.#continueDeliveries();
@@ -541,7 +545,10 @@ export class Session implements SdkSessionPort {
   register(operation: Operation): void {
     operation.isCleanup = this.isInCleanup;
     this.#operations.add(operation);
-    if (operation.awaits.kind !== "completion") this.#continueDeliveries();
+    if (operation.awaits.kind !== "completion") {
+      this.#detectOutsideWait();
+      this.#continueDeliveries();
+    }
     this.#reconsiderEnd();
   }
 
@@ -597,7 +604,8 @@ export class Session implements SdkSessionPort {
     const issued = this.issue(command, entry);
     if (issued === undefined) return operation.promise;
     step.kept = this.#commands.kept?.step(completionId);
-    if (role === "at-most-once" && issued === command && !step.kept) this.notes.holdStep(completionId);
+    if (this.#needsDurableStart(options) && issued === command && !step.kept)
+      this.notes.holdStep(completionId);
     if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;
     this.#operations.add(operation);
@@ -607,6 +615,33 @@ export class Session implements SdkSessionPort {
     this.#steps.add(step);
     if (this.notes.holdsSteps) this.#reconsiderEnd();
     return operation.promise;
+  }
+
+  /**
+   * Returns true if the step must not run before its command is durable. A crash can lose the command of a step that has run. If
+   * the step directly follows a notification, a replay issues it again before it delivers a later cancellation, so the undo is
+   * known. After a wait outside `ctx`, only a recorded command makes the cancellation wait until the handler reaches the step.
+   */
+  #needsDurableStart(options: StepOptions | undefined): boolean {
+    return (options?.undo !== undefined && this.#takeOutsideWait()) || options?.role === "at-most-once";
+  }
+
+  /** Call for a command that is durable, or that steps will wait for. Returns true if it is the first after a wait outside `ctx`. */
+  #takeOutsideWait(): boolean {
+    this.#detectOutsideWait();
+    const hasWaitedOutside = this.#hasWaitedOutside;
+    this.#hasWaitedOutside = false;
+    return hasWaitedOutside;
+  }
+
+  /**
+   * Call before a wait that has no command, and therefore cannot delay a cancellation in a replay.
+   * If no delivery has resumed the handler, something outside `ctx` has. A round is opened, so that this wait counts only once.
+   */
+  #detectOutsideWait(): void {
+    if (!this.#hasHandlerStarted || this.#hasPendingTasks) return;
+    this.#hasWaitedOutside = true;
+    this.#turn = this.environment.turns.touch();
   }
 
   #stepChanged(step: RunStep): void {

@@ -2,8 +2,9 @@
 
 import assert from "node:assert/strict";
 import { describe } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 
-import { MessageType, outcomeOfFailure } from "@holdfast/protocol";
+import { FIRST_AWAKEABLE_SIGNAL, MessageType, outcomeOfFailure, stepStartNoteKey } from "@holdfast/protocol";
 import { handler, service, TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -28,6 +29,7 @@ export function checkOutcomes(check: CheckSession): void {
   describe("step outcomes:", () => {
     checkInterruptions(check);
     checkStepOptions(check);
+    checkOutsideWaits(check);
   });
 }
 
@@ -86,6 +88,69 @@ function checkInterruptions(check: CheckSession): void {
     await world.crash();
     await until(() => world.status(invocationId) === "completed", "the failure");
     assert.deepEqual(outcomesOf(world, invocationId), ["unknown"]);
+  });
+}
+
+function checkOutsideWaits(check: CheckSession): void {
+  for (const cancellation of ["strict", "once"] as const) {
+    for (const usesAwakeable of [false, true]) {
+      const wait = usesAwakeable ? "a wait outside ctx and an awakeable" : "a wait outside ctx";
+      check(
+        `a crash loses no undo of a step after ${wait}, with ${cancellation} cancellation`,
+        async (open) => {
+          const reserved = new Set<string>();
+          let hasCrashed = false;
+          const go = async (ctx: Context): Promise<void> => {
+            // After the crash, only the cancellation ends this wait.
+            await until(() => !hasCrashed || ctx.cancelSignal.aborted, "the cancellation");
+            ctx.cancelSignal.throwIfAborted();
+            await delay(1);
+            if (usesAwakeable) await ctx.awakeable().promise;
+            world.log.isHeld = !hasCrashed;
+            await ctx.run("reserve", () => void reserved.add("seat"), {
+              undo: () => reserved.delete("seat"),
+            });
+          };
+          const flow = service("flow", { cancellation }, { go });
+          const world = await open([flow]);
+          const { invocationId } = await world.client.send(flow.go);
+          if (usesAwakeable) await world.signal(invocationId, FIRST_AWAKEABLE_SIGNAL, "go");
+          await until(
+            () => world.journal(invocationId).some(({ type }) => type === MessageType.Run),
+            "the start of the step",
+          );
+          hasCrashed = true;
+          await world.crash();
+          await world.client.handle(invocationId).cancel();
+          await until(() => world.status(invocationId) === "completed", "the cancellation");
+          assert.deepEqual([...reserved], []);
+        },
+      );
+    }
+  }
+
+  check("only the first step with an undo after a wait outside ctx waits for its start", async (open) => {
+    const undone: string[] = [];
+    const go = async (ctx: Context): Promise<void> => {
+      const run = (name: string) => ctx.run(name, () => name, { undo: () => undone.push(name) });
+      await run("first");
+      await delay(1);
+      await Promise.all([run("held"), run("concurrent")]);
+      await run("next");
+      await delay(1);
+      await ctx.run("no undo", () => 1);
+      await run("last");
+      decline();
+    };
+    const flow = service("flow", { go });
+    const world = await open([flow]);
+    const { invocationId } = await world.client.send(flow.go);
+    await assert.rejects(world.client.handle(invocationId).attach(), /declined/);
+    assert.deepEqual(undone, ["last", "next", "concurrent", "held", "first"]);
+    assert.deepEqual(
+      world.journal(invocationId).flatMap((entry) => ("note" in entry ? [entry.note?.subject] : [])),
+      [stepStartNoteKey(2)],
+    );
   });
 }
 
