@@ -61,7 +61,6 @@ export type ChatAction =
 /** Reports a permanent error in the response to "follow", whose status has already been sent. */
 export type ChatStreamError = { readonly type: "rejected"; readonly message: string };
 
-/** The end of a chat. */
 export interface ChatTail {
   /** The invocation that is answering, if any. */
   readonly invocationId?: string | undefined;

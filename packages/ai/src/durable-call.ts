@@ -27,11 +27,9 @@ import {
   type ToolSet,
 } from "ai";
 
-import { CallbackScope, checkAfterCallbacks, watchCallbackErrors } from "./callback-errors.ts";
 import { FileDownloads } from "./file-downloads.ts";
 import { callModel, streamModel, type Model, type ModelPart } from "./model-call.ts";
 import { toAiSdkError, toModelError, UNKNOWN_OUTCOME_TEXT } from "./provider-error.ts";
-import { usesAdapterRevision2, nextStepName } from "./step-names.ts";
 import { toStorable, withoutBigints } from "./tool-output.ts";
 import { checkSettings } from "./unsupported-settings.ts";
 
@@ -362,4 +360,121 @@ async function finalOutput(result: unknown): Promise<unknown> {
   let last: unknown;
   for await (last of result as AsyncIterable<unknown>);
   return last;
+}
+
+// Numbers the calls of `generateText` and `streamText` in an invocation.
+//
+// The number is part of the name of a call's model steps. If timing changes the order of two calls, the replay therefore
+// reports a mismatch instead of swapping their responses. The name does not depend on the prompt, which a release can edit.
+
+/** This name is stored in journals. */
+const REVISION = "holdfast/ai revision 2";
+
+const counts = new WeakMap<Context, number>();
+
+/** Call synchronously when a call starts. Returns the name of its model steps. */
+function nextStepName(ctx: Context): string {
+  const number = (counts.get(ctx) ?? 0) + 1;
+  counts.set(ctx, number);
+  return number > 1 && usesAdapterRevision2(ctx) ? `model ${number}` : "model";
+}
+
+/**
+ * False if the first revision of the adapter has recorded the journal beyond this point. That revision named every model step
+ * "model", downloaded files outside the step, and called neither `onError` nor `onAbort`. The first use delays the next step
+ * until the result is durable, so call this function only where the revisions differ.
+ */
+function usesAdapterRevision2(ctx: Context): boolean {
+  try {
+    return ctx.since(REVISION);
+  } catch (error) {
+    // An older server cannot record the result.
+    if (error instanceof UsageError) return false;
+    throw error;
+  }
+}
+
+// Reports the errors of callbacks. The AI SDK catches these errors and continues the call.
+
+type Report = (error: unknown) => void;
+
+const LISTENER = /^(experimental_)?on[A-Z]/;
+/** These callbacks can throw an ordinary error to mark a tool call as invalid. */
+const INPUT_HOOK = /^(experimental_)?(repairToolCall|refineToolInput)$/;
+
+/** Returns a copy of the settings or of a tool, whose callbacks pass their errors to `report`. */
+function watchCallbackErrors<Owner extends object>(owner: Owner, report: Report): Owner {
+  const reportUnlessInvalid: Report = (error) => {
+    if (error instanceof TerminalError || error instanceof PauseError) report(error);
+  };
+  const entries = Object.entries(owner).map(([name, value]: [string, unknown]) => {
+    if (LISTENER.test(name)) return [name, watchCallback(value, owner, report)];
+    return [name, INPUT_HOOK.test(name) ? watchCallback(value, owner, reportUnlessInvalid) : value];
+  });
+  return Object.fromEntries(entries) as Owner;
+}
+
+/** `value` is a callback, or an object with one callback for each tool. */
+function watchCallback(value: unknown, owner: object, report: Report): unknown {
+  if (typeof value === "object" && value !== null)
+    return Object.fromEntries(
+      Object.entries(value).map(([name, each]) => [name, watchCallback(each, value, report)]),
+    );
+  if (typeof value !== "function") return value;
+  return async (...args: unknown[]): Promise<unknown> => {
+    try {
+      return await Reflect.apply(value, owner, args);
+    } catch (error) {
+      report(error);
+      throw error;
+    }
+  };
+}
+
+/** Loaded through `process`, because an import would tie the package to one runtime. */
+const hooks = (globalThis as Partial<typeof globalThis>).process?.getBuiltinModule?.("node:async_hooks");
+const scopes = hooks === undefined ? undefined : new hooks.AsyncLocalStorage<CallbackScope>();
+
+/** Distinguishes the code of a callback from handler code that runs concurrently. */
+class CallbackScope {
+  #isRunning = false;
+
+  run(callback: () => unknown): Promise<void> {
+    const call = async (): Promise<void> => {
+      this.#isRunning = true;
+      try {
+        await callback();
+      } finally {
+        this.#isRunning = false;
+      }
+    };
+    return scopes === undefined ? call() : scopes.run(this, call);
+  }
+
+  /** In a runtime without asynchronous contexts, this is true for all code while the callback is running. */
+  get isCurrent(): boolean {
+    return this.#isRunning && (scopes === undefined || scopes.getStore() === this);
+  }
+}
+
+/**
+ * Makes each promise and stream of a `streamText` result call `check` after the last callback has returned. The AI SDK resolves
+ * the promises before it calls `onEnd`. A promise that `onEnd` reads does not wait, because `onEnd` may be awaiting it.
+ */
+function checkAfterCallbacks(
+  result: { consumeStream(): PromiseLike<void> },
+  check: () => void,
+  endScope: CallbackScope,
+): void {
+  const prototype = Object.getPrototypeOf(result) as object;
+  for (const [name, descriptor] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
+    if (descriptor.get === undefined) continue;
+    const get = (): unknown => {
+      const value: unknown = Reflect.get(prototype, name, result);
+      if (value instanceof ReadableStream) return value.pipeThrough(new TransformStream({ flush: check }));
+      if (!(value instanceof Promise) || endScope.isCurrent) return value;
+      return value.then((resolved: unknown) => result.consumeStream().then(() => resolved));
+    };
+    Object.defineProperty(result, name, { get });
+  }
 }

@@ -9,10 +9,12 @@ import {
   type ChatTail,
   type ChatStreamError,
   type ChatSubmission,
+  countMessageSteps,
+  textLength,
+  type ToolResponse,
+  type ToolResponses,
 } from "./chat-protocol.ts";
-import { isSameUserMessage, showsFullResponse } from "./compare-messages.ts";
 import { messageToChunks } from "./message-chunks.ts";
-import { randomId, toSubmission } from "./submission.ts";
 import { warnOnce } from "./warn.ts";
 
 /** Options of `HoldfastChatTransport`. */
@@ -194,8 +196,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     // This reason keeps `useChat` from retrying the answer automatically.
     if (isUnfinished && stored.length > 0) stored.push({ type: "finish", finishReason: "interrupted" });
     // An answer can complete after the page has loaded. It then comes from the history.
-    const hasNews = message?.role === "assistant" && !showsFullResponse(last, message);
-    if (invocationId === undefined && !hasNews) return null;
+    const hasUpdates = message?.role === "assistant" && !showsFullResponse(last, message);
+    if (invocationId === undefined && !hasUpdates) return null;
     state.pending = { invocationId, connection: AbortSignal.abort() };
     return this.#stream(caller, stored, state.pending);
   }
@@ -401,4 +403,114 @@ async function retry<Result>(
     }
     await new Promise((resolve) => setTimeout(resolve, Math.min(RETRY_MS_MIN * 2 ** failures, RETRY_MS_MAX)));
   }
+}
+
+// Compares the messages that a page shows with stored ones. It runs in browsers, so it imports only types from the AI SDK.
+
+/** Ignores metadata, which a page may add for its own use. */
+function isSameUserMessage(visible: UIMessage | undefined, other: UIMessage | undefined): boolean {
+  return (
+    visible !== undefined &&
+    visible.id === other?.id &&
+    JSON.stringify(visible.parts) === JSON.stringify(other.parts)
+  );
+}
+
+/**
+ * True if a page shows everything that a stored answer has. The page can be ahead, because it adds decisions and tool results
+ * before it submits them. Showing such an answer again would discard them, and would run the browser's tools again.
+ */
+function showsFullResponse(visible: UIMessage | undefined, stored: UIMessage): boolean {
+  if (visible?.id !== stored.id || countMessageSteps(visible) !== countMessageSteps(stored)) return false;
+  // The stream delivers sources, files and custom parts after their step is recorded, so their positions differ on the page.
+  const contentOf = ({ parts }: UIMessage): UIMessage["parts"] => {
+    const groupOf = (part: UIMessage["parts"][number]): string =>
+      "text" in part || "toolCallId" in part ? "" : part.type;
+    return parts
+      .filter(({ type }) => type !== "step-start")
+      .toSorted((a, b) => groupOf(a).localeCompare(groupOf(b)));
+  };
+  const [own, parts] = [contentOf(visible), contentOf(stored)];
+  const shows = (part: UIMessage["parts"][number], index: number): boolean => {
+    const other = own[index];
+    if (other?.type !== part.type) return false;
+    if ("text" in part && "text" in other) return other.text === part.text;
+    if (!("toolCallId" in part && "toolCallId" in other) || other.state === part.state) return true;
+    if (part.state === "approval-requested") return other.state === "approval-responded";
+    return part.state === "input-available" && other.state.startsWith("output-");
+  };
+  return own.length === parts.length && parts.every(shows);
+}
+
+// Converts the messages of a page to a submission. It runs in browsers, so it imports only types from the AI SDK.
+
+/** In characters of JSON. Large results of the server's own tools must not make a message exceed the request limit. */
+const RESULTS_LENGTH_MAX = 500_000;
+/** Bounds the size of a request. The server needs only the newest IDs. */
+const REMOVED_MAX = 1_000;
+
+/** Sends only what is new. The server has the history. */
+function toSubmission(
+  { trigger, messageId, messages }: Parameters<ChatTransport<UIMessage>["sendMessages"]>[0],
+  unsentIds: ReadonlySet<string>,
+  known: ReadonlyMap<string, readonly UIMessage[]>,
+  isAttached: boolean,
+): ChatSubmission {
+  const message = messages.at(-1);
+  if (message === undefined) throw new Error("The chat has no message to submit.");
+  if (message.role !== "assistant") {
+    const unsent = messages.slice(0, -1).filter(({ id }) => unsentIds.has(id));
+    const visibleIds = new Set(messages.map(({ id }) => id));
+    const removedIds = [...known.keys()].filter((id) => !visibleIds.has(id)).slice(-REMOVED_MAX);
+    const [first = message] = messages;
+    const content = {
+      message,
+      ...(unsent.length === 0 ? {} : { unsent }),
+      ...(removedIds.length === 0 ? {} : { removedIds }),
+      ...(first === message ? {} : { firstId: first.id }),
+      ...lastToolResults(messages),
+    };
+    if (trigger === "submit-message" && messageId === undefined)
+      return { id: `append:${message.id}`, type: "append", ...content };
+    // An edit and a retry both pass a message ID. The server compares the message, but another tab may have edited its copy.
+    const isRetry = known.get(message.id)?.some((each) => matchesStoredEntry(each, message)) === true;
+    const type = trigger === "submit-message" ? "replace" : "regenerate";
+    return { id: `${type}:${randomId()}`, type, isRetry, isAttached, ...content };
+  }
+  // The history rejects a second response. With a fixed ID, a rejected or stopped response would block the next one.
+  return {
+    id: `respond:${randomId()}`,
+    type: "respond",
+    textLength: textLength(message),
+    ...toolResponses(message),
+  };
+}
+
+/** Returns the tool results in the last step of the previous answer. The page may have added them without submitting them. */
+function lastToolResults(messages: readonly UIMessage[]): { readonly results?: ToolResponses } {
+  const response = messages.findLast(({ role }) => role === "assistant");
+  if (response === undefined) return {};
+  const all = toolResponses(response);
+  const responses = all.responses.filter(({ approved }) => approved === undefined);
+  const isSent = responses.length > 0 && JSON.stringify(responses).length <= RESULTS_LENGTH_MAX;
+  return isSent ? { results: { ...all, responses } } : {};
+}
+
+function toolResponses(message: UIMessage): ToolResponses {
+  const stepStart = message.parts.findLastIndex(({ type }) => type === "step-start");
+  const responses = message.parts.slice(stepStart + 1).flatMap((part): ToolResponse[] => {
+    if (!("toolCallId" in part)) return [];
+    const { toolCallId, state, approval, output, errorText } = part;
+    if (state === "approval-responded")
+      return [{ toolCallId, approved: approval.approved, reason: approval.reason }];
+    return state === "output-available" || state === "output-error"
+      ? [{ toolCallId, output, errorText }]
+      : [];
+  });
+  return { messageId: message.id, steps: countMessageSteps(message), responses };
+}
+
+/** Browsers provide `crypto.randomUUID` only in secure contexts. */
+function randomId(): string {
+  return crypto.getRandomValues(new Uint32Array(4)).join("-");
 }

@@ -1,4 +1,3 @@
-/** Validates what a browser sends. */
 import { TerminalError } from "@holdfast/sdk";
 
 import type { ChatAction, ChatSubmission } from "./chat-protocol.ts";

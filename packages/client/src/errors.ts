@@ -1,4 +1,3 @@
-/** The errors that the client throws. */
 import {
   decodeValue,
   IngressHeader,
@@ -89,7 +88,6 @@ export class InvocationFailedError extends HoldfastClientError {
 
 brandErrorClasses({ HoldfastClientError, InvocationFailedError });
 
-/** Converts an unsuccessful response to an error. */
 export async function errorFromResponse(
   response: Response,
   parse?: ValueFormat["parse"],
@@ -99,7 +97,7 @@ export async function errorFromResponse(
   const invocationId = response.headers.get(IngressHeader.invocationId) ?? undefined;
   if (problem === undefined) {
     return new HoldfastClientError(
-      `The server responded with HTTP ${response.status}: ${text.slice(0, BODY_SHOWN_MAX)}`,
+      `The server responded with HTTP ${response.status}: ${text.slice(0, BODY_EXCERPT_MAX)}`,
       {
         code: "unexpected-response",
         status: response.status,
@@ -130,7 +128,7 @@ export function retryAfterMs({ headers }: Response): number | undefined {
   return /^\d{1,5}$/.test(seconds) ? 1_000 * Number(seconds) : undefined;
 }
 
-const BODY_SHOWN_MAX = 200;
+const BODY_EXCERPT_MAX = 200;
 
 /** Parses the error in a response body. Returns undefined if the response did not come from Holdfast. */
 export function parseErrorBody(

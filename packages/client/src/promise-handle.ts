@@ -26,7 +26,6 @@ export interface PromiseSettled<Value> {
 
 const NOT_READY = 470;
 
-/** Returns the ingress path of a promise. */
 export function promisePath(
   workflow: string,
   key: string,

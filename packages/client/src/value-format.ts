@@ -14,7 +14,6 @@ export interface ValueFormat {
   /** `what` names the value in an UnstorableValueError. */
   readonly encode: (value: unknown, what: string) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => unknown;
-  /** Converts the options of a schedule to the fields of a request. */
   readonly scheduleJson: (options: { readonly input?: unknown }) => object;
 }
 

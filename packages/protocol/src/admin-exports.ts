@@ -1,4 +1,3 @@
-/** The names of the admin API that the package exports. */
 export type {
   BulkProgress,
   BulkRequest,

@@ -47,11 +47,11 @@ function createAlphabet(characters: string): { readonly codes: Uint8Array; reado
 
 function encode(bytes: Uint8Array, codes: Uint8Array, padded: boolean): string {
   const rest = bytes.length % 3;
-  const whole = bytes.length - rest;
+  const groupBytes = bytes.length - rest;
   const tailLength = rest === 0 ? 0 : padded ? 4 : rest + 1;
-  const output = new Uint8Array((whole / 3) * 4 + tailLength).fill(61);
+  const output = new Uint8Array((groupBytes / 3) * 4 + tailLength).fill(61);
   let at = 0;
-  for (let index = 0; index < whole; index += 3) {
+  for (let index = 0; index < groupBytes; index += 3) {
     const group = (byteAt(bytes, index) << 16) | (byteAt(bytes, index + 1) << 8) | byteAt(bytes, index + 2);
     output[at++] = byteAt(codes, group >> 18);
     output[at++] = byteAt(codes, (group >> 12) & 63);
@@ -59,7 +59,7 @@ function encode(bytes: Uint8Array, codes: Uint8Array, padded: boolean): string {
     output[at++] = byteAt(codes, group & 63);
   }
   if (rest > 0) {
-    const group = (byteAt(bytes, whole) << 16) | (rest === 2 ? byteAt(bytes, whole + 1) << 8 : 0);
+    const group = (byteAt(bytes, groupBytes) << 16) | (rest === 2 ? byteAt(bytes, groupBytes + 1) << 8 : 0);
     output[at++] = byteAt(codes, group >> 18);
     output[at++] = byteAt(codes, (group >> 12) & 63);
     if (rest === 2) output[at++] = byteAt(codes, (group >> 6) & 63);

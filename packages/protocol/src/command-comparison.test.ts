@@ -7,7 +7,7 @@ import { commandDifference } from "./command-comparison.ts";
 import { decodeMessage, encodeMessage } from "./message-codec.ts";
 import { MessageType, type CallCommand, type Command, type Failure } from "./message.ts";
 import { commandArbitraries } from "./testing/message-arbitrary.ts";
-import { encodeValue } from "./value-codec.ts";
+import { encodeValue } from "./value-encoder.ts";
 
 const utf8 = new TextEncoder();
 

@@ -22,8 +22,8 @@ import { stripTypeMarkers } from "./value-type-markers.ts";
 export type CommandDifference = { readonly field: string; readonly recorded: string; readonly now: string };
 
 /** Long strings are truncated to the part around the difference. */
-const SHOWN_CHARACTERS_MAX = 120;
-const SHOWN_CONTEXT_CHARACTERS = 40;
+const EXCERPT_LENGTH_MAX = 120;
+const EXCERPT_CONTEXT_LENGTH = 40;
 
 const previewDecoder = new TextDecoder();
 
@@ -34,52 +34,44 @@ export function commandDifference(recorded: Command, now: Command): CommandDiffe
   }
   if (recorded.type === MessageType.Input) return undefined;
   // Treat an empty name as absent, because empty names are not stored.
-  return (
-    differentText("name", recorded.name || undefined, now.name || undefined) ?? differentFields(recorded, now)
-  );
+  const difference = differentText("name", recorded.name || undefined, now.name || undefined);
+  return difference ?? differentFields(...([now.type, recorded, now] as SameType));
 }
 
-function differentFields(a: Command, b: Command): CommandDifference | undefined {
-  switch (a.type) {
+type SameType<Each = Command> = Each extends Command ? [type: Each["type"], a: Each, b: Each] : never;
+
+const differentFields: (...commands: SameType) => CommandDifference | undefined = (type, a, b) => {
+  switch (type) {
     case MessageType.Run:
     case MessageType.Sleep:
     case MessageType.GetLazyStateKeys:
-      return b.type === a.type ? differentId(a.completionId, b.completionId) : undefined;
+      return differentId(a.completionId, b.completionId);
     case MessageType.Call:
-      return b.type === a.type
-        ? (differentCall(a, b) ?? differentId(a.completionId, b.completionId))
-        : undefined;
+      return differentCall(a, b) ?? differentId(a.completionId, b.completionId);
     case MessageType.OneWayCall:
-      return b.type === a.type ? differentCall(a, b) : undefined;
+      return differentCall(a, b);
     case MessageType.GetLazyState:
     case MessageType.GetPromise:
     case MessageType.PeekPromise:
-      return b.type === a.type
-        ? (differentText("key", a.key, b.key) ?? differentId(a.completionId, b.completionId))
-        : undefined;
+      return differentText("key", a.key, b.key) ?? differentId(a.completionId, b.completionId);
     case MessageType.GetEagerState:
     case MessageType.ClearState:
-      return b.type === a.type ? differentText("key", a.key, b.key) : undefined;
+      return differentText("key", a.key, b.key);
     case MessageType.SetState:
-      return b.type === a.type
-        ? (differentText("key", a.key, b.key) ?? differentBytes("value", a.value, b.value))
-        : undefined;
+      return differentText("key", a.key, b.key) ?? differentBytes("value", a.value, b.value);
     case MessageType.Output:
-      return b.type === a.type ? differentResult(a.result, b.result) : undefined;
+      return differentResult(a.result, b.result);
     case MessageType.CompletePromise:
-      if (b.type !== a.type) return undefined;
       return (
         differentText("key", a.key, b.key) ??
         differentResult(a.result, b.result) ??
         differentId(a.completionId, b.completionId)
       );
     case MessageType.CompleteAwakeable:
-      if (b.type !== a.type) return undefined;
       return (
         differentText("awakeableId", a.awakeableId, b.awakeableId) ?? differentResult(a.result, b.result)
       );
     case MessageType.SendSignal:
-      if (b.type !== a.type) return undefined;
       return (
         differentText("target", a.target, b.target) ??
         differentText("signal", a.signalName ?? a.index?.toString(), b.signalName ?? b.index?.toString()) ??
@@ -87,13 +79,11 @@ function differentFields(a: Command, b: Command): CommandDifference | undefined 
       );
     case MessageType.AttachInvocation:
     case MessageType.GetInvocationOutput:
-      if (b.type !== a.type) return undefined;
       return (
         differentText("target", formatTarget(a.target), formatTarget(b.target)) ??
         differentId(a.completionId, b.completionId)
       );
     case MessageType.Reschedule:
-      if (b.type !== a.type) return undefined;
       return differentText("target", a.target, b.target) ?? differentId(a.completionId, b.completionId);
     case MessageType.WriteStream:
     case MessageType.AppendList:
@@ -102,13 +92,13 @@ function differentFields(a: Command, b: Command): CommandDifference | undefined 
     case MessageType.RequestEvent:
     case MessageType.CancelCalls:
     case MessageType.EndCalls:
-      return differentExtension(a, b as ExtensionCommand);
+      return differentExtension(a, b);
     case MessageType.ClearAllState:
     case MessageType.GetEagerStateKeys:
     case MessageType.Input:
       return undefined;
   }
-}
+};
 
 /** The compared fields of stream, list and event commands. A release may change limits and `lookBackMs`. */
 const EXTENSION_FIELDS = [
@@ -233,14 +223,14 @@ function formatTarget(target: InvocationTarget): string {
 
 /** Returns the index at which to start the excerpts of two long strings, so that the difference is visible. */
 function excerptStart(a: string, b: string): number {
-  if (a.length <= SHOWN_CHARACTERS_MAX && b.length <= SHOWN_CHARACTERS_MAX) return 0;
+  if (a.length <= EXCERPT_LENGTH_MAX && b.length <= EXCERPT_LENGTH_MAX) return 0;
   let common = 0;
   while (common < a.length && a[common] === b[common]) common++;
-  return Math.max(0, common - SHOWN_CONTEXT_CHARACTERS);
+  return Math.max(0, common - EXCERPT_CONTEXT_LENGTH);
 }
 
 function formatText(text: string | undefined, from: number): string {
   if (text === undefined) return "(none)";
-  const end = from + SHOWN_CHARACTERS_MAX;
+  const end = from + EXCERPT_LENGTH_MAX;
   return `${from > 0 ? "…" : ""}${text.slice(from, end)}${text.length > end ? "…" : ""}`;
 }

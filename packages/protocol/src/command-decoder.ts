@@ -1,5 +1,3 @@
-/** Decodes the bodies of commands; the counterpart of `command-encoder.ts`. */
-
 import {
   DELAY_FIELD,
   QUEUE_OPTIONS_FIELD,
@@ -8,33 +6,7 @@ import {
   SIGNAL_PROTO_FIELDS,
 } from "./command-encoder.ts";
 import { readExtension } from "./extension-codec.ts";
-import {
-  MessageType,
-  type AttachInvocationCommand,
-  type CallCommand,
-  type ClearAllStateCommand,
-  type ClearStateCommand,
-  type Command,
-  type CompleteAwakeableCommand,
-  type CompletePromiseCommand,
-  type GetEagerStateCommand,
-  type GetEagerStateKeysCommand,
-  type GetInvocationOutputCommand,
-  type GetLazyStateCommand,
-  type GetLazyStateKeysCommand,
-  type GetPromiseCommand,
-  type Header,
-  type InputCommand,
-  type InvocationTarget,
-  type OneWayCallCommand,
-  type OutputCommand,
-  type PeekPromiseCommand,
-  type RescheduleCommand,
-  type RunCommand,
-  type SendSignalCommand,
-  type SetStateCommand,
-  type SleepCommand,
-} from "./message.ts";
+import { MessageType, type Command, type Header, type InvocationTarget } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 import { parseQueueing, type Queueing } from "./queue-options.ts";
@@ -45,7 +17,7 @@ import {
   readKeyValue,
   readResult,
   requireCompletionId,
-  type Mutable,
+  type Decoded,
   type ResultFieldNumbers,
 } from "./result-codec.ts";
 
@@ -115,10 +87,7 @@ export function readStateKeys(reader: ProtobufReader): string[] {
   return keys;
 }
 
-function readPlain<T extends RunCommand | GetLazyStateKeysCommand>(
-  reader: ProtobufReader,
-  command: Mutable<T>,
-): T {
+function readPlain(reader: ProtobufReader, command: Decoded<"Run" | "GetLazyStateKeys">): Command {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 11) command.completionId = reader.uint32();
     else readCommandMeta(reader, field, command);
@@ -127,10 +96,10 @@ function readPlain<T extends RunCommand | GetLazyStateKeysCommand>(
   return command;
 }
 
-function readKeyed<T extends GetLazyStateCommand | GetPromiseCommand | PeekPromiseCommand>(
+function readKeyed(
   reader: ProtobufReader,
-  command: Mutable<T>,
-): T {
+  command: Decoded<"GetLazyState" | "GetPromise" | "PeekPromise">,
+): Command {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else if (field === 11) command.completionId = reader.uint32();
@@ -140,9 +109,9 @@ function readKeyed<T extends GetLazyStateCommand | GetPromiseCommand | PeekPromi
   return command;
 }
 
-function readCall(reader: ProtobufReader): CallCommand {
+function readCall(reader: ProtobufReader): Decoded<"Call"> {
   const headers: Header[] = [];
-  const command: Mutable<CallCommand> = {
+  const command: Decoded<"Call"> = {
     type: MessageType.Call,
     service: "",
     handler: "",
@@ -171,9 +140,9 @@ function readCall(reader: ProtobufReader): CallCommand {
   return command;
 }
 
-function readOneWayCall(reader: ProtobufReader): OneWayCallCommand {
+function readOneWayCall(reader: ProtobufReader): Decoded<"OneWayCall"> {
   const headers: Header[] = [];
-  const command: Mutable<OneWayCallCommand> = {
+  const command: Decoded<"OneWayCall"> = {
     type: MessageType.OneWayCall,
     service: "",
     handler: "",
@@ -211,8 +180,8 @@ function readQueueing(reader: ProtobufReader): Queueing {
   );
 }
 
-function readSleep(reader: ProtobufReader): SleepCommand {
-  const command: Mutable<SleepCommand> = { type: MessageType.Sleep, wakeUpAt: 0, completionId: 0 };
+function readSleep(reader: ProtobufReader): Decoded<"Sleep"> {
+  const command: Decoded<"Sleep"> = { type: MessageType.Sleep, wakeUpAt: 0, completionId: 0 };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.wakeUpAt = reader.uint64();
     else if (field === DELAY_FIELD) command.afterMs = reader.uint64();
@@ -223,9 +192,9 @@ function readSleep(reader: ProtobufReader): SleepCommand {
   return command;
 }
 
-function readInput(reader: ProtobufReader): InputCommand {
+function readInput(reader: ProtobufReader): Decoded<"Input"> {
   const headers: Header[] = [];
-  const command: Mutable<InputCommand> = { type: MessageType.Input, headers, value: EMPTY_BYTES };
+  const command: Decoded<"Input"> = { type: MessageType.Input, headers, value: EMPTY_BYTES };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) headers.push(readKeyValue(reader));
     else if (field === 14) command.value = reader.wrappedBytes();
@@ -234,15 +203,15 @@ function readInput(reader: ProtobufReader): InputCommand {
   return command;
 }
 
-function readOutput(reader: ProtobufReader): OutputCommand {
-  const command: Mutable<OutputCommand> = { type: MessageType.Output, result: VOID_RESULT };
+function readOutput(reader: ProtobufReader): Decoded<"Output"> {
+  const command: Decoded<"Output"> = { type: MessageType.Output, result: VOID_RESULT };
   for (let field = reader.next(); field !== 0; field = reader.next())
     readResultOrMeta(reader, OUTPUT_PROTO_FIELDS, field, command);
   return command;
 }
 
-function readSetState(reader: ProtobufReader): SetStateCommand {
-  const command: Mutable<SetStateCommand> = { type: MessageType.SetState, key: "", value: EMPTY_BYTES };
+function readSetState(reader: ProtobufReader): Decoded<"SetState"> {
+  const command: Decoded<"SetState"> = { type: MessageType.SetState, key: "", value: EMPTY_BYTES };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else if (field === 3) command.value = reader.wrappedBytes();
@@ -251,8 +220,8 @@ function readSetState(reader: ProtobufReader): SetStateCommand {
   return command;
 }
 
-function readClearState(reader: ProtobufReader): ClearStateCommand {
-  const command: Mutable<ClearStateCommand> = { type: MessageType.ClearState, key: "" };
+function readClearState(reader: ProtobufReader): Decoded<"ClearState"> {
+  const command: Decoded<"ClearState"> = { type: MessageType.ClearState, key: "" };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else readCommandMeta(reader, field, command);
@@ -260,14 +229,14 @@ function readClearState(reader: ProtobufReader): ClearStateCommand {
   return command;
 }
 
-function readClearAllState(reader: ProtobufReader): ClearAllStateCommand {
-  const command: Mutable<ClearAllStateCommand> = { type: MessageType.ClearAllState };
+function readClearAllState(reader: ProtobufReader): Decoded<"ClearAllState"> {
+  const command: Decoded<"ClearAllState"> = { type: MessageType.ClearAllState };
   for (let field = reader.next(); field !== 0; field = reader.next()) readCommandMeta(reader, field, command);
   return command;
 }
 
-function readGetEagerState(reader: ProtobufReader): GetEagerStateCommand {
-  const command: Mutable<GetEagerStateCommand> = {
+function readGetEagerState(reader: ProtobufReader): Decoded<"GetEagerState"> {
+  const command: Decoded<"GetEagerState"> = {
     type: MessageType.GetEagerState,
     key: "",
     value: undefined,
@@ -280,8 +249,8 @@ function readGetEagerState(reader: ProtobufReader): GetEagerStateCommand {
   return command;
 }
 
-function readGetEagerStateKeys(reader: ProtobufReader): GetEagerStateKeysCommand {
-  const command: Mutable<GetEagerStateKeysCommand> = { type: MessageType.GetEagerStateKeys, keys: [] };
+function readGetEagerStateKeys(reader: ProtobufReader): Decoded<"GetEagerStateKeys"> {
+  const command: Decoded<"GetEagerStateKeys"> = { type: MessageType.GetEagerStateKeys, keys: [] };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 14) command.keys = readStateKeys(reader);
     else readCommandMeta(reader, field, command);
@@ -289,8 +258,8 @@ function readGetEagerStateKeys(reader: ProtobufReader): GetEagerStateKeysCommand
   return command;
 }
 
-function readCompletePromise(reader: ProtobufReader): CompletePromiseCommand {
-  const command: Mutable<CompletePromiseCommand> = {
+function readCompletePromise(reader: ProtobufReader): Decoded<"CompletePromise"> {
+  const command: Decoded<"CompletePromise"> = {
     type: MessageType.CompletePromise,
     key: "",
     result: VOID_RESULT,
@@ -305,8 +274,8 @@ function readCompletePromise(reader: ProtobufReader): CompletePromiseCommand {
   return command;
 }
 
-function readSendSignal(reader: ProtobufReader): SendSignalCommand {
-  const command: Mutable<SendSignalCommand> = {
+function readSendSignal(reader: ProtobufReader): Decoded<"SendSignal"> {
+  const command: Decoded<"SendSignal"> = {
     type: MessageType.SendSignal,
     target: "",
     result: VOID_RESULT,
@@ -330,8 +299,8 @@ function readSendSignal(reader: ProtobufReader): SendSignalCommand {
 function readTargeted(
   reader: ProtobufReader,
   type: typeof MessageType.AttachInvocation | typeof MessageType.GetInvocationOutput,
-): AttachInvocationCommand | GetInvocationOutputCommand {
-  const command: Mutable<AttachInvocationCommand | GetInvocationOutputCommand> = {
+): Decoded<"AttachInvocation" | "GetInvocationOutput"> {
+  const command: Decoded<"AttachInvocation" | "GetInvocationOutput"> = {
     type,
     target: { kind: "invocation", id: "" },
     completionId: 0,
@@ -367,8 +336,8 @@ function readTarget(reader: ProtobufReader, variant: number): InvocationTarget {
     : { kind: "workflow", service, key, ...scope };
 }
 
-function readCompleteAwakeable(reader: ProtobufReader): CompleteAwakeableCommand {
-  const command: Mutable<CompleteAwakeableCommand> = {
+function readCompleteAwakeable(reader: ProtobufReader): Decoded<"CompleteAwakeable"> {
+  const command: Decoded<"CompleteAwakeable"> = {
     type: MessageType.CompleteAwakeable,
     awakeableId: "",
     result: VOID_RESULT,
@@ -380,8 +349,8 @@ function readCompleteAwakeable(reader: ProtobufReader): CompleteAwakeableCommand
   return command;
 }
 
-function readReschedule(reader: ProtobufReader): RescheduleCommand {
-  const command: Mutable<RescheduleCommand> = {
+function readReschedule(reader: ProtobufReader): Decoded<"Reschedule"> {
+  const command: Decoded<"Reschedule"> = {
     type: MessageType.Reschedule,
     target: "",
     invokeAt: 0,
@@ -402,7 +371,7 @@ function readResultOrMeta(
   reader: ProtobufReader,
   fields: ResultFieldNumbers,
   field: number,
-  command: Mutable<OutputCommand | CompletePromiseCommand | SendSignalCommand | CompleteAwakeableCommand>,
+  command: Decoded<"Output" | "CompletePromise" | "SendSignal" | "CompleteAwakeable">,
 ): void {
   const result = readResult(reader, fields, field);
   if (result === undefined) readCommandMeta(reader, field, command);

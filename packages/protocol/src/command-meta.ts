@@ -1,4 +1,3 @@
-/** The fields that all commands share. */
 import type { CancellationRule } from "./cancellation.ts";
 import type { StepRole } from "./step-role.ts";
 

@@ -2,9 +2,9 @@
 
 import { isSameBytes } from "./bytes.ts";
 import type { InvalidEvent } from "./events.ts";
-import { readExtension, writeExtension } from "./extension-codec.ts";
+import { type Layout, readExtension, readNested, writeExtension, writeNested } from "./extension-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
-import { readInheritedCommands, readInheritedKeys, writeInheritedKeys } from "./inherited-step-keys-codec.ts";
+import type { InheritedCommand } from "./inherited-commands.ts";
 import {
   ErrorBehavior,
   MessageType,
@@ -19,24 +19,29 @@ import {
   type StartMessage,
   type SuspendRequestMessage,
   type SuspensionMessage,
+  type ReplayLookAhead,
+  type Result,
 } from "./message.ts";
 import { readSchemaNoteProposal, writeSchemaNoteProposal } from "./notification-codec.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
-import { readReplayLookAhead, writeReplayLookAhead } from "./replay-look-ahead-codec.ts";
+import type { EventLookup, ListTail } from "./replay-look-ahead-data.ts";
 import {
   EMPTY_BYTES,
   type Mutable,
   readFailure,
   readKeyValue,
-  readTiming,
+  readOperationValue,
   requireCompletionId,
   VOID_RESULT,
   writeFailure,
   writeKeyValues,
-  writeTiming,
+  writeOperationValue,
+  readResult,
+  writeResult,
 } from "./result-codec.ts";
+import type { InheritedStepKeys } from "./step-idempotency-keys.ts";
 import type { Tags } from "./tags.ts";
 import { readAttemptTrace, writeAttemptTrace } from "./trace-context-codec.ts";
 
@@ -55,6 +60,10 @@ const IS_PROVISIONAL = 101;
 const IS_BLOCKED = 102;
 /** The values of `SuspendRequest.early`, by their number in the encoding. */
 const EARLY_SUSPENSIONS = [undefined, "if-blocked", "provisional"] as const;
+const INVALID_EVENT: Layout<InvalidEvent> = [
+  ["index", "number"],
+  ["message", "text"],
+];
 
 type StartFlag = "takesSchemaNotes" | "isCodeReplaced" | "isMetered" | "endsCalls" | "mayBeReplaced";
 const START_FLAGS = new Map<number, StartFlag>([
@@ -183,13 +192,8 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
     if (start.isTrial !== true) writer.uint32(REPLAY_CHECK_ENTRIES, start.knownEntries);
   } else writer.string(101, start.handler);
   writer.uint32(102, start.attempt);
-  for (const [completionId, count] of start.stepFailures) {
-    const mark = writer.begin(103);
-    writer.uint32(1, completionId);
-    writer.uint32(2, count);
-    writer.end(mark);
-  }
-  for (const delay of start.stepDelays ?? []) writeTiming(writer, 108, delay);
+  for (const failures of start.stepFailures) writeOperationValue(writer, 103, failures);
+  for (const delay of start.stepDelays ?? []) writeOperationValue(writer, 108, delay);
   if (start.idempotencyKey !== undefined) writer.presentString(104, start.idempotencyKey);
   if (start.keptKeys !== undefined) writeInheritedKeys(writer, 109, start.keptKeys);
   writer.uint32(110, start.firstAwakeable ?? 0);
@@ -211,11 +215,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
     writeKeyValues(writer, 1, Object.entries(start.tags));
     writer.end(mark);
   }
-  if (start.awaitedBefore !== undefined) {
-    const mark = writer.begin(141);
-    writeAwaiting(writer, start.awaitedBefore);
-    writer.end(mark);
-  }
+  if (start.awaitedBefore !== undefined) writeInnerAwaiting(writer, 141, start.awaitedBefore);
   if (start.trace !== undefined) writeAttemptTrace(writer, 150, start.trace);
   if (start.lookAhead !== undefined) writeReplayLookAhead(writer, 142, start.lookAhead);
   if (start.acceptedBy === undefined) return;
@@ -261,7 +261,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 100) start.service = reader.string();
     else if (field === 101) start.handler = reader.string();
     else if (field === 102) start.attempt = reader.uint32();
-    else if (field === 103) stepFailures.push(readStepFailure(reader));
+    else if (field === 103) stepFailures.push(readOperationValue(reader));
     else if (field === 104) start.idempotencyKey = reader.string();
     else if (field === 109) start.keptKeys = readInheritedKeys(reader);
     else if (field === 110) start.firstAwakeable = reader.uint32();
@@ -271,7 +271,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 105) start.recordedOn = reader.string();
     else if (field === 106) start.deployment = reader.string();
     else if (field === 107) start.fence = reader.uint64();
-    else if (field === 108) start.stepDelays = [...(start.stepDelays ?? []), readTiming(reader)];
+    else if (field === 108) start.stepDelays = [...(start.stepDelays ?? []), readOperationValue(reader)];
     else if (field === 121) start.acceptedBy = { promises: "", ...start.acceptedBy, input: reader.string() };
     else if (field === 122) start.acceptedBy = { input: "", ...start.acceptedBy, promises: reader.string() };
     else if (field === 124) start.passedEntries = reader.uint32();
@@ -332,19 +332,6 @@ function readStateEntry(reader: ProtobufReader): readonly [string, Uint8Array] {
   return [key, value];
 }
 
-function readStepFailure(reader: ProtobufReader): readonly [number, number] {
-  let completionId = 0;
-  let count = 0;
-  const outer = reader.enter();
-  for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) completionId = reader.uint32();
-    else if (field === 2) count = reader.uint32();
-    else reader.skip();
-  }
-  reader.leave(outer);
-  return [completionId, count];
-}
-
 function writeAwaiting(writer: ProtobufWriter, awaiting: AwaitingSet): void {
   writer.packedUint32(1, awaiting.completions);
   writer.packedUint32(2, awaiting.signals);
@@ -355,6 +342,12 @@ function writeAwaiting(writer: ProtobufWriter, awaiting: AwaitingSet): void {
     consumed.push(count);
   }
   writer.packedUint32(100, consumed);
+}
+
+function writeInnerAwaiting(writer: ProtobufWriter, field: number, awaiting: AwaitingSet): void {
+  const mark = writer.begin(field);
+  writeAwaiting(writer, awaiting);
+  writer.end(mark);
 }
 
 function readInnerAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
@@ -401,16 +394,8 @@ function writeError(writer: ProtobufWriter, error: ErrorMessage): void {
   if (error.nextRetryDelayMs !== undefined) writer.presentUint64(8, error.nextRetryDelayMs);
   writer.uint32(9, error.behavior);
   if (error.sawCancel === true) writer.bool(101, true);
-  for (const { index, message } of error.invalidEvents ?? []) {
-    const start = writer.begin(102);
-    writer.uint32(1, index);
-    writer.string(2, message);
-    writer.end(start);
-  }
-  if (error.awaiting === undefined) return;
-  const mark = writer.begin(100);
-  writeAwaiting(writer, error.awaiting);
-  writer.end(mark);
+  for (const event of error.invalidEvents ?? []) writeNested(writer, 102, INVALID_EVENT, event);
+  if (error.awaiting !== undefined) writeInnerAwaiting(writer, 100, error.awaiting);
 }
 
 function readError(reader: ProtobufReader): ErrorMessage {
@@ -432,24 +417,12 @@ function readError(reader: ProtobufReader): ErrorMessage {
     else if (field === 8) error.nextRetryDelayMs = reader.uint64();
     else if (field === 9) error.behavior = toErrorBehavior(reader.uint32());
     else if (field === 100) error.awaiting = readInnerAwaiting(reader, "Error");
-    else if (field === 102) invalidEvents.push(readInvalidEvent(reader));
+    else if (field === 102) invalidEvents.push(readNested(reader, INVALID_EVENT));
     else if (field !== 101) reader.skip();
     else if (reader.bool()) error.sawCancel = true;
   }
   if (invalidEvents.length > 0) error.invalidEvents = invalidEvents;
   return error;
-}
-
-function readInvalidEvent(reader: ProtobufReader): InvalidEvent {
-  const outer = reader.enter();
-  const event = { index: 0, message: "" };
-  for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) event.index = reader.uint32();
-    else if (field === 2) event.message = reader.string();
-    else reader.skip();
-  }
-  reader.leave(outer);
-  return event;
 }
 
 function toErrorBehavior(value: number): ErrorBehavior {
@@ -540,4 +513,155 @@ function readNestedTags(reader: ProtobufReader): Tags {
   const tags = readTags(reader);
   reader.leave(outer);
   return tags;
+}
+
+// Encodes `InheritedStepKeys` in a Start message. Bases (field 1) and step keys (field 2) both consist of a string and a number. Step
+// keys have a second string. Field 3 contains the keys with an unknown outcome.
+
+function writeInheritedKeys(
+  writer: ProtobufWriter,
+  field: number,
+  { bases, steps, unknown = [] }: InheritedStepKeys,
+): void {
+  const mark = writer.begin(field);
+  for (const [base, last] of bases) writeItem(writer, 1, [base, last, ""]);
+  for (const step of steps) writeItem(writer, 2, step);
+  for (const key of unknown) writer.presentString(3, key);
+  writer.end(mark);
+}
+
+type Item = InheritedStepKeys["steps"][number];
+
+function writeItem(writer: ProtobufWriter, field: number, [text, number, key]: Item): void {
+  const mark = writer.begin(field);
+  writer.string(1, text);
+  writer.uint32(2, number);
+  writer.string(3, key);
+  writer.end(mark);
+}
+
+function readInheritedKeys(reader: ProtobufReader): InheritedStepKeys {
+  const bases: Item[] = [];
+  const steps: Item[] = [];
+  const unknown: string[] = [];
+  const outer = reader.enter();
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) bases.push(readItem(reader));
+    else if (field === 2) steps.push(readItem(reader));
+    else if (field === 3) unknown.push(reader.string());
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return { bases: bases.map(([base, last]) => [base, last]), steps, ...(unknown.length > 0 && { unknown }) };
+}
+
+/** Reads the kept commands of a Start message, which are sent in their stored form, as JSON. */
+function readInheritedCommands(reader: ProtobufReader): readonly InheritedCommand[] {
+  const text = reader.string();
+  try {
+    const kept = JSON.parse(text) as readonly InheritedCommand[];
+    if (kept.every(({ identity }) => typeof identity === "string")) return kept;
+  } catch {
+    // Reported below.
+  }
+  throw new ProtocolError("value-invalid", "The kept commands of the Start message cannot be read");
+}
+
+function readItem(reader: ProtobufReader): Item {
+  const item: [string, number, string] = ["", 0, ""];
+  const outer = reader.enter();
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) item[0] = reader.string();
+    else if (field === 2) item[1] = reader.uint32();
+    else if (field === 3) item[2] = reader.string();
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return item;
+}
+
+const RESULT_FIELDS = { void: 2, value: 3, failure: 4 };
+const EVENT_LOOKUP: Layout<Required<EventLookup>> = [
+  ["event", "text"],
+  ["key", "text"],
+  ["scope", "text"],
+  ["after", "number"],
+  ["lookBackMs", "number"],
+  ["received", "bytes"],
+];
+const LIST_TAIL: Layout<ListTail> = [
+  ["name", "text"],
+  ["length", "number"],
+  ["items", "items"],
+];
+
+function writeReplayLookAhead(
+  writer: ProtobufWriter,
+  field: number,
+  { now, promises, sleeps, events, lists }: ReplayLookAhead,
+): void {
+  const outer = writer.begin(field);
+  writer.uint64(1, now);
+  writer.bool(2, promises !== undefined);
+  for (const [name, result] of promises ?? []) {
+    const inner = writer.begin(3);
+    writer.string(1, name);
+    writeResult(writer, RESULT_FIELDS, result);
+    writer.end(inner);
+  }
+  for (const sleep of sleeps ?? []) writeOperationValue(writer, 4, sleep);
+  writer.bool(5, events !== undefined);
+  for (const event of events ?? [])
+    writeNested(writer, 6, EVENT_LOOKUP, { ...event, received: event.received ?? EMPTY_BYTES });
+  writer.bool(7, lists !== undefined);
+  for (const list of lists ?? []) writeNested(writer, 8, LIST_TAIL, list);
+  writer.end(outer);
+}
+
+function readReplayLookAhead(reader: ProtobufReader): ReplayLookAhead {
+  let now = 0;
+  let hasPromises = false;
+  const promises: Array<readonly [string, Result]> = [];
+  const sleeps: Array<readonly [number, number]> = [];
+  let [hasEvents, hasLists] = [false, false];
+  const events: EventLookup[] = [];
+  const lists: ListTail[] = [];
+  const outer = reader.enter();
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) now = reader.uint64();
+    else if (field === 2) hasPromises = reader.bool();
+    else if (field === 3) promises.push(readPromise(reader));
+    else if (field === 4) sleeps.push(readOperationValue(reader));
+    else if (field === 5) hasEvents = reader.bool();
+    else if (field === 6) events.push(readEvent(reader));
+    else if (field === 7) hasLists = reader.bool();
+    else if (field === 8) lists.push(readNested(reader, LIST_TAIL));
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return {
+    now,
+    ...(hasPromises && { promises }),
+    ...(sleeps.length > 0 && { sleeps }),
+    ...(hasEvents && { events }),
+    ...(hasLists && { lists }),
+  };
+}
+
+function readEvent(reader: ProtobufReader): EventLookup {
+  const { received, ...query } = readNested(reader, EVENT_LOOKUP);
+  return received.length === 0 ? query : { ...query, received };
+}
+
+function readPromise(reader: ProtobufReader): readonly [string, Result] {
+  let name = "";
+  let result = VOID_RESULT;
+  const outer = reader.enter();
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) name = reader.string();
+    else if (field <= RESULT_FIELDS.failure) result = readResult(reader, RESULT_FIELDS, field) ?? result;
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return [name, result];
 }

@@ -37,7 +37,7 @@ export function errorCauses(message: string, error: object): string | undefined 
   for (const each of found) {
     try {
       const text = each === error ? "" : formatCause(each).slice(0, CAUSE_LENGTH_MAX).toWellFormed();
-      if (![message, ...texts].some((said) => said.includes(text))) texts.push(text);
+      if (![message, ...texts].some((earlier) => earlier.includes(text))) texts.push(text);
       for (const inner of innerErrors(each)) if (found.size <= CAUSES_MAX) found.add(inner);
     } catch {
       // A getter threw, or the value cannot be converted to a string. The other causes are still useful.

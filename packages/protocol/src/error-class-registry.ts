@@ -43,12 +43,10 @@ export function registerErrorClass(errorClass: ErrorConstructor, name: string = 
   shared.names.set(errorClass, name);
 }
 
-/** The class that is registered under a name. */
 export function registeredErrorClass(name: string): ErrorConstructor | undefined {
   return own.get(name) ?? shared.classes.get(name);
 }
 
-/** Name under which an error is stored. */
 export function storedErrorName(error: Error): string {
   return shared.names.get(error.constructor) ?? String(error.name);
 }

@@ -93,12 +93,10 @@ export function reasonText(reason: unknown): string {
   return String(text).toWellFormed();
 }
 
-/** Returns true if the string is a code in the catalog. */
 export function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(errorCatalogue, code);
 }
 
-/** Returns the documentation link for a code. */
 export function errorDocsLink(code: ErrorCode): string {
   return `docs/errors.md#${code}`;
 }

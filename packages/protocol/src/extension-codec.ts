@@ -1,4 +1,4 @@
-/** Encodes the messages of `extension-messages.ts` from a table of their fields. */
+/** Encodes the messages of `extension-messages.ts`, and rarely sent sub-messages, from a table of their fields. */
 import type { ExtensionMessage, ListRange, ReceivedEvent } from "./extension-messages.ts";
 import { isCommandType, MessageType } from "./message.ts";
 import { ProtobufReader } from "./protobuf-reader.ts";
@@ -9,7 +9,7 @@ import { EMPTY_BYTES, readCommandMeta, requireCompletionId } from "./result-code
 type FieldKind = "text" | "number" | "flag" | "option" | "bytes" | "items" | "completion";
 
 /** A field's number is its position plus one. Journals contain these numbers, so only append to a layout. */
-type Layout<Fields = Record<string, unknown>> = ReadonlyArray<
+export type Layout<Fields = Record<string, unknown>> = ReadonlyArray<
   readonly [name: keyof Fields & string, kind: FieldKind]
 >;
 
@@ -92,6 +92,24 @@ export function readExtension<Type extends ExtensionMessage["type"]>(
   const fields = readFields(reader, LAYOUTS[type], { type }, isCommandType(type));
   if ("completionId" in fields) requireCompletionId(fields["completionId"] as number, "The message");
   return fields as Extract<ExtensionMessage, { readonly type: Type }>;
+}
+
+export function writeNested<Fields extends Readonly<Record<string, unknown>>>(
+  writer: ProtobufWriter,
+  field: number,
+  layout: Layout<Fields>,
+  fields: Fields,
+): void {
+  const mark = writer.begin(field);
+  writeFields(writer, layout, fields);
+  writer.end(mark);
+}
+
+export function readNested<Fields>(reader: ProtobufReader, layout: Layout<Fields>): Fields {
+  const outer = reader.enter();
+  const fields = readFields(reader, layout, {}, false);
+  reader.leave(outer);
+  return fields as Fields;
 }
 
 export function encodeListRange(range: ListRange): Uint8Array {

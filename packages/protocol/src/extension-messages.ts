@@ -19,7 +19,6 @@ export const ExtensionType = {
 
 /** Items for a stream. A limit of 0 leaves the stream's limit unchanged. */
 export type StreamWrite = {
-  /** The name of the stream. */
   readonly key: string;
   /** "" if the stream has no scope. */
   readonly scope: string;

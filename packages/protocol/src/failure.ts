@@ -1,5 +1,3 @@
-/** The stored form of a terminal error. */
-
 /** A terminal failure as it is journaled and shown to callers. `code` is an HTTP-like status (500 by default, 409 for cancel). */
 export type Failure = {
   readonly code: number;

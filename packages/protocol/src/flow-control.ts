@@ -92,7 +92,6 @@ function handlerPatternProblem(pattern: string): string | undefined {
   return "A rule must match all handlers of a service (mail/*), one handler (mail/send), or one key of an object (cart/ada/*)";
 }
 
-/** Returns the service name from the pattern of a handler rule. */
 export function serviceOfRule(pattern: string): string {
   return pattern.slice(HANDLER_RULE_PREFIX.length, pattern.indexOf("/"));
 }

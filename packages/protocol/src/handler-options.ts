@@ -104,7 +104,6 @@ export const HANDLER_DURATIONS: readonly NamedDuration[] = (
   Object.keys(DURATION_OPTIONS) as DurationName[]
 ).map((name) => ({ ...DURATION_OPTIONS[name], name, field: `${name}Ms` }));
 
-/** An object with a value for each duration. */
 export function mapDurationOptions<Value>(
   valueOf: (option: NamedDuration) => Value,
 ): Record<keyof HandlerDurations, Value> {
@@ -112,7 +111,6 @@ export function mapDurationOptions<Value>(
   return Object.fromEntries(entries) as Record<keyof HandlerDurations, Value>;
 }
 
-/** An object with a value for each flag. */
 export function mapFlagOptions<Value>(valueOf: (name: FlagName) => Value): Record<FlagName, Value> {
   return Object.fromEntries(FLAG_OPTIONS.map((name) => [name, valueOf(name)])) as Record<FlagName, Value>;
 }

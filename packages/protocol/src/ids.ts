@@ -109,7 +109,6 @@ export function parseAwakeableId(padded: string): AwakeableId | undefined {
   };
 }
 
-/** Formats a deployment's ULID as its id. */
 export function formatDeploymentId(ulid: Uint8Array): string {
   requireLength(ulid, 16, "deployment id");
   writeBase62(ulid, 0, 16, deploymentText, DEPLOYMENT_PREFIX.length, WIDTH_128);

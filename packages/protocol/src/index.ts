@@ -186,10 +186,10 @@ export {
   encodeRestateStart,
   getCompletionId,
   getCompletionIds,
-  getCompletionType,
   messageTypeName,
   tryDecodeEntry,
 } from "./message-codec.ts";
+export { getCompletionType } from "./notification-codec.ts";
 export { commandDifference, type CommandDifference } from "./command-comparison.ts";
 export {
   findLimitKeyViolation,
@@ -244,15 +244,10 @@ export {
   isReservedName,
   SERVICE_NAME_PATTERN,
 } from "./name-patterns.ts";
-export {
-  UnstorableValueError,
-  ValueDecodeError,
-  decodeValue,
-  encodeValue,
-  nearestErrorClass,
-  registeredErrorClass,
-  registerErrorClass,
-} from "./value-codec.ts";
+export { decodeValue } from "./value-decoder.ts";
+export { encodeValue } from "./value-encoder.ts";
+export { nearestErrorClass, registeredErrorClass, registerErrorClass } from "./error-class-registry.ts";
+export { UnstorableValueError, ValueDecodeError } from "./value-error.ts";
 export { MarkedError, brandErrorClasses } from "./branded-error.ts";
 export { isStoredBytes, toRawBytes, requireRawBytes } from "./raw-input.ts";
 export {

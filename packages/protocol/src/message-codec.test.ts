@@ -6,16 +6,16 @@ import fc from "fast-check";
 
 import {
   getCompletionId,
-  getCompletionType,
   decodeJournalMessage,
   decodeMessage,
   encodeMessage,
   messageTypeName,
 } from "./message-codec.ts";
 import { isCommandType, MessageType, type Message, type StartMessage } from "./message.ts";
+import { getCompletionType } from "./notification-codec.ts";
 import { ProtocolError, type ProtocolErrorReason } from "./protocol-error.ts";
 import { anyMessage, messageArbitraries } from "./testing/message-arbitrary.ts";
-import { decodeValue } from "./value-codec.ts";
+import { decodeValue } from "./value-decoder.ts";
 
 const GOLDEN_START =
   "0a18548ae3cba54055b3ca11592a61236886774b135ec6ab0b971226" +

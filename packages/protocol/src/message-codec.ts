@@ -34,14 +34,12 @@ export function encodeMessage(message: Message): Uint8Array {
   return sharedWriter.finish();
 }
 
-/** Encodes the body of a Start for an SDK that uses the given Restate protocol version. */
 export function encodeRestateStart(start: StartMessage, version: number): Uint8Array {
   sharedWriter.truncate(0);
   writeRestateStart(sharedWriter, start, version);
   return sharedWriter.finish();
 }
 
-/** Appends the body of a message to `writer`. */
 export function writeMessage(writer: ProtobufWriter, message: Message): void {
   if (!isJournalMessage(message)) writeControlMessage(writer, message);
   else if (isCommand(message)) writeCommand(writer, message);
@@ -98,44 +96,6 @@ export function getCompletionIds(command: Command): number[] {
   if ("invocationIdCompletionId" in command) ids.push(command.invocationIdCompletionId);
   if ("completionId" in command) ids.push(command.completionId);
   return ids;
-}
-
-/** The type of the completion for a command's completion id, or undefined if it has none. */
-export function getCompletionType(commandType: number): CompletionType | undefined {
-  switch (commandType) {
-    case MessageType.GetLazyState:
-      return MessageType.GetLazyStateCompletion;
-    case MessageType.GetLazyStateKeys:
-      return MessageType.GetLazyStateKeysCompletion;
-    case MessageType.GetPromise:
-      return MessageType.GetPromiseCompletion;
-    case MessageType.PeekPromise:
-      return MessageType.PeekPromiseCompletion;
-    case MessageType.CompletePromise:
-      return MessageType.CompletePromiseCompletion;
-    case MessageType.Sleep:
-      return MessageType.SleepCompletion;
-    case MessageType.Call:
-      return MessageType.CallCompletion;
-    case MessageType.OneWayCall:
-      return MessageType.CallInvocationIdCompletion;
-    case MessageType.Run:
-      return MessageType.RunCompletion;
-    case MessageType.AttachInvocation:
-      return MessageType.AttachInvocationCompletion;
-    case MessageType.GetInvocationOutput:
-      return MessageType.GetInvocationOutputCompletion;
-    case MessageType.Reschedule:
-      return MessageType.RescheduleCompletion;
-    case MessageType.ReadList:
-      return MessageType.ReadListCompletion;
-    case MessageType.RequestEvent:
-      return MessageType.RequestEventCompletion;
-    case MessageType.EndCalls:
-      return MessageType.EndCallsCompletion;
-    default:
-      return undefined;
-  }
 }
 
 const typeNames = new Map<number, string>(Object.entries(MessageType).map(([name, type]) => [type, name]));

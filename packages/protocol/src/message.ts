@@ -161,7 +161,6 @@ export type StartMessage = FlowControl & {
   firstAwakeable?: number;
   /** The deployment that recorded the earlier entries, or "" if it is the current one. Used in mismatch reports. */
   readonly recordedOn: string;
-  /** Deployment of this attempt. */
   readonly deployment: string;
   /**
    * The log position when the attempt started, which is greater than in every earlier attempt. Older engines do not send it,
@@ -255,7 +254,6 @@ export function mayHaveCodeChanged({ recordedOn, mayBeReplaced, isTrial }: Start
 
 const SINCE_PREFIX = "since ";
 
-/** Returns the note subject for `ctx.since(name)`. */
 export function sinceSubject(name: string): string {
   return SINCE_PREFIX + name;
 }
@@ -344,7 +342,6 @@ export type SuspendRequestMessage = {
   readonly early?: EarlySuspension;
 };
 
-/** Holdfast's extensions to a Suspension message. */
 export type SuspensionFlags = {
   /** The handler may not need any listed notification, so the invocation also resumes after a delay. */
   readonly isProvisional?: true;
@@ -366,11 +363,11 @@ export type OutputCommand = CommandMeta & {
   readonly type: typeof MessageType.Output;
   readonly result: Result;
 };
-export type GetLazyStateCommand = CommandMeta & {
-  readonly type: typeof MessageType.GetLazyState;
+type KeyedRead = CommandMeta & {
   readonly key: string;
   readonly completionId: number;
 };
+export type GetLazyStateCommand = KeyedRead & { readonly type: typeof MessageType.GetLazyState };
 export type SetStateCommand = CommandMeta & {
   readonly type: typeof MessageType.SetState;
   readonly key: string;
@@ -395,16 +392,8 @@ export type GetEagerStateKeysCommand = CommandMeta & {
   readonly type: typeof MessageType.GetEagerStateKeys;
   readonly keys: readonly string[];
 };
-export type GetPromiseCommand = CommandMeta & {
-  readonly type: typeof MessageType.GetPromise;
-  readonly key: string;
-  readonly completionId: number;
-};
-export type PeekPromiseCommand = CommandMeta & {
-  readonly type: typeof MessageType.PeekPromise;
-  readonly key: string;
-  readonly completionId: number;
-};
+export type GetPromiseCommand = KeyedRead & { readonly type: typeof MessageType.GetPromise };
+export type PeekPromiseCommand = KeyedRead & { readonly type: typeof MessageType.PeekPromise };
 export type CompletePromiseCommand = CommandMeta & {
   readonly type: typeof MessageType.CompletePromise;
   readonly key: string;
@@ -481,15 +470,13 @@ export type InvocationTarget =
       readonly scope?: string;
     }
   | { readonly kind: "workflow"; readonly service: string; readonly key: string; readonly scope?: string };
-export type AttachInvocationCommand = CommandMeta & {
-  readonly type: typeof MessageType.AttachInvocation;
+type InvocationRead = CommandMeta & {
   readonly target: InvocationTarget;
   readonly completionId: number;
 };
-export type GetInvocationOutputCommand = CommandMeta & {
+export type AttachInvocationCommand = InvocationRead & { readonly type: typeof MessageType.AttachInvocation };
+export type GetInvocationOutputCommand = InvocationRead & {
   readonly type: typeof MessageType.GetInvocationOutput;
-  readonly target: InvocationTarget;
-  readonly completionId: number;
 };
 export type CompleteAwakeableCommand = CommandMeta & {
   readonly type: typeof MessageType.CompleteAwakeable;
@@ -537,22 +524,11 @@ export type NotificationResult =
   | { readonly kind: "invocation-id"; readonly id: string }
   | { readonly kind: "state-keys"; readonly keys: readonly string[] };
 
-export type CompletionType =
-  | typeof MessageType.GetLazyStateCompletion
-  | typeof MessageType.GetLazyStateKeysCompletion
-  | typeof MessageType.GetPromiseCompletion
-  | typeof MessageType.PeekPromiseCompletion
-  | typeof MessageType.CompletePromiseCompletion
-  | typeof MessageType.SleepCompletion
-  | typeof MessageType.CallCompletion
-  | typeof MessageType.CallInvocationIdCompletion
-  | typeof MessageType.RunCompletion
-  | typeof MessageType.AttachInvocationCompletion
-  | typeof MessageType.GetInvocationOutputCompletion
-  | typeof MessageType.RescheduleCompletion
-  | typeof MessageType.ReadListCompletion
-  | typeof MessageType.RequestEventCompletion
-  | typeof MessageType.EndCallsCompletion;
+type CompletionName = Exclude<
+  Extract<keyof typeof MessageType, `${string}Completion`>,
+  "ProposeRunCompletion"
+>;
+export type CompletionType = (typeof MessageType)[CompletionName];
 
 /** The result of the command with this `completionId`. A journal has at most one for each id. */
 export type CompletionNotification = {
@@ -581,10 +557,8 @@ export type SignalNotification = {
 
 export type Notification = CompletionNotification | SignalNotification;
 
-/** A message that is stored in a journal. */
 export type JournalMessage = Command | Notification;
 
-/** A message from the engine to the SDK. */
 export type EngineMessage =
   | StartMessage
   | JournalMessage
@@ -592,7 +566,6 @@ export type EngineMessage =
   | SuspendRequestMessage
   | AwaitingRequestMessage;
 
-/** A message from the SDK to the engine. */
 export type SdkMessage =
   | Exclude<Command, InputCommand>
   | ProposeRunCompletionMessage
@@ -608,12 +581,10 @@ export type SdkMessage =
 
 export type Message = EngineMessage | SdkMessage;
 
-/** Creates an Error message that has no stack trace. */
 export function attemptError(code: number, message: string): ErrorMessage {
   return { type: MessageType.Error, code, message, stacktrace: "", behavior: ErrorBehavior.Retry };
 }
 
-/** Returns true if this is the last message of an attempt. */
 export function endsAttempt({ type }: SdkMessage): boolean {
   return type === MessageType.End || type === MessageType.Suspension || type === MessageType.Error;
 }

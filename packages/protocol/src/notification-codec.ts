@@ -40,33 +40,34 @@ export function writeNotification(writer: ProtobufWriter, notification: Notifica
   else writeResult(writer, SIGNAL_PROTO_FIELDS, result);
 }
 
-export function isCompletionType(type: number): type is CompletionType {
-  switch (type) {
-    case MessageType.GetLazyStateCompletion:
-    case MessageType.GetLazyStateKeysCompletion:
-    case MessageType.GetPromiseCompletion:
-    case MessageType.PeekPromiseCompletion:
-    case MessageType.CompletePromiseCompletion:
-    case MessageType.SleepCompletion:
-    case MessageType.CallCompletion:
-    case MessageType.CallInvocationIdCompletion:
-    case MessageType.RunCompletion:
-    case MessageType.AttachInvocationCompletion:
-    case MessageType.GetInvocationOutputCompletion:
-    case MessageType.RescheduleCompletion:
-    case MessageType.ReadListCompletion:
-    case MessageType.RequestEventCompletion:
-    case MessageType.EndCallsCompletion:
-      return true;
-    default:
-      return false;
-  }
+const COMPLETION_BY_COMMAND = new Map<number, CompletionType>([
+  [MessageType.GetLazyState, MessageType.GetLazyStateCompletion],
+  [MessageType.GetLazyStateKeys, MessageType.GetLazyStateKeysCompletion],
+  [MessageType.GetPromise, MessageType.GetPromiseCompletion],
+  [MessageType.PeekPromise, MessageType.PeekPromiseCompletion],
+  [MessageType.CompletePromise, MessageType.CompletePromiseCompletion],
+  [MessageType.Sleep, MessageType.SleepCompletion],
+  [MessageType.Call, MessageType.CallCompletion],
+  [MessageType.OneWayCall, MessageType.CallInvocationIdCompletion],
+  [MessageType.Run, MessageType.RunCompletion],
+  [MessageType.AttachInvocation, MessageType.AttachInvocationCompletion],
+  [MessageType.GetInvocationOutput, MessageType.GetInvocationOutputCompletion],
+  [MessageType.Reschedule, MessageType.RescheduleCompletion],
+  [MessageType.ReadList, MessageType.ReadListCompletion],
+  [MessageType.RequestEvent, MessageType.RequestEventCompletion],
+  [MessageType.EndCalls, MessageType.EndCallsCompletion],
+]);
+const COMPLETION_TYPES: ReadonlySet<number> = new Set(COMPLETION_BY_COMMAND.values());
+
+/** The type of the completion for a command's completion id, or undefined if it has none. */
+export function getCompletionType(commandType: number): CompletionType | undefined {
+  return COMPLETION_BY_COMMAND.get(commandType);
 }
 
 /** Decodes a notification of the given type. Returns undefined if the type is not a notification. */
 export function readNotification(reader: ProtobufReader, type: number): Notification | undefined {
   if (type === MessageType.Signal) return readSignal(reader);
-  return isCompletionType(type) ? readCompletion(reader, type) : undefined;
+  return COMPLETION_TYPES.has(type) ? readCompletion(reader, type as CompletionType) : undefined;
 }
 
 function readCompletion(reader: ProtobufReader, type: CompletionType): CompletionNotification {

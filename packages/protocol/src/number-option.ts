@@ -1,4 +1,3 @@
-/** Reads the numbers in settings and options. */
 import { durationAmbiguity, parseDuration } from "./duration.ts";
 
 /**

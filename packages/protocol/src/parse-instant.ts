@@ -1,5 +1,3 @@
-/** Parses timestamps as users write them. */
-
 /** Matches ISO 8601, also allowing a space instead of the "T", slashes, and single digits ("2030-1-31"). */
 const WRITTEN =
   /^(\d{4})([-/])(\d{1,2})\2(\d{1,2})(?:[T ]+(\d{1,2})(:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?)?$/i;

@@ -1,5 +1,3 @@
-/** Formats numbers for use in sentences. */
-
 /** Formats a number with thousands separators, such as "1,200". */
 export function formatNumber(count: number): string {
   if (!Number.isSafeInteger(count) || count < 1_000) return String(count);

@@ -162,7 +162,6 @@ export class ProtobufReader {
     this.#end = outer;
   }
 
-  /** Skips the field that `next` has returned. */
   skip(): void {
     switch (this.#wireType) {
       case VARINT:

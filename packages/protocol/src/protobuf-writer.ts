@@ -235,7 +235,6 @@ export class ProtobufWriter {
     this.#position += length;
   }
 
-  /** Appends raw bytes. */
   raw(value: Uint8Array): void {
     this.#reserve(this.#copiedPart(value.length));
     this.#copy(value, value.length);

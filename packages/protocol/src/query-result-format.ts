@@ -1,5 +1,3 @@
-/** Formats query results for display and export. */
-
 import type { QueryResponse, QueryValue } from "./admin/query.ts";
 import { escapeLine } from "./format-text.ts";
 

@@ -1,5 +1,3 @@
-/** Redacts passwords and tokens from addresses, for use in messages. */
-
 const HIDDEN = "***";
 /**
  * Matches the credentials in an address. In HTTP URLs they end before the path, which may contain "@". For other schemes
@@ -13,16 +11,15 @@ export function redactAddress(address: string): string {
   return address
     .trim()
     .replace(SECRET_OPTION, `$1${HIDDEN}`)
-    .replace(LOGIN, (whole, http?: string, ofHttp?: string, other?: string, ofOther?: string) => {
+    .replace(LOGIN, (match, http?: string, ofHttp?: string, other?: string, ofOther?: string) => {
       const [scheme, login] = [http ?? other ?? "", ofHttp ?? ofOther ?? ""];
       const colon = login.indexOf(":");
       // Credentials without a colon are a token, except in PostgreSQL addresses.
-      if (colon < 0 && /^postgres/i.test(scheme)) return whole;
+      if (colon < 0 && /^postgres/i.test(scheme)) return match;
       return `${scheme}${login.slice(0, colon + 1)}${HIDDEN}@`;
     });
 }
 
-/** Applies `redactAddress` to every address in a string. */
 export function redactAddresses(text: string): string {
   return text.replace(ADDRESS, redactAddress);
 }

@@ -1,5 +1,3 @@
-/** Names of releases. */
-
 /**
  * A discovery request header that indicates that the server accepts `release` in the manifest. Servers that predate release
  * names do not send the header. If such a server received a new release name, it would treat the deployment as changed.

@@ -1,4 +1,3 @@
-/** The retained events and the lists that a look-ahead can read. */
 import type { RequestEventCommand } from "./extension-messages.ts";
 
 /** Identifies the event that a wait receives. */

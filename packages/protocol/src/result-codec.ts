@@ -1,6 +1,6 @@
 /** Encodings that many messages share: failures, results, headers, and the fields that every command may have. */
 
-import type { CommandMeta, Failure, Header, Result } from "./message.ts";
+import type { CommandMeta, Failure, Header, Message, MessageType, Result } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -8,6 +8,11 @@ import { STEP_ROLES } from "./step-role.ts";
 
 /** The same type with its properties assignable, for a message that is being read field by field. */
 export type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
+/** The message with this name, while it is being read. */
+export type Decoded<Name extends keyof typeof MessageType> = Mutable<
+  Extract<Message, { readonly type: (typeof MessageType)[Name] }>
+>;
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 export const VOID_RESULT: Result = { kind: "void" };
@@ -103,7 +108,6 @@ export function readKeyValue(reader: ProtobufReader): Header {
   return [key, value];
 }
 
-/** Writes the fields that every command may have. */
 export function writeCommandMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.name !== undefined) writer.string(NAME_FIELD, meta.name);
   if (meta.callSite !== undefined) writer.string(CALL_SITE_FIELD, meta.callSite);
@@ -181,25 +185,29 @@ export function requireCompletionId(id: number, message: string): void {
   if (id === 0) throw new ProtocolError("field-missing", `${message} has no completion id`);
 }
 
-/** The delay or start time of an operation. */
-type Timing = readonly [completionId: number, ms: number];
+/** The delay, start time or failure count of an operation. */
+type OperationValue = readonly [completionId: number, value: number];
 
-export function writeTiming(writer: ProtobufWriter, field: number, [completionId, ms]: Timing): void {
+export function writeOperationValue(
+  writer: ProtobufWriter,
+  field: number,
+  [completionId, value]: OperationValue,
+): void {
   const mark = writer.begin(field);
   writer.uint32(1, completionId);
-  writer.uint64(2, ms);
+  writer.uint64(2, value);
   writer.end(mark);
 }
 
-export function readTiming(reader: ProtobufReader): Timing {
+export function readOperationValue(reader: ProtobufReader): OperationValue {
   let completionId = 0;
-  let ms = 0;
+  let value = 0;
   const outer = reader.enter();
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) completionId = reader.uint32();
-    else if (field === 2) ms = reader.uint64();
+    else if (field === 2) value = reader.uint64();
     else reader.skip();
   }
   reader.leave(outer);
-  return [completionId, ms];
+  return [completionId, value];
 }

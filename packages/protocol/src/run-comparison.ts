@@ -4,7 +4,6 @@ import type { FailureInfo, InvocationDetail, JournalEntryInfo, ValuePreview } fr
 /** How a step differs: it is missing from one run, or its input, failure, result or duration is different. */
 export type StepDifference = "missing" | "input" | "failure" | "result" | "duration";
 
-/** The outcome of a step in one of the runs. */
 export type ComparedStepOutcome = {
   readonly entry: JournalEntryInfo;
   /** Absent if the step has no result yet, and for commands that never have one. */
@@ -42,7 +41,7 @@ export function compareRuns(one: Run, other: Run): readonly ComparedStep[] {
 
 /** Describes a step's differences, such as "different result". */
 export function stepDifferenceText({ sides: [one, other], differences }: ComparedStep): string {
-  const words = differences.map((difference) => {
+  const labels = differences.map((difference) => {
     switch (difference) {
       case "missing":
         return one === undefined ? "only in the second run" : "only in the first run";
@@ -58,7 +57,7 @@ export function stepDifferenceText({ sides: [one, other], differences }: Compare
           : "slower in the second run";
     }
   });
-  return words.join(", ");
+  return labels.join(", ");
 }
 
 function comparedSides({ journal, createdAt = "" }: Run): readonly ComparedStepOutcome[] {

@@ -41,7 +41,6 @@ export function stepRole({ role, name = "" }: RecordedStep): StepRole {
   return name.startsWith(TICKET_PREFIX) ? "ticket" : "step";
 }
 
-/** Returns true if the step is part of an undo. */
 export function isUndoStep(step: RecordedStep): boolean {
   const role = stepRole(step);
   return role === "undo" || role === "undo-ticket";

@@ -125,7 +125,6 @@ export type TagInfo = Omit<TagPath, "path"> & {
 
 /** How many invocations have each value of a tag. */
 export type TagValues = {
-  /** The number of distinct values. */
   readonly distinct: number;
   /** The most frequent values, in descending order. */
   readonly top: ReadonlyArray<{ readonly value: string; readonly count: number }>;

@@ -10,7 +10,7 @@ import {
   registerErrorClass,
   UnstorableValueError,
   ValueDecodeError,
-} from "./value-codec.ts";
+} from "./index.ts";
 import { stripTypeMarkers } from "./value-type-markers.ts";
 
 // -- round trips -----------------------------------------------------------------------------------------------------

@@ -1,4 +1,9 @@
-/** Encodes values as JSON text; see `value-codec.ts` for the format. */
+/**
+ * Encodes values. The stored form is always JSON text in UTF-8, so that people, queries and programs in other languages can
+ * read it. Values that JSON supports are written as JSON.stringify would write them. Any other value becomes an object with
+ * a single key that starts with "$", such as `{"$date":"2026-11-23T00:00:00.000Z"}`. A user's object that has only such a
+ * key is escaped as `{"$object":[…]}`.
+ */
 
 import { encodeBase64 } from "./base64url.ts";
 import { nearestErrorClass, storedErrorName } from "./error-class-registry.ts";

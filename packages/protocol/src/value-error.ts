@@ -1,4 +1,3 @@
-/** Errors for values that cannot be stored or read. */
 import { MarkedError, brandErrorClasses } from "./branded-error.ts";
 
 /** Thrown by `encodeValue`. The message names the place in the value, the problem, and what to store instead. */

@@ -18,7 +18,6 @@ export const WEBHOOK_URL_HEADER = "x-holdfast-url";
 /** In the Input of an invocation: the request passed verification. The ingress strips this header from requests. */
 export const WEBHOOK_VERIFIED_HEADER = "x-holdfast-verified";
 
-/** The result of a verifier. */
 export type Verification =
   | {
       readonly ok: true;

@@ -187,7 +187,7 @@ export function asTerminalError(error: unknown): TerminalError | undefined {
 const CAUSES_MAX = 16;
 
 /** Returns `target` if it is `error` or one of its causes. Node's AbortError has the signal's reason as its cause. */
-export function findInCauses<Wanted>(error: unknown, target: Wanted | undefined): Wanted | undefined {
+export function findInCauses<Target>(error: unknown, target: Target | undefined): Target | undefined {
   if (target === undefined) return undefined;
   try {
     for (let cause = error, depth = 0; depth < CAUSES_MAX && isError(cause); { cause } = cause, depth++)
@@ -260,8 +260,8 @@ export function formatValue(value: unknown): string {
   return typeof value === "object" && value !== null ? "an object" : truncate(safeString(value));
 }
 
-const SHOWN_MAX = 60;
+const EXCERPT_LENGTH_MAX = 60;
 
 function truncate(text: string): string {
-  return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
+  return text.length > EXCERPT_LENGTH_MAX ? `${text.slice(0, EXCERPT_LENGTH_MAX)}…` : text;
 }

@@ -1,10 +1,11 @@
 /** Types for the package's Node-only exports. They do not depend on Node's own types. */
 import type { Duration, Servable } from "@holdfast/protocol";
 
+import type { IdentityOptions } from "./endpoint/signature-claims.ts";
 import type { SessionOptions, ValuePlace } from "./replay/environment.ts";
 
 /** Options for `serve`. */
-export interface ServeOptions extends SessionOptions {
+export interface ServeOptions extends SessionOptions, IdentityOptions {
   /** The definitions to serve, as returned by `service`, `object` and `workflow`. */
   readonly services: readonly Servable[];
   /**
@@ -25,18 +26,6 @@ export interface ServeOptions extends SessionOptions {
   readonly sessionsMax?: number;
   /** The maximum message size, in bytes. Default 32 MiB. */
   readonly frameBytesMax?: number;
-  /**
-   * The public keys of the engines that may run handlers here, as printed by `holdfast version --server`. Requests that are
-   * not signed with one of these keys are rejected, except for /health. Set two keys during a key rotation. By default no
-   * signature is required.
-   */
-  readonly identityKeys?: readonly string[];
-  /**
-   * Used with `identityKeys`: the "host:port" addresses at which engines call this endpoint. A request that was signed for
-   * another endpoint is then rejected, even if its Host header was rewritten in transit. Default: the Host header of the
-   * request.
-   */
-  readonly identityAuthorities?: readonly string[];
   /** How long `close` waits for running steps. Default "10s". */
   readonly drainTimeout?: Duration;
 }

@@ -88,8 +88,6 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["admin", "Admin requests for deployments, invocations, state, limits and SQL"],
     ["promise-handle.ts", "Reads and settles the promises of a workflow"],
     ["streams.ts", "Reads streams, and reconnects"],
-    ["server-sent-events.ts", "Parses the response of a stream"],
-    ["events.ts", "Sends events"],
     ["transport.ts", "Sends requests and converts responses to values and errors"],
     ["overload-retry.ts", "Retries requests that an overloaded server has rejected"],
     ["server-selector.ts", "Sends a request to an available server among the configured addresses"],

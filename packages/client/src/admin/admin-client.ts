@@ -1,4 +1,3 @@
-/** The client for the admin API. */
 import {
   type AcknowledgeRequest,
   type AlertTestReport,
@@ -44,24 +43,37 @@ import {
   type ServiceInfo,
   type SinceName,
   type VersionInfo,
+  type TagInfo,
+  type QueuedDelivery,
+  type WebhookQueueChange,
+  type WebhookQueueFilter,
+  type DeletedEvents,
+  type DeleteEventsRequest,
+  type EventFilter,
+  type EventInfo,
+  type RedeliveredEvents,
+  type RedeliverEventsRequest,
+  type DeletedSubscription,
+  type KafkaClusterInfo,
+  type KafkaProperties,
+  type SubscriptionDetail,
+  type SubscriptionInfo,
+  type SubscriptionRequest,
+  type Subscriptions,
+  type SubscriptionUpdate,
 } from "@holdfast/protocol";
 
 import { formatQueueOptions } from "../call-address.ts";
 import { errorFromResponse, HoldfastClientError } from "../errors.ts";
+import { sleep } from "../overload-retry.ts";
 import { PromiseHandle } from "../promise-handle.ts";
 import { jsonBody, type Transport, utf8Header } from "../transport.ts";
+import { AdminResource, listItems, allItems, toBodyStream } from "./admin-resource.ts";
 import { followChanges, type Change, type ChangeOptions } from "./change-stream.ts";
-import { EventAdmin } from "./event-admin.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
-import { KafkaClusterAdmin, SubscriptionAdmin } from "./kafka-admin.ts";
-import { handOver } from "./leader-handover.ts";
 import { LimitRuleAdmin } from "./limit-rule-admin.ts";
-import { listItems } from "./list-response.ts";
-import { toBodyStream } from "./response-body.ts";
 import { StateAdmin } from "./state-admin.ts";
 import { ListAdmin, StreamAdmin } from "./stream-admin.ts";
-import { TagAdmin } from "./tag-admin.ts";
-import { WebhookQueueAdmin } from "./webhook-queue-admin.ts";
 
 /** The response format that lists the column names once and has one array per row. */
 const TABLE_TYPE = "application/vnd.holdfast.table+json";
@@ -359,19 +371,13 @@ export class AdminClient {
   }
 }
 
-class DeploymentAdmin {
-  readonly #transport: Transport;
-
-  constructor(transport: Transport) {
-    this.#transport = transport;
-  }
-
+class DeploymentAdmin extends AdminResource {
   async list(): Promise<readonly DeploymentInfo[]> {
-    return listItems(await this.#transport.json(["deployments"]));
+    return listItems(await this.transport.json(["deployments"]));
   }
 
   get(id: string): Promise<DeploymentInfo> {
-    return this.#transport.json(["deployments", id]);
+    return this.transport.json(["deployments", id]);
   }
 
   /**
@@ -381,7 +387,7 @@ class DeploymentAdmin {
    * @example await admin.deployments.register({ url: "http://localhost:9080" });
    */
   register(request: RegisterDeploymentRequest): Promise<RegisterDeploymentResponse> {
-    return this.#transport.exchange("POST", ["deployments"], request);
+    return this.transport.exchange("POST", ["deployments"], request);
   }
 
   /**
@@ -391,17 +397,17 @@ class DeploymentAdmin {
    * @example const { stop, groups } = await admin.deployments.check({ url: "http://localhost:9081" });
    */
   check(request: CompatibilityRequest): Promise<CompatibilityReport> {
-    return this.#transport.exchange("POST", ["check"], request);
+    return this.transport.exchange("POST", ["check"], request);
   }
 
   /** Lists the triggers that would change if code with this manifest were registered at a new address. */
   checkTriggers(request: CheckTriggersRequest): Promise<CheckTriggersResponse> {
-    return this.#transport.exchange("POST", ["check", "triggers"], request);
+    return this.transport.exchange("POST", ["check", "triggers"], request);
   }
 
   /** Returns the in-flight invocations that are waiting for a version that no deployment serves, grouped by cause. */
   unserved(): Promise<CompatibilityReport> {
-    return this.#transport.json(["deployments", "unserved"]);
+    return this.transport.json(["deployments", "unserved"]);
   }
 
   /**
@@ -409,7 +415,7 @@ class DeploymentAdmin {
    * This replays their journals.
    */
   async since(): Promise<readonly SinceName[]> {
-    return listItems(await this.#transport.json(["deployments", "since"]));
+    return listItems(await this.transport.json(["deployments", "since"]));
   }
 
   /**
@@ -423,7 +429,7 @@ class DeploymentAdmin {
     const deployment = await this.get(id);
     const url = addressOf(deployment);
     try {
-      return await this.#transport.exchange("POST", ["deployments", deployment.id, "activate"], options);
+      return await this.transport.exchange("POST", ["deployments", deployment.id, "activate"], options);
     } catch (error) {
       // Servers that predate the release history do not have this route.
       if (!(error instanceof HoldfastClientError) || error.code !== "not-found") throw error;
@@ -436,7 +442,7 @@ class DeploymentAdmin {
    * continue at the old address. To deploy a different version of the handlers, register a new deployment instead.
    */
   move(id: string, url: string, options: { readonly dryRun?: boolean } = {}): Promise<DeploymentInfo> {
-    return this.#transport.exchange("PATCH", ["deployments", id], { url, ...options });
+    return this.transport.exchange("PATCH", ["deployments", id], { url, ...options });
   }
 
   /**
@@ -446,7 +452,7 @@ class DeploymentAdmin {
    * need it are paused.
    */
   async remove(id: string, options: { readonly force?: boolean } = {}): Promise<void> {
-    await this.#transport.send(["deployments", id], { method: "DELETE", query: { force: options.force } });
+    await this.transport.send(["deployments", id], { method: "DELETE", query: { force: options.force } });
   }
 }
 
@@ -467,24 +473,18 @@ export interface OperatorSendRequest extends FlowControl, QueueOptions {
   readonly idempotencyKey?: string;
 }
 
-class ServiceAdmin {
-  readonly #transport: Transport;
-
-  constructor(transport: Transport) {
-    this.#transport = transport;
-  }
-
+class ServiceAdmin extends AdminResource {
   async list(): Promise<readonly ServiceInfo[]> {
-    return listItems(await this.#transport.json(["services"]));
+    return listItems(await this.transport.json(["services"]));
   }
 
   get(name: string): Promise<ServiceInfo> {
-    return this.#transport.json(["services", name]);
+    return this.transport.json(["services", name]);
   }
 
   /** Returns the release history of a service, with the health of each release. */
   releases(name: string): Promise<ReleaseHistory> {
-    return this.#transport.json(["services", name, "releases"]);
+    return this.transport.json(["services", name, "releases"]);
   }
 
   /**
@@ -493,7 +493,7 @@ class ServiceAdmin {
    * @example const { going, staying } = await admin.services.rollBack("billing", { because: "payments fail" });
    */
   rollBack(name: string, request: RollBackRequest): Promise<RollBack> {
-    return this.#transport.exchange("POST", ["services", name, "roll-back"], request);
+    return this.transport.exchange("POST", ["services", name, "roll-back"], request);
   }
 
   /**
@@ -504,11 +504,11 @@ class ServiceAdmin {
   send(service: string, handler: string, request: OperatorSendRequest = {}): Promise<SendResponse> {
     const { input, key, delay, idempotencyKey, scope, limitKey } = request;
     const query = { key, delay, idempotencyKey, scope, limitKey, queue: formatQueueOptions(request) };
-    return this.#transport.json(["services", service, "handlers", handler, "send"], {
+    return this.transport.json(["services", service, "handlers", handler, "send"], {
       method: "POST",
       query,
       headers: { "content-type": "application/json" },
-      body: this.#transport.values.encode(input, "input"),
+      body: this.transport.values.encode(input, "input"),
     });
   }
 }
@@ -533,4 +533,177 @@ function scheduleAdmin(transport: Transport): Schedules {
     backfill: (name, request) => transport.exchange("POST", ["schedules", name, "backfill"], request),
     delete: (name) => transport.json(["schedules", name], { method: "DELETE" }),
   };
+}
+
+/** A service, or one of its handlers. */
+export type TagTarget = { readonly service: string; readonly handler?: string };
+
+/** Manages tags, which are the input fields that operators can use to search for invocations. */
+class TagAdmin extends AdminResource {
+  /** Returns the tags that new invocations receive, whether defined by handlers or by operators. */
+  async list(service?: string): Promise<readonly TagInfo[]> {
+    return listItems(await this.transport.json(["tags"], { query: { service } }));
+  }
+
+  /**
+   * Defines tags by their paths in the input. This works for handlers of any SDK. The tags apply to new invocations and
+   * persist across deploys. Returns all tags of the service.
+   *
+   * @example await admin.tags.set({ service: "billing" }, { customer: "$.customer.id" });
+   */
+  async set(target: TagTarget, paths: Readonly<Record<string, string>>): Promise<readonly TagInfo[]> {
+    return listItems(await this.transport.exchange("PUT", ["tags"], { ...target, paths }));
+  }
+
+  /**
+   * Removes a tag that was defined with `set`. Existing invocations keep their tags. Returns the remaining tags of the
+   * service.
+   */
+  async delete(target: TagTarget, name: string): Promise<readonly TagInfo[]> {
+    const query = { ...target, name };
+    return listItems(await this.transport.json(["tags"], { method: "DELETE", query }));
+  }
+}
+
+/** Manages the webhook deliveries that could not be verified when they arrived. */
+class WebhookQueueAdmin extends AdminResource {
+  /** Iterates over the matching deliveries, oldest first. */
+  each(filter: WebhookQueueFilter = {}): AsyncGenerator<QueuedDelivery, void, undefined> {
+    return allItems((cursor) => this.transport.json(["webhook-queue"], { query: { ...filter, cursor } }));
+  }
+
+  /** Verifies the matching rejected deliveries again. */
+  retry(filter: WebhookQueueFilter = {}): Promise<WebhookQueueChange> {
+    return this.transport.exchange("POST", ["webhook-queue", "retry"], {}, { ...filter });
+  }
+
+  /** Deletes the matching deliveries. An empty filter is an error: pass "all" instead. */
+  delete(filter: WebhookQueueFilter | "all"): Promise<WebhookQueueChange> {
+    const query = filter === "all" ? { all: "true" } : { ...filter };
+    return this.transport.json(["webhook-queue"], { method: "DELETE", query });
+  }
+}
+
+/** Manages the events that the server retains. */
+class EventAdmin extends AdminResource {
+  /** Returns one page of events, ordered by scope, name, key and time. */
+  list(
+    filter: EventFilter = {},
+    page: { readonly limit?: number | undefined; readonly cursor?: string | undefined } = {},
+  ): Promise<Page<EventInfo>> {
+    return this.transport.json(["events"], { query: { ...filter, ...page } });
+  }
+
+  /** Iterates over the events of all pages. */
+  each(filter: EventFilter = {}): AsyncGenerator<EventInfo, void, void> {
+    return allItems((cursor) => this.list(filter, { cursor }));
+  }
+
+  /**
+   * Deletes events, and removes them from the batches that have not started. Invocations keep the payloads that they received.
+   *
+   * @example await admin.events.delete({ key: customerId });
+   */
+  delete(request: DeleteEventsRequest): Promise<DeletedEvents> {
+    return this.transport.json(["events"], { method: "DELETE", query: request });
+  }
+
+  /**
+   * Delivers events to one subscriber that has not received them. It is safe to repeat, unless `again` is set.
+   *
+   * @example await admin.events.redeliver({ name: "order/paid", missed: true, service: "receipts", handler: "send" });
+   */
+  redeliver(request: RedeliverEventsRequest): Promise<RedeliveredEvents> {
+    return this.transport.exchange("POST", ["events", "redeliver"], request);
+  }
+}
+
+/** The interval between polls for the leader, in milliseconds. */
+const POLL_MS = 100;
+/**
+ * The time to wait for a new leader, in milliseconds. It is long enough for the old leader to first make all accepted work
+ * durable.
+ */
+const LEAD_MS_MAX = 60_000;
+/** The time to wait for the old leader to rejoin as a follower, in milliseconds. */
+const FOLLOW_MS_MAX = 5_000;
+
+async function handOver(transport: Transport): Promise<ClusterInfo> {
+  const before = await transport.exchange<ClusterInfo>("POST", ["cluster", "hand-over"], {});
+  const own = before.partitions?.filter(({ servers }) => servers[0]?.name === before.servers[0]?.name) ?? [];
+  const hasMoved = (now: ClusterInfo): boolean =>
+    now.epoch > before.epoch && own.every(({ id, epoch = 0 }) => (now.partitions?.[id]?.epoch ?? 0) > epoch);
+  if (hasMoved(await pollCluster(transport, LEAD_MS_MAX, hasMoved))) {
+    const hasAllServers = (now: ClusterInfo): boolean => now.servers.length >= before.servers.length;
+    return pollCluster(transport, FOLLOW_MS_MAX, hasAllServers);
+  }
+  throw new HoldfastClientError("The leader did not change within one minute of the handover request", {
+    code: "not-ready",
+    status: 0,
+    hint: "Check the leader's log for the cause.",
+    source: "client",
+  });
+}
+
+/** Polls the cluster's state, and returns it as soon as `isDone` accepts it or `ms` has elapsed. */
+async function pollCluster(
+  transport: Transport,
+  ms: number,
+  isDone: (now: ClusterInfo) => boolean,
+): Promise<ClusterInfo> {
+  const until = Date.now() + ms;
+  for (;;) {
+    const now = await transport.json<ClusterInfo>(["cluster"]);
+    if (isDone(now) || Date.now() > until) return now;
+    await sleep(POLL_MS);
+  }
+}
+
+/** Manages the subscriptions that invoke a handler for each record of a Kafka topic. */
+class SubscriptionAdmin extends AdminResource implements Subscriptions {
+  create(request: SubscriptionRequest): Promise<SubscriptionDetail> {
+    return this.transport.exchange("POST", ["subscriptions"], request);
+  }
+
+  async list(): Promise<readonly SubscriptionInfo[]> {
+    return (await this.transport.json<{ subscriptions: SubscriptionInfo[] }>(["subscriptions"]))
+      .subscriptions;
+  }
+
+  get(id: string): Promise<SubscriptionDetail> {
+    return this.transport.json(["subscriptions", id]);
+  }
+
+  update(id: string, update: SubscriptionUpdate): Promise<SubscriptionDetail> {
+    return this.transport.exchange("PATCH", ["subscriptions", id], update);
+  }
+
+  delete(id: string): Promise<DeletedSubscription> {
+    return this.transport.json(["subscriptions", id], { method: "DELETE" });
+  }
+}
+
+/** Manages the Kafka clusters that subscriptions read from. Responses never contain credentials. */
+class KafkaClusterAdmin extends AdminResource {
+  /** @example await admin.kafkaClusters.create("main", { "bootstrap.servers": "broker:9092" }); */
+  create(name: string, properties: KafkaProperties): Promise<KafkaClusterInfo> {
+    return this.transport.exchange("POST", ["kafka-clusters"], { name, properties });
+  }
+
+  async list(): Promise<readonly KafkaClusterInfo[]> {
+    return (await this.transport.json<{ clusters: KafkaClusterInfo[] }>(["kafka-clusters"])).clusters;
+  }
+
+  /** Replaces all properties, and reconnects the cluster's subscriptions. The value `***` keeps the stored value. */
+  update(name: string, properties: KafkaProperties): Promise<KafkaClusterInfo> {
+    return this.transport.exchange("PATCH", ["kafka-clusters", name], { properties });
+  }
+
+  /** Rejects if a subscription uses the cluster, unless `force` is set. */
+  async delete(name: string, { force = false }: { readonly force?: boolean } = {}): Promise<void> {
+    await this.transport.json(["kafka-clusters", name], {
+      method: "DELETE",
+      query: { force: String(force) },
+    });
+  }
 }

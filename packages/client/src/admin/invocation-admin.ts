@@ -25,9 +25,8 @@ import {
 } from "@holdfast/protocol";
 
 import { sleep } from "../overload-retry.ts";
-import { jsonBody, type RequestOptions, type Transport } from "../transport.ts";
-import { allItems, listItems } from "./list-response.ts";
-import { toBodyStream } from "./response-body.ts";
+import { jsonBody, type RequestOptions } from "../transport.ts";
+import { AdminResource, allItems, listItems, toBodyStream } from "./admin-resource.ts";
 
 const POLL_MS_MIN = 50;
 const POLL_MS_MAX = 1_000;
@@ -66,16 +65,10 @@ type ActionMethods = {
   ) => Promise<InvocationActionResponse>;
 };
 
-export class InvocationAdmin implements ActionMethods {
-  readonly #transport: Transport;
-
-  constructor(transport: Transport) {
-    this.#transport = transport;
-  }
-
+export class InvocationAdmin extends AdminResource implements ActionMethods {
   /** Returns one page of the matching invocations. */
   list(options: ListOptions = {}): Promise<Page<InvocationSummary>> {
-    return this.#transport.json(["invocations"], { query: toQuery(options) });
+    return this.transport.json(["invocations"], { query: toQuery(options) });
   }
 
   /**
@@ -94,7 +87,7 @@ export class InvocationAdmin implements ActionMethods {
    * @example const { distinct } = await admin.invocations.count("tag:customer", { status: ["queued"] });
    */
   count(by: CountedBy = "status", filter: InvocationFilter = {}): Promise<InvocationCounts> {
-    return this.#transport.json(["invocations", "count"], { query: { by, ...toQuery(filter) } });
+    return this.transport.json(["invocations", "count"], { query: { by, ...toQuery(filter) } });
   }
 
   /**
@@ -105,12 +98,12 @@ export class InvocationAdmin implements ActionMethods {
   failures(options: FailureOptions = {}): Promise<FailureReport> {
     const { after, until, ...rest } = options;
     const query = { ...toQuery(rest), after: after?.toISOString(), until: until?.toISOString() };
-    return this.#transport.json(["invocations", "failures"], { query });
+    return this.transport.json(["invocations", "failures"], { query });
   }
 
   /** Returns the details of an invocation, including its journal. */
   get(id: string): Promise<InvocationDetail> {
-    return this.#transport.json(["invocations", id]);
+    return this.transport.json(["invocations", id]);
   }
 
   /**
@@ -119,7 +112,7 @@ export class InvocationAdmin implements ActionMethods {
    * @example const { nodes, isTruncated } = await admin.invocations.tree(id, { limit: 100 });
    */
   tree(id: string, options: CallTreeOptions = {}): Promise<CallTree> {
-    return this.#transport.json(["invocations", id, "tree"], { query: { ...options } });
+    return this.transport.json(["invocations", id, "tree"], { query: { ...options } });
   }
 
   /**
@@ -130,7 +123,7 @@ export class InvocationAdmin implements ActionMethods {
     id: string,
     options: { readonly from?: number; readonly limit?: number; readonly cursor?: string } = {},
   ): Promise<Page<JournalEntryInfo>> {
-    return this.#transport.json(["invocations", id, "journal"], { query: { ...options } });
+    return this.transport.json(["invocations", id, "journal"], { query: { ...options } });
   }
 
   /**
@@ -154,13 +147,13 @@ export class InvocationAdmin implements ActionMethods {
 
   /** Returns the full value of one journal entry in its stored form, or the entry's full failure as JSON. */
   async payload(id: string, index: number): Promise<Uint8Array> {
-    const response = await this.#transport.send(["invocations", id, "journal", String(index)]);
+    const response = await this.transport.send(["invocations", id, "journal", String(index)]);
     return new Uint8Array(await response.arrayBuffer());
   }
 
   /** Returns the newest stream items of each running step. Requires the operator role. */
   async stepOutput(id: string): Promise<readonly StepOutput[]> {
-    return (await this.#transport.json<{ items: StepOutput[] }>(["invocations", id, "step-output"])).items;
+    return (await this.transport.json<{ items: StepOutput[] }>(["invocations", id, "step-output"])).items;
   }
 
   /** Cancels an invocation. The handler's next wait throws, so that the handler can clean up. */
@@ -259,18 +252,18 @@ export class InvocationAdmin implements ActionMethods {
     action: Action,
     request?: InvocationActionRequest<Action>,
   ): Promise<InvocationActionResponse> {
-    return this.#transport.exchange("PATCH", ["invocations", id, action], request ?? {});
+    return this.transport.exchange("PATCH", ["invocations", id, action], request ?? {});
   }
 
   /** Applies one action to all matching invocations. Returns immediately. Use `bulkProgress` to track the action. */
   bulk(request: BulkRequest): Promise<BulkProgress> {
     const limit = request.limit === Infinity ? UNLIMITED : request.limit;
-    return this.#transport.exchange("POST", ["invocations", "bulk"], { ...request, limit });
+    return this.transport.exchange("POST", ["invocations", "bulk"], { ...request, limit });
   }
 
   /** Returns the progress of a bulk action. */
   bulkProgress(bulkId: string): Promise<BulkProgress> {
-    return this.#transport.json(["invocations", "bulk", bulkId]);
+    return this.transport.json(["invocations", "bulk", bulkId]);
   }
 
   /**
@@ -293,12 +286,12 @@ export class InvocationAdmin implements ActionMethods {
 
   /** Lists the bulk actions that have been submitted since the server started. */
   async bulkActions(): Promise<readonly BulkProgress[]> {
-    return listItems(await this.#transport.json(["invocations", "bulk"]));
+    return listItems(await this.transport.json(["invocations", "bulk"]));
   }
 
   /** Stops a bulk action. Invocations that the action has not yet processed are left unchanged. */
   stopBulk(bulkId: string): Promise<BulkProgress> {
-    return this.#transport.json(["invocations", "bulk", bulkId], { method: "DELETE" });
+    return this.transport.json(["invocations", "bulk", bulkId], { method: "DELETE" });
   }
 
   /**
@@ -314,7 +307,7 @@ export class InvocationAdmin implements ActionMethods {
       body: jsonBody({ filter, ...options }),
       isRepeatable: true,
     };
-    return toBodyStream(await this.#transport.send(["journals"], request));
+    return toBodyStream(await this.transport.send(["journals"], request));
   }
 }
 

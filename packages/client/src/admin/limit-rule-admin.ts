@@ -7,20 +7,13 @@ import {
   type ResumeResponse,
 } from "@holdfast/protocol";
 
-import type { Transport } from "../transport.ts";
-import { listItems } from "./list-response.ts";
+import { AdminResource, listItems } from "./admin-resource.ts";
 
 /** Manages limit rules, which control how many invocations may run concurrently and how fast they start. */
-export class LimitRuleAdmin {
-  readonly #transport: Transport;
-
-  constructor(transport: Transport) {
-    this.#transport = transport;
-  }
-
+export class LimitRuleAdmin extends AdminResource {
   /** Returns all rules, with the number of running and waiting invocations for each. */
   async list(): Promise<readonly LimitRuleUse[]> {
-    return listItems(await this.#transport.json(["limits", "rules"]));
+    return listItems(await this.transport.json(["limits", "rules"]));
   }
 
   /**
@@ -31,7 +24,7 @@ export class LimitRuleAdmin {
    * @example await admin.limitRules.set({ handler: "mail/*", rate: "100/1s", burst: 20, concurrency: 20 });
    */
   set(rule: LimitRuleRequest): Promise<LimitRuleInfo> {
-    return this.#transport.exchange("PUT", ["limits", "rules"], normalizeLimitRule(rule));
+    return this.transport.exchange("PUT", ["limits", "rules"], normalizeLimitRule(rule));
   }
 
   /**
@@ -41,16 +34,16 @@ export class LimitRuleAdmin {
    * @example await admin.limitRules.pause({ handler: "billing/*", because: "gateway is down" });
    */
   pause(request: PauseRequest): Promise<LimitRuleInfo> {
-    return this.#transport.exchange("POST", ["limits", "rules", "pause"], request);
+    return this.transport.exchange("POST", ["limits", "rules", "pause"], request);
   }
 
   /** Ends the pause with this pattern, such as "handler:billing/*", and restores the previous rule. */
   resume(pattern: string): Promise<ResumeResponse> {
-    return this.#transport.exchange("POST", ["limits", "rules", "resume"], { pattern });
+    return this.transport.exchange("POST", ["limits", "rules", "resume"], { pattern });
   }
 
   /** Removes a rule, and returns it. */
   delete(pattern: string, options: { readonly expectedVersion?: number } = {}): Promise<LimitRuleInfo> {
-    return this.#transport.json(["limits", "rules"], { method: "DELETE", query: { pattern, ...options } });
+    return this.transport.json(["limits", "rules"], { method: "DELETE", query: { pattern, ...options } });
   }
 }

@@ -10,25 +10,19 @@ import {
   type StateKeyInfo,
 } from "@holdfast/protocol";
 
-import type { Transport } from "../transport.ts";
+import { AdminResource } from "./admin-resource.ts";
 
 /** Selects the scope of a key. The same key identifies a different object in each scope. */
 type InScope = Pick<FlowControl, "scope">;
 
 /** Gives operators access to the state and queues of objects and workflows. */
-export class StateAdmin {
-  readonly #transport: Transport;
-
-  constructor(transport: Transport) {
-    this.#transport = transport;
-  }
-
+export class StateAdmin extends AdminResource {
   /** Returns one page of the keys that have state, for the given object or workflow. */
   list(
     service: string,
     options: InScope & { readonly limit?: number; readonly cursor?: string } = {},
   ): Promise<Page<StateKeyInfo>> {
-    return this.#transport.json(["services", service, "state"], { query: { ...options } });
+    return this.transport.json(["services", service, "state"], { query: { ...options } });
   }
 
   /**
@@ -42,11 +36,11 @@ export class StateAdmin {
     key: string,
     { scope, exactIntegers = false }: InScope & { readonly exactIntegers?: boolean } = {},
   ): Promise<StateInfo> {
-    const response = await this.#transport.send(["services", service, "state", key], { query: { scope } });
+    const response = await this.transport.send(["services", service, "state", key], { query: { scope } });
     const text = await response.text();
     // A runtime without access to the source text would round silently in `rawIfUnsafe`. This throws there instead.
     if (exactIntegers && !("rawJSON" in JSON)) return parseExactJson(text) as StateInfo;
-    return (exactIntegers ? JSON.parse(text, rawIfUnsafe) : this.#transport.values.parse(text)) as StateInfo;
+    return (exactIntegers ? JSON.parse(text, rawIfUnsafe) : this.transport.values.parse(text)) as StateInfo;
   }
 
   /**
@@ -57,7 +51,7 @@ export class StateAdmin {
   objects(
     options: { readonly service?: string; readonly prefix?: string; readonly limit?: number } = {},
   ): Promise<ObjectList> {
-    return this.#transport.json(["objects"], { query: { ...options } });
+    return this.transport.json(["objects"], { query: { ...options } });
   }
 
   /**
@@ -69,7 +63,7 @@ export class StateAdmin {
     key: string,
     options: InScope & { readonly limit?: number } = {},
   ): Promise<KeyQueue> {
-    return this.#transport.json(["services", service, "queue", key], { query: { ...options } });
+    return this.transport.json(["services", service, "queue", key], { query: { ...options } });
   }
 
   /**
@@ -83,7 +77,7 @@ export class StateAdmin {
     change: StateChangeRequest,
     { scope }: InScope = {},
   ): Promise<StateChangeResponse> {
-    return this.#transport.exchange("PATCH", ["services", service, "state", key], change, { scope });
+    return this.transport.exchange("PATCH", ["services", service, "state", key], change, { scope });
   }
 
   /** Replaces all state entries of a key. Its lists are unchanged. */
@@ -93,7 +87,7 @@ export class StateAdmin {
     change: Omit<StateChangeRequest, "remove">,
     { scope }: InScope = {},
   ): Promise<StateChangeResponse> {
-    return this.#transport.exchange("PUT", ["services", service, "state", key], change, { scope });
+    return this.transport.exchange("PUT", ["services", service, "state", key], change, { scope });
   }
 
   /** Deletes the whole state of a key, including its lists. */
@@ -103,7 +97,7 @@ export class StateAdmin {
     options: InScope & { readonly expectedVersion?: number } = {},
   ): Promise<StateChangeResponse> {
     const request = { method: "DELETE", query: { ...options } };
-    return this.#transport.json(["services", service, "state", key], request);
+    return this.transport.json(["services", service, "state", key], request);
   }
 }
 

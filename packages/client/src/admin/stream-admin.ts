@@ -11,23 +11,16 @@ import {
   type StreamName,
 } from "@holdfast/protocol";
 
-import type { Transport } from "../transport.ts";
-import { allItems } from "./list-response.ts";
+import { AdminResource, allItems } from "./admin-resource.ts";
 
 type Paging = { readonly limit?: number | undefined; readonly cursor?: string | undefined };
 type ListAddress = Pick<ListInfo, "service" | "key" | "name"> & { readonly scope?: string | undefined };
 
 /** Lists and deletes streams. */
-export class StreamAdmin {
-  readonly #transport: Transport;
-
-  constructor(transport: Transport) {
-    this.#transport = transport;
-  }
-
+export class StreamAdmin extends AdminResource {
   /** Returns one page of streams, ordered by scope and name. A page can be empty and still have a `nextCursor`. */
   list(filter: StreamFilter & Paging = {}): Promise<Page<StreamInfo>> {
-    return this.#transport.json(["streams"], { query: { ...filter } });
+    return this.transport.json(["streams"], { query: { ...filter } });
   }
 
   /** Yields all matching streams. */
@@ -47,7 +40,7 @@ export class StreamAdmin {
         .slice(at, at + STREAMS_PER_DELETE_MAX)
         .map(({ name, scope }) => ({ name, scope }));
       const path = ["streams", "bulk-delete"];
-      const response = await this.#transport.exchange<DeleteStreamsResponse>("POST", path, {
+      const response = await this.transport.exchange<DeleteStreamsResponse>("POST", path, {
         streams: names,
       });
       total.deleted += response.deleted;
@@ -58,16 +51,10 @@ export class StreamAdmin {
 }
 
 /** Finds, reads and deletes the lists of objects and workflows. */
-export class ListAdmin {
-  readonly #transport: Transport;
-
-  constructor(transport: Transport) {
-    this.#transport = transport;
-  }
-
+export class ListAdmin extends AdminResource {
   /** Returns the lists of up to `limit` keys. A page can be empty and still have a `nextCursor`. */
   list(filter: ListFilter & Paging = {}): Promise<Page<ListInfo>> {
-    return this.#transport.json(["lists"], { query: { ...filter } });
+    return this.transport.json(["lists"], { query: { ...filter } });
   }
 
   /** Yields all matching lists. */
@@ -77,7 +64,7 @@ export class ListAdmin {
 
   /** Returns one page of a list's items, oldest first. The cursor is the index of the page's first item. */
   items({ service, key, name, scope }: ListAddress, paging: Paging = {}): Promise<Page<ListItem>> {
-    return this.#transport.json(["services", service, "lists", key], { query: { name, scope, ...paging } });
+    return this.transport.json(["services", service, "lists", key], { query: { name, scope, ...paging } });
   }
 
   /** Deletes one list, and keeps the rest of the key's state. */
@@ -86,6 +73,6 @@ export class ListAdmin {
     { expectedVersion }: { readonly expectedVersion?: number } = {},
   ): Promise<StateChangeResponse> {
     const query = { name, scope, expectedVersion };
-    return this.#transport.json(["services", service, "lists", key], { method: "DELETE", query });
+    return this.transport.json(["services", service, "lists", key], { method: "DELETE", query });
   }
 }

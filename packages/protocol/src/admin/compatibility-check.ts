@@ -143,7 +143,6 @@ type FindingGroup = Finding & {
   readonly tags: TagCounter;
 };
 
-/** Aggregates verdicts into a report. */
 export class VerdictAggregator {
   #compatible = 0;
   #upToWait = 0;
@@ -260,7 +259,6 @@ function toCheckGroup(group: FindingGroup): IncompatibleGroup {
   return { ...group, tags: group.tags.counts() };
 }
 
-/** Counts the values of the tags of invocations. */
 export class TagCounter {
   readonly #tags = new Map<string, Map<string, number>>();
 

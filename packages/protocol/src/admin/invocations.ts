@@ -57,7 +57,6 @@ export type WaitInfo = {
   /** The invocation being waited for: the callee, or the holder of the lock. */
   readonly invocationId?: string;
   readonly awakeableId?: string;
-  /** Name of the promise. */
   readonly name?: string;
 };
 

@@ -1,5 +1,3 @@
-/** Admin API bodies for limit rules. */
-
 import type { LimitRuleOptions } from "../limit-rule.ts";
 
 /**

@@ -1,5 +1,3 @@
-/** Admin API bodies for `/schedules`. */
-
 import type {
   Overlap,
   ScheduleChanges,

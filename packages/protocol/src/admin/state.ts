@@ -86,6 +86,5 @@ export type KeyQueue = {
   readonly queued: number;
   /** The first few waiting invocations, in queue order. */
   readonly queue: readonly InvocationSummary[];
-  /** Version of the state. */
   readonly version: number;
 };

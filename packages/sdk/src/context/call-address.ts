@@ -10,6 +10,7 @@ import {
 
 import { UsageError } from "../errors.ts";
 import { checkSingletonOption } from "../replay/option-warnings.ts";
+import { inputLocation } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
 import { withLegacyDurations } from "./legacy-durations.ts";
 import { optionalString, requireHandlerRef, toStoredString } from "./validate-arguments.ts";
@@ -21,13 +22,13 @@ export interface CallAddress<Options> {
   readonly key: string;
   /** The command's fields for the scope, the limit key and the queueing options. */
   readonly flow: FlowControl & { readonly queueing?: Queueing };
-  readonly input: unknown;
+  readonly parameter: Uint8Array;
   readonly options: Options | undefined;
 }
 
 /**
- * Splits the arguments of a call into key, input and options. A key argument is expected only for objects and workflows that
- * do not derive their key from the input.
+ * Splits the arguments of a call into key, encoded input and options. A key argument is expected only for objects and workflows
+ * that do not derive their key from the input.
  */
 export function splitCallArgs<Options extends FlowControl & QueueOptions>(
   session: Session,
@@ -42,25 +43,20 @@ export function splitCallArgs<Options extends FlowControl & QueueOptions>(
     );
   }
   const keyOf = handler.keyOf as ((input: unknown) => string) | undefined;
-  if (kind === "plain" || keyOf !== undefined) {
-    const [input, options] = args as readonly [unknown, Options?];
-    const key = keyOf === undefined ? "" : toStoredString(keyOf(input), `The key of ${service}`);
-    return { service, handler: name, key, flow: callFlowControl(session, handler, options), input, options };
+  const hasKeyArgument = kind !== "plain" && keyOf === undefined;
+  const [input, options] = (hasKeyArgument ? args.slice(1) : args) as readonly [unknown, Options?];
+  let key = keyOf === undefined ? "" : toStoredString(keyOf(input), `The key of ${service}`);
+  if (hasKeyArgument) {
+    if (typeof args[0] !== "string" || args[0] === "")
+      throw new UsageError(
+        `a call to ${service}/${name} requires a key. Pass a non-empty string after the handler.`,
+      );
+    key = args[0].toWellFormed();
   }
-  const [key, input, options] = args as readonly [unknown, unknown, Options?];
-  if (typeof key !== "string" || key === "") {
-    throw new UsageError(
-      `a call to ${service}/${name} requires a key. Pass a non-empty string after the handler.`,
-    );
-  }
-  return {
-    service,
-    handler: name,
-    key: key.toWellFormed(),
-    flow: callFlowControl(session, handler, options),
-    input,
-    options,
-  };
+  const flow = callFlowControl(session, handler, options);
+  const location = inputLocation({ service, handler: name, key }, flow);
+  const parameter = session.values.encode(input, `input of ${service}/${name}`, location);
+  return { service, handler: name, key, flow, parameter, options };
 }
 
 function callFlowControl(

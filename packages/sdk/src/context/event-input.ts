@@ -30,7 +30,6 @@ export function decodeEvents(
   return takesBatches ? payloads : payloads[0];
 }
 
-/** Returns a function for each event that decodes its payload. */
 export function eventDecoders(
   { environment: { codec }, start }: Session,
   events: readonly EventHeader[],

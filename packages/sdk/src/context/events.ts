@@ -42,12 +42,12 @@ export function emitEvent(
   const id = optionalString(rawId, "The option id");
   warnOfIdempotencyClash(session, rawId, "ctx.emit");
   const scope = eventScope(session.start, options);
-  const place = { kind: "event", name, key, ...scope } as const;
-  const value = session.values.encode(payload, `event "${name}"`, place);
+  const location = { kind: "event", name, key, ...scope } as const;
+  const value = session.values.encode(payload, `event "${name}"`, location);
   const problem = eventValidationError({ name, key, id }, value.length);
   if (problem !== undefined) throw new UsageError(`${problem}.`);
   if (schema !== undefined && !session.notes.isReplaying)
-    void warnOfInvalidPayload(session, name, schema, () => session.values.decode(value, place));
+    void warnOfInvalidPayload(session, name, schema, () => session.values.decode(value, location));
   session.issue(
     { type: MessageType.EmitEvent, event: name, key, scope: scope.scope ?? "", id: id ?? "", value },
     entry,
@@ -131,9 +131,11 @@ export class EventWaits {
       throw new UsageError(
         `lookBack must be passed to the first wait for the ${topic.label}, because later waits continue from there.`,
       );
-    const place = { kind: "event", name, key, ...scope } as const;
+    const location = { kind: "event", name, key, ...scope } as const;
     const read =
-      schema === undefined ? session.values.reader(place) : this.#checks.received(topic.label, place, schema);
+      schema === undefined
+        ? session.values.reader(location)
+        : this.#checks.received(topic.label, location, schema);
     const operation = session.expect(
       "waitFor",
       topic.label,

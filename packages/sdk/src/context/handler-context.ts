@@ -13,6 +13,8 @@ import {
   type Duration,
   type InputCommand,
   type InvocationTarget,
+  type LogEntry,
+  type StepRole,
 } from "@holdfast/protocol";
 
 import type {
@@ -30,34 +32,41 @@ import type {
   SendHandle,
   SendOptions,
   StepContext,
+  LogFields,
 } from "../context.ts";
 import type { DefinedHandler } from "../definition/definition.ts";
 import { waitMs } from "../definition/durations.ts";
-import { CALL_OPTION_KEYS, SEND_OPTION_KEYS, WAIT_FOR_OPTION_KEYS } from "../definition/option-names.ts";
+import { requireBoolean } from "../definition/execution-options.ts";
+import {
+  CALL_OPTION_KEYS,
+  SEND_OPTION_KEYS,
+  WAIT_FOR_OPTION_KEYS,
+  RUN_OPTION_KEYS,
+  STREAM_OPTION_KEYS,
+} from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
 import { cleanupSession } from "../replay/cleanup-session.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import type { Operation, ResultReader } from "../replay/operations.ts";
 import { checkOptionNames, warnOfIdempotencyClash } from "../replay/option-warnings.ts";
-import { inputLocation, readVoidResult, scopeField } from "../replay/session-codec.ts";
+import type { StepOptions } from "../replay/run-step.ts";
+import { readVoidResult, scopeField } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
-import type { StandardSchema } from "../standard-schema.ts";
+import { itemEncoder, streamAddress } from "../replay/stream-address.ts";
+import { type StandardSchema, requireSchema } from "../standard-schema.ts";
 import type { EmitOptions, StreamOptions, StreamWriter, WaitForOptions } from "../stream-types.ts";
 import { splitCallArgs, requireFlowControl } from "./call-address.ts";
 import { triggeringEvents } from "./event-input.ts";
 import { emitEvent, EventWaits } from "./events.ts";
-import { HandlerLog } from "./handler-log.ts";
 import { withLegacyDurations } from "./legacy-durations.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { race } from "./race.ts";
 import { SeededRandom, randomValueName } from "./random.ts";
 import { ResultValidators } from "./result-validators.ts";
-import { parseRunOptions } from "./run-options.ts";
 import { VersionMarkers } from "./since.ts";
 import { ObjectStateStore } from "./state.ts";
 import { readRawInput } from "./stored-input.ts";
-import { createStreamWriter } from "./stream.ts";
 import { TimedWaits } from "./timed-waits.ts";
 import {
   requireAwakeableId,
@@ -67,6 +76,7 @@ import {
   throwInvalidStep,
   requireHandlerRef,
   toStoredString,
+  parseStepOptions,
 } from "./validate-arguments.ts";
 
 let requireSession: (context: HandlerContext | undefined, what: string) => Session;
@@ -244,13 +254,14 @@ export class HandlerContext implements Context {
 
   call<Ref extends AnyHandlerRef>(handler: Ref, ...args: readonly unknown[]): CallPromise<Ref["~output"]> {
     const session = enter(this, "ctx.call");
-    const address = splitCallArgs<CallOptions>(session, handler, args);
-    const { service, handler: name, key, flow, input, options } = address;
-    const parameter = session.values.encode(
-      input,
-      `input of ${service}/${name}`,
-      inputLocation(address, flow),
-    );
+    const {
+      service,
+      handler: name,
+      key,
+      flow,
+      parameter,
+      options,
+    } = splitCallArgs<CallOptions>(session, handler, args);
     const headers = toHeaders(options?.headers);
     const idempotencyKey = parseIdempotencyKey(options?.idempotencyKey, "idempotencyKey");
     warnOfIdempotencyClash(session, options?.idempotencyKey, "ctx.call");
@@ -279,8 +290,10 @@ export class HandlerContext implements Context {
     const idAwaited = { kind: "completion", id: idId } as const;
     const calleeId = session.expect("call id", `${service}/${name}`, idAwaited, readId);
     const read: ResultReader<unknown> = (result) => {
-      const place = { kind: "output", service, handler: name, key, ...scopeField(flow) } as const;
-      return session.values.reader(invocationId === undefined ? place : { ...place, invocationId })(result);
+      const location = { kind: "output", service, handler: name, key, ...scopeField(flow) } as const;
+      return session.values.reader(invocationId === undefined ? location : { ...location, invocationId })(
+        result,
+      );
     };
     const call = session.request("call", `${service}/${name}`, build, read, this.call);
     calleeId.call = call;
@@ -307,13 +320,14 @@ export class HandlerContext implements Context {
 
   #issueSend(handler: AnyHandlerRef, args: readonly unknown[]): Operation {
     const session = this.#session;
-    const address = splitCallArgs<SendOptions>(session, handler, args);
-    const { service, handler: name, key, flow, input, options } = address;
-    const parameter = session.values.encode(
-      input,
-      `input of ${service}/${name}`,
-      inputLocation(address, flow),
-    );
+    const {
+      service,
+      handler: name,
+      key,
+      flow,
+      parameter,
+      options,
+    } = splitCallArgs<SendOptions>(session, handler, args);
     checkOptionNames(session, options, SEND_OPTION_KEYS, "ctx.send");
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
     const headers = toHeaders(options?.headers);
@@ -418,11 +432,11 @@ export class HandlerContext implements Context {
     const index = this.#root.#nextSignal;
     this.#root.#nextSignal += 1;
     const id = formatAwakeableId(this.invocationId, index);
-    const place = { kind: "awakeable", id } as const;
+    const location = { kind: "awakeable", id } as const;
     const read =
       schema === undefined
-        ? this.#session.values.reader(place)
-        : this.#checks().awakeable(index, place, schema);
+        ? this.#session.values.reader(location)
+        : this.#checks().awakeable(index, location, schema);
     const operation = this.#session.expect("awakeable", id, { kind: "signal", index }, read);
     return { id, promise: operation.promise as Promise<Value> };
   }
@@ -430,8 +444,8 @@ export class HandlerContext implements Context {
   resolveAwakeable(id: string, value?: unknown): void {
     enter(this, "ctx.resolveAwakeable");
     const awakeableId = requireAwakeableId(id, "ctx.resolveAwakeable");
-    const place = { kind: "awakeable", id: awakeableId } as const;
-    const bytes = this.#session.values.encode(value, "value of the awakeable", place);
+    const location = { kind: "awakeable", id: awakeableId } as const;
+    const bytes = this.#session.values.encode(value, "value of the awakeable", location);
     const result = { kind: "value", value: bytes } as const;
     this.#session.issue({ type: MessageType.CompleteAwakeable, awakeableId, result }, this.resolveAwakeable);
   }
@@ -449,13 +463,13 @@ export class HandlerContext implements Context {
   ): Promise<never> {
     enter(this, "ctx.signal");
     const name = toStoredString(input, "The name passed to ctx.signal");
-    const place = { kind: "signal", invocationId: this.invocationId, name } as const;
+    const location = { kind: "signal", invocationId: this.invocationId, name } as const;
     checkOptionNames(this.#session, options, { schema: true, timeout: true }, "ctx.signal");
     const schema = options?.schema ?? undefined;
     const read =
       schema === undefined
-        ? this.#session.values.reader(place)
-        : this.#checks().received(toSignalName(name), place, schema);
+        ? this.#session.values.reader(location)
+        : this.#checks().received(toSignalName(name), location, schema);
     const operation = this.#session.expect("signal", name, { kind: "named signal", name }, read);
     return this.#waits.within(operation, options?.timeout, this.signal) as Promise<never>;
   }
@@ -484,8 +498,8 @@ export class HandlerContext implements Context {
     enter(this, "ctx.sendSignal");
     const target = toStoredString(invocationId, "The invocation ID passed to ctx.sendSignal");
     const signalName = toStoredString(name, "The name passed to ctx.sendSignal");
-    const place = { kind: "signal", invocationId: target, name: signalName } as const;
-    const bytes = this.#session.values.encode(value, toSignalName(signalName), place);
+    const location = { kind: "signal", invocationId: target, name: signalName } as const;
+    const bytes = this.#session.values.encode(value, toSignalName(signalName), location);
     const result = { kind: "value", value: bytes } as const;
     this.#session.issue({ type: MessageType.SendSignal, target, signalName, result }, this.sendSignal);
   }
@@ -523,7 +537,7 @@ export class HandlerContext implements Context {
     }
     const checked = this.#checks().promise(
       name,
-      this.#session.values.promise(name.toWellFormed()),
+      this.#session.values.keyed("promise", name.toWellFormed()),
       schema,
       promises,
     );
@@ -584,4 +598,90 @@ function targetName(target: InvocationTarget): string {
 
 function toSignalName(name: string): string {
   return `signal ${JSON.stringify(name)}`;
+}
+
+/** Logs each message once. Messages are suppressed during replay, because an earlier attempt already logged them. */
+class HandlerLog implements Log {
+  readonly #session: Session;
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  debug(message: string, fields?: LogFields): void {
+    this.#write("debug", message, fields);
+  }
+
+  info(message: string, fields?: LogFields): void {
+    this.#write("info", message, fields);
+  }
+
+  warn(message: string, fields?: LogFields): void {
+    this.#write("warn", message, fields);
+  }
+
+  error(message: string, fields?: LogFields): void {
+    this.#write("error", message, fields);
+  }
+
+  #write(level: LogEntry["level"], message: string, fields: LogFields | undefined): void {
+    if (this.#session.isReplaying) return;
+    const { invocationId, service, handler, key, attempt } = this.#session.start;
+    this.#session.environment.log({ level, message, fields, invocationId, service, handler, key, attempt });
+  }
+}
+
+// Validates the options of `ctx.run`, and converts them to the options of a step.
+
+function parseRunOptions(
+  session: Session,
+  name: string,
+  input: RunOptions<unknown>,
+  checks: () => ResultValidators,
+): StepOptions {
+  checkOptionNames(session, input, RUN_OPTION_KEYS, "ctx.run");
+  const checked = parseStepOptions(withLegacyDurations(session, input));
+  const role = parseRole(checked);
+  const { lostEntries, isTrial } = session.start;
+  if (role === "at-most-once" && lostEntries === undefined && isTrial !== true && !session.peekRecorded())
+    throw new UsageError(
+      "atMostOnce requires a newer server. This server does not report interrupted attempts.",
+    );
+  const options = { ...(session.stepInterceptors?.wrapUndo(name, checked) ?? checked), role };
+  const { output } = checked;
+  if (output === undefined) return options;
+  requireSchema(output, `output of ctx.run(${JSON.stringify(name)})`);
+  return { ...options, readerOf: (location, id) => checks().step(name, id, location, output) };
+}
+
+function parseRole({ repeatable, atMostOnce, retry, undoIfUnknown }: RunOptions<unknown>): StepRole {
+  requireBoolean(repeatable, "repeatable");
+  requireBoolean(atMostOnce, "atMostOnce");
+  requireBoolean(undoIfUnknown, "undoIfUnknown");
+  if (atMostOnce !== true) return repeatable === true ? "repeatable" : "step";
+  if (retry === undefined && repeatable !== true) return "at-most-once";
+  throw new UsageError(
+    `atMostOnce cannot be combined with ${retry === undefined ? "repeatable" : "retry"}, because the step never runs again. Remove one of the options.`,
+  );
+}
+
+const INSIDE_STEP =
+  "Write through the step's argument: ctx.run(name, (step) => step.stream(name).write(item)).";
+
+function createStreamWriter(session: Session, name: string, options?: StreamOptions): StreamWriter {
+  checkOptionNames(session, options, STREAM_OPTION_KEYS, "ctx.stream");
+  const address = streamAddress(session.start, name, options);
+  const encode = itemEncoder(session.values, address);
+  const write = (item: unknown): void => {
+    let bytes: Uint8Array;
+    try {
+      session.assertOutsideStep("ctx.stream", INSIDE_STEP);
+      bytes = encode(item);
+    } catch (error) {
+      // The caller may be an event listener, where an exception would end the process. It may belong to any running step.
+      return session.failWith(error, true);
+    }
+    session.issue({ type: MessageType.WriteStream, ...address, items: [bytes] }, write);
+  };
+  return { write };
 }

@@ -23,8 +23,8 @@ const DURATION_OPTIONS = [
  * Keeps the old meaning of ambiguous durations if the session's next command is already recorded. `input` is a duration or
  * an options object for that command.
  */
-export function withLegacyDurations<Given>(session: Session, input: Given): Given {
-  return input === undefined || session.peekRecorded() === undefined ? input : (unambiguous(input) as Given);
+export function withLegacyDurations<Input>(session: Session, input: Input): Input {
+  return input === undefined || session.peekRecorded() === undefined ? input : (unambiguous(input) as Input);
 }
 
 /** Converts ambiguous durations to explicit milliseconds. Returns `input` unchanged if it contains none. */

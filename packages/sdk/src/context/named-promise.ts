@@ -21,14 +21,14 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   readonly #session: Session;
   readonly #waits: TimedWaits;
   readonly #name: string;
-  readonly #place: ValuePlace;
+  readonly #location: ValuePlace;
   readonly #checked: PromiseValidators;
 
   constructor(session: Session, waits: TimedWaits, name: string, checked: PromiseValidators) {
     this.#session = session;
     this.#waits = waits;
     this.#name = name.toWellFormed();
-    this.#place = session.values.promise(this.#name);
+    this.#location = session.values.keyed("promise", this.#name);
     this.#checked = checked;
   }
 
@@ -52,16 +52,16 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
 
   resolve(value: unknown): Promise<Settled<unknown>> {
     this.#session.assertOutsideStep("ctx.promise().resolve");
-    const bytes = this.#session.values.encode(value, `promise ${JSON.stringify(this.#name)}`, this.#place);
+    const bytes = this.#session.values.encode(value, `promise ${JSON.stringify(this.#name)}`, this.#location);
     const settle = (output: unknown): Promise<Settled<unknown>> =>
       this.#complete({ kind: "value", value: bytes }, { ok: true, value: output });
-    const refuse = (error: unknown): Promise<never> =>
+    const rejectOffer = (error: unknown): Promise<never> =>
       error instanceof AttemptOver ? neverSettles() : Promise.reject(error);
     try {
       const output = this.#checked.offer(bytes, value);
-      return output instanceof Promise ? output.then(settle, refuse) : settle(output);
+      return output instanceof Promise ? output.then(settle, rejectOffer) : settle(output);
     } catch (error) {
-      return refuse(error);
+      return rejectOffer(error);
     }
   }
 

@@ -33,7 +33,7 @@ import {
 interface Source {
   readonly schema: StandardSchema;
   readonly what: string;
-  readonly place: ValuePlace;
+  readonly location: ValuePlace;
   /** Set for a value that the handler supplies, rather than one that it waits for. */
   readonly isOffer?: true;
   /** Returns whether the value was sent under a different schema, or "maybe" if the schema's structure is unknown. */
@@ -49,9 +49,9 @@ export class ResultValidators {
   }
 
   /** Returns the reader for a signal or an event. `what` is stored in the subject of its note. */
-  received(what: string, place: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
+  received(what: string, location: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
     // The value has no schema until a wait consumes it.
-    const source = { schema, what, place, wasOther: never };
+    const source = { schema, what, location, wasOther: never };
     return (result) => this.#read(source, result, (bytes) => this.#numbered(noteSubject(what, bytes)));
   }
 
@@ -59,7 +59,7 @@ export class ResultValidators {
    * Returns the reader for an awakeable. Also reports the awakeable's `ServerSideSchema` to the engine, so that a definitely
    * invalid value does not settle the awakeable.
    */
-  awakeable(index: number, place: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
+  awakeable(index: number, location: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
     const { notes, start } = this.#session;
     const { fingerprint, isDescribed } = schemaTraits(schema);
     const subject = awakeableNoteKey(index);
@@ -69,18 +69,23 @@ export class ResultValidators {
       if (!isDescribed) return mayHaveCodeChanged(start) ? "maybe" : "no";
       return notes.get(subject)?.firstSchema === fingerprint ? "no" : "yes";
     };
-    const source = { schema, what: "the value of the awakeable", place, wasOther };
+    const source = { schema, what: "the value of the awakeable", location, wasOther };
     return (result) => this.#read(source, result, (bytes) => noteSubject(`awakeable ${index}`, bytes));
   }
 
   /** Returns the reader for the result of a step. The step has taken effect, so a rejected result pauses the invocation. */
-  step(name: string, completionId: number, place: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
+  step(
+    name: string,
+    completionId: number,
+    location: ValuePlace,
+    schema: StandardSchema,
+  ): ResultReader<unknown> {
     const session = this.#session;
     const what = `the result of step ${JSON.stringify(name)}`;
     return (result) => {
-      const decode = (): unknown => session.values.reader(place)(result);
+      const decode = (): unknown => session.values.reader(location)(result);
       if (result.kind === "failure") return decode();
-      const refused: StoredValue["refused"] = (issues) => {
+      const onInvalid: StoredValue["onInvalid"] = (issues) => {
         // The cleanup must be able to continue with the recorded value.
         if (session.isCancelAhead || session.isCancelDelivered) return { value: decode() };
         const detail = describeIssues(issues);
@@ -94,17 +99,17 @@ export class ResultValidators {
       return validateStored(session, {
         schema,
         what,
-        place,
+        location,
         bytes,
         decode,
-        refused,
+        onInvalid,
         subject,
         isAwaited: true,
       });
     };
   }
 
-  promise(name: string, place: ValuePlace, schema: StandardSchema, all: SchemaRecord): PromiseValidators {
+  promise(name: string, location: ValuePlace, schema: StandardSchema, all: SchemaRecord): PromiseValidators {
     const session = this.#session;
     const what = `promise ${JSON.stringify(name)}`;
     const wasOther = () => {
@@ -115,14 +120,14 @@ export class ResultValidators {
         ? "maybe"
         : "yes";
     };
-    const source = { schema, what, place, wasOther };
+    const source = { schema, what, location, wasOther };
     const read: ResultReader<unknown> = (result) =>
       this.#read(source, result, (bytes) => noteSubject(what, bytes));
     return {
       read,
       peek: (bytes) =>
         this.#wasUnchecked(noteSubject(what, bytes))
-          ? session.values.decode(bytes, place)
+          ? session.values.decode(bytes, location)
           : read({ kind: "value", value: bytes }),
       offer: (bytes, value) => {
         const subject = this.#numbered(`value for ${what}`);
@@ -153,18 +158,18 @@ export class ResultValidators {
   }
 
   #read(source: Source, result: NotificationResult, subject: (bytes: Uint8Array) => string): unknown {
-    const { schema, what, place } = source;
+    const { schema, what, location } = source;
     if (result.kind !== "value" && result.kind !== "void") return readVoidResult(result);
     const bytes = result.kind === "value" ? result.value : new Uint8Array(0);
-    const decode = (): unknown => this.#session.values.reader(place)(result);
-    const refused: StoredValue["refused"] = (issues) => this.#reject(source, issues, decode());
+    const decode = (): unknown => this.#session.values.reader(location)(result);
+    const onInvalid: StoredValue["onInvalid"] = (issues) => this.#reject(source, issues, decode());
     return validateStored(this.#session, {
       schema,
       what,
-      place,
+      location,
       bytes,
       decode,
-      refused,
+      onInvalid,
       isAwaited: source.isOffer !== true,
       subject: subject(bytes),
     });

@@ -1,4 +1,3 @@
-/** Implements `ctx.state.list`. */
 import { decodeListRange, MessageType, type ListRange, type NotificationResult } from "@holdfast/protocol";
 
 import { LIST_READ_OPTION_KEYS } from "../definition/option-names.ts";
@@ -16,21 +15,21 @@ type Selection = { readonly from: number; readonly isFromEnd: boolean; readonly 
 export class StateList implements List {
   readonly #session: Session;
   readonly #name: string;
-  readonly #place: ValuePlace;
+  readonly #location: ValuePlace;
   readonly clear: () => void;
 
   constructor(session: Session, name: string, clear: () => void) {
     this.clear = clear;
     this.#session = session;
     this.#name = name;
-    this.#place = session.values.list(name);
+    this.#location = session.values.keyed("list", name);
   }
 
   append(...values: readonly unknown[]): void {
     const session = this.#session;
     session.assertOutsideStep("list.append");
     const what = `item of the list ${JSON.stringify(this.#name)}`;
-    const items = values.map((value) => session.values.encode(value, what, this.#place));
+    const items = values.map((value) => session.values.encode(value, what, this.#location));
     session.issue({ type: MessageType.AppendList, key: this.#name, items }, this.append);
   }
 
@@ -38,10 +37,10 @@ export class StateList implements List {
     this.#session.assertOutsideStep("list.read");
     checkOptionNames(this.#session, options, LIST_READ_OPTION_KEYS, "list.read");
     const { listCache } = this.#session.environment;
-    const key = JSON.stringify(this.#place);
+    const key = JSON.stringify(this.#location);
     // The engine omits the items of this range, so the read keeps it even if the cache drops it in the meantime.
     const cached = listCache.get(key);
-    const decode = (bytes: Uint8Array): unknown => this.#session.values.decode(bytes, this.#place);
+    const decode = (bytes: Uint8Array): unknown => this.#session.values.decode(bytes, this.#location);
     const read = (range: ListRange): unknown[] => {
       const { from, to, hash } = range;
       const known = cached?.items.slice(from - cached.from, to - range.items.length - cached.from) ?? [];

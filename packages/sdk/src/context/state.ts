@@ -64,7 +64,11 @@ export class ObjectStateStore implements OpenState {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.set");
     const key = toStoredString(name, "The name passed to ctx.state.set");
-    const bytes = session.values.encode(value, `state ${JSON.stringify(key)}`, session.values.state(key));
+    const bytes = session.values.encode(
+      value,
+      `state ${JSON.stringify(key)}`,
+      session.values.keyed("state", key),
+    );
     const isReplay = session.peekRecorded() !== undefined;
     const issued = session.issue({ type: MessageType.SetState, key, value: bytes }, this.set);
     // Do not cache a replayed or kept write. The state sent with this attempt already includes it, and other handlers may have
@@ -99,7 +103,7 @@ export class ObjectStateStore implements OpenState {
   #read(key: string, stored: Uint8Array): Promise<unknown> {
     const { values } = this.#session;
     try {
-      return Promise.resolve(values.decode(stored, values.state(key)));
+      return Promise.resolve(values.decode(stored, values.keyed("state", key)));
     } catch (error) {
       return error instanceof AttemptOver ? neverSettles() : Promise.reject(error as Error);
     }
@@ -114,7 +118,7 @@ export class ObjectStateStore implements OpenState {
     const session = this.#session;
     const isReplay = session.peekRecorded() !== undefined;
     const build = (completionId: number) => ({ type: MessageType.GetLazyState, key, completionId }) as const;
-    const read = session.values.reader(session.values.state(key));
+    const read = session.values.reader(session.values.keyed("state", key));
     const operation = session.request(
       "state",
       key,

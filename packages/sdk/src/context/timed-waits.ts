@@ -42,14 +42,14 @@ export class TimedWaits {
   #sleep(
     afterMs: number,
     now: number,
-    shownAs: string,
+    label: string,
     name: string | undefined,
     entry: StackBoundary,
   ): Operation<void> {
     const named = name === undefined ? {} : { name };
     const build = (completionId: number) =>
       ({ type: MessageType.Sleep, wakeUpAt: now + afterMs, afterMs, completionId, ...named }) as const;
-    return this.#session.request("sleep", name ?? shownAs, build, noop, entry);
+    return this.#session.request("sleep", name ?? label, build, noop, entry);
   }
 
   /** Returns the operation's own promise if there is no timeout, and the promise of `settle` otherwise. */

@@ -34,7 +34,7 @@ export interface StoredValue {
   /** A description for messages, e.g. `signal "paid"`. */
   readonly what: string;
   readonly bytes: Uint8Array;
-  readonly place: ValuePlace;
+  readonly location: ValuePlace;
   /** True if the operation that is waiting for the value can be interrupted by a cancellation. */
   readonly isAwaited: boolean;
   /** Returns a new copy each time, because schemas and handlers may mutate the value. */
@@ -43,7 +43,7 @@ export interface StoredValue {
    * Called when the schema rejects a value that has no note. Returns the error for the handler, or the value to continue
    * with.
    */
-  refused(issues: readonly StandardIssue[]): TerminalError | { readonly value: unknown };
+  onInvalid(issues: readonly StandardIssue[]): TerminalError | { readonly value: unknown };
 }
 
 /**
@@ -169,7 +169,7 @@ class Validation {
   #recorded(result: Result): unknown {
     if (result.kind === "failure") throw this.#recordedError(result.failure);
     if (result.kind === "void") return this.#stored.decode();
-    return this.#session.values.decode(result.value, this.#stored.place);
+    return this.#session.values.decode(result.value, this.#stored.location);
   }
 
   /**
@@ -185,7 +185,7 @@ class Validation {
 
   #evaluate(checked: StandardResult<unknown>): unknown {
     if (checked.issues === undefined) return this.#accept(checked.value);
-    const rejection = this.#stored.refused(checked.issues);
+    const rejection = this.#stored.onInvalid(checked.issues);
     return rejection instanceof Error ? this.#onError(rejection) : rejection.value;
   }
 
@@ -226,10 +226,10 @@ class Validation {
       this.#record(UNCHANGED, callsUser);
       return output;
     }
-    const { what, place, schema } = this.#stored;
+    const { what, location, schema } = this.#stored;
     let value: Uint8Array;
     try {
-      value = this.#session.values.encode(output, `the schema's output for ${what}`, place);
+      value = this.#session.values.encode(output, `the schema's output for ${what}`, location);
     } catch (error) {
       if (!warnedOf.has(schema))
         this.#session.warn(

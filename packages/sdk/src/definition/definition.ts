@@ -87,7 +87,7 @@ export function readHandlers(service: string, handlers: unknown): Readonly<Recor
 
 /** Creates the runtime form of a handler. `place.kind` is the kind to use unless the handler is marked as shared. */
 export function defineHandler(
-  place: {
+  location: {
     readonly service: string;
     readonly name: string;
     readonly kind: HandlerKind;
@@ -95,7 +95,7 @@ export function defineHandler(
   },
   written: UntypedHandler,
 ): DefinedHandler {
-  const { service, name } = place;
+  const { service, name } = location;
   checkName("handler", name);
   const { run, runShared, spec } = splitHandler(written);
   const what = `"${service}/${name}"`;
@@ -112,26 +112,26 @@ export function defineHandler(
       `The tags option of ${what} must be a function, but is ${formatValue(tags)}. Example: tags: (input) => ({ customer: input.customer }).`,
     );
   }
-  if (place.kind === "run")
+  if (location.kind === "run")
     warnOfUnknownOptions(
       spec,
       { ...HANDLER_OPTION_KEYS, key: true, promises: true, state: true },
       `workflow "${service}"`,
     );
   else warnOfUnknownOptions(spec, HANDLER_OPTION_KEYS, `handler ${what}`);
-  checkWebhookOptions(spec, place.kind, what);
+  checkWebhookOptions(spec, location.kind, what);
   const input = requireSchema(spec.input, `input of ${what}`);
-  const subscription = parseSubscription(what, place.kind, spec, isRawSchema(input));
+  const subscription = parseSubscription(what, location.kind, spec, isRawSchema(input));
   const cancelOn = parseEvents(spec, "cancelOn", what).map((event) => event.name);
   const common = subscription?.events.find((event) => cancelOn.includes(event.name));
-  if (place.kind === "run" && common !== undefined)
+  if (location.kind === "run" && common !== undefined)
     throw new TypeError(
       `${what} has the event "${common.name}" in both on and cancelOn. A workflow runs once per key, so a second event would cancel the run and start nothing. Use a service or an object to keep only the newest run.`,
     );
   return {
     service,
     name,
-    kind: run === undefined ? "shared" : place.kind,
+    kind: run === undefined ? "shared" : location.kind,
     options: spec,
     input,
     isRaw: isRawSchema(input),
@@ -139,7 +139,7 @@ export function defineHandler(
     tags,
     subscription,
     cancelOn,
-    promises: place.promises,
+    promises: location.promises,
     run: called,
   };
 }
@@ -222,7 +222,6 @@ export function toDefinitions(servables: readonly Servable[]): readonly Definiti
   return [...byName.values()];
 }
 
-/** Adds the former names to definitions. */
 export function withFormerNames(definitions: readonly Definition[]): readonly Definition[] {
   const all = new Map(definitions.map((each) => [each.name, { ...each, handlers: new Map(each.handlers) }]));
   for (const definition of definitions) {

@@ -1,4 +1,3 @@
-/** The names of the options that definitions and `ctx` methods accept. */
 import { FLOW_CONTROL_OPTIONS, type OptionNames } from "@holdfast/protocol";
 
 import type {

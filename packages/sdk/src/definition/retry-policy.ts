@@ -3,7 +3,6 @@ import type { RetryOptions } from "../context.ts";
 import { isInstance, isRetryableError, formatValue, safeString, UsageError } from "../errors.ts";
 import { DURATION_MS_MAX, retryIntervalMs, signedDurationMs, roundUpMs } from "./durations.ts";
 
-/** The retry policy of a step. */
 export interface StepRetryPolicy {
   /** The maximum number of executions, including the first. May be infinite. */
   readonly attempts: number;

@@ -39,11 +39,11 @@ import { endpointManifest, rejectOlderServer } from "./manifest.ts";
 import { discoveryManifest, withReleaseName } from "./release-name.ts";
 import { matchesSignedBody, RequestVerifier } from "./request-verifier.ts";
 import { streamAttempt } from "./response-stream.ts";
-import { unauthorizedBody } from "./signature-claims.ts";
+import { type IdentityOptions, unauthorizedBody } from "./signature-claims.ts";
 
 export { FRAMES_MEDIA_TYPE };
 
-export interface FetchHandlerOptions extends SessionOptions {
+export interface FetchHandlerOptions extends SessionOptions, IdentityOptions {
   /**
    * The name of this release, shown in the release history and checked before a rollback. Default: `HOLDFAST_RELEASE`, or
    * else the Git commit from an environment variable such as `GIT_COMMIT`.
@@ -56,18 +56,6 @@ export interface FetchHandlerOptions extends SessionOptions {
    * Default 32 MiB.
    */
   readonly bodyBytesMax?: number;
-  /**
-   * The public keys of the engines that may run handlers here, as printed by `holdfast version --server`. Requests that are
-   * not signed with one of these keys are rejected, except for /health. Set two keys during a key rotation. By default no
-   * signature is required, so anyone who can reach the URL can run any handler.
-   */
-  readonly identityKeys?: readonly string[];
-  /**
-   * Used with `identityKeys`: the "host:port" addresses at which engines call this endpoint. A request that was signed for
-   * another endpoint is then rejected, even if its Host header was rewritten in transit. Default: the Host header of the
-   * request.
-   */
-  readonly identityAuthorities?: readonly string[];
 }
 
 const OPTIONS: OptionNames<FetchHandlerOptions> = {

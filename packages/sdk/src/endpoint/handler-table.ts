@@ -13,31 +13,58 @@ import {
   type StartMessage,
   type Verdict,
   WEBHOOK_VERIFY_SUFFIX,
+  hasTags,
+  isTagValue,
+  TAG_LENGTH_MAX,
+  TAG_NAME_PATTERN,
+  TAGS_MAX,
+  readAbandonedSteps,
+  toStopDetails,
+  detectKillOrCancel,
+  FAILURE_HEADER,
+  isStoredBytes,
+  toRawBytes,
+  type Failure,
+  type FailureHeader,
+  truncateText,
+  type EventHeader,
+  type InvalidEvent,
 } from "@holdfast/protocol";
 
 import type { Log } from "../context.ts";
-import { decodeEvents, triggeringEvents, isEventBatch, eventInputSchema } from "../context/event-input.ts";
+import {
+  decodeEvents,
+  triggeringEvents,
+  isEventBatch,
+  eventInputSchema,
+  eventDecoders,
+} from "../context/event-input.ts";
 import { HandlerContext } from "../context/handler-context.ts";
 import { bypassesCodec, decodeScheduledInput } from "../context/stored-input.ts";
-import { validateStored, pauseOnSchemaMismatch } from "../context/validate-stored-value.ts";
+import { validateStored, pauseOnSchemaMismatch, toSchemaMismatch } from "../context/validate-stored-value.ts";
 import { withFormerNames, type DefinedHandler, type Definition } from "../definition/definition.ts";
+import type { FailedInvocation } from "../definition/failure-options.ts";
 import { schemaTraits } from "../definition/schema-traits.ts";
+import { tagEntries, type TagsFunction } from "../definition/tag-paths.ts";
 import type { Verifier } from "../definition/webhook-options.ts";
-import { CancelledError, PauseError, TerminalError } from "../errors.ts";
+import { CancelledError, PauseError, TerminalError, UnencryptedValueError } from "../errors.ts";
 import { catchUnhandledRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/command-tracker.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
-import { markIncompatible } from "../replay/error-conversion.ts";
+import {
+  markIncompatible,
+  errorText,
+  failureToError,
+  AttemptOver,
+  InvalidBatchError,
+} from "../replay/error-conversion.ts";
 import { collectHooks, type InterceptorHooks } from "../replay/interceptors/chain.ts";
 import { inputLocation } from "../replay/session-codec.ts";
 import { type HandlerProgram, Session } from "../replay/session.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
-import { decodeFailedInvocation, readFailureHeader } from "./failure-handler-input.ts";
 import { InterceptedAttempt } from "./intercepted-attempt.ts";
-import { failInvalidEvents, undecodableBatchError } from "./invalid-event-batch.ts";
 import { NonDurableWaitMonitor } from "./non-durable-waits.ts";
 import { openReplayCheck, runReplayCheck, type ReplayCheck } from "./replay-check.ts";
-import { reportTags } from "./report-tags.ts";
 import { openWebhookCheck, requireVerifiedWebhook } from "./webhook-verification.ts";
 
 // Warns when a handler's input contains an integer that was rounded. The call still proceeds, because many inputs have a
@@ -149,12 +176,12 @@ function toProgram(
     invoke(session, input): unknown {
       if (handler.options.verify !== undefined) requireVerifiedWebhook(session, input);
       const { service, handler: name } = session.start;
-      const place = inputLocation(session.start, session.start);
+      const location = inputLocation(session.start, session.start);
       const failed = readFailureHeader(input);
       const events = failed === undefined ? triggeringEvents(input) : undefined;
       const decode = (): unknown =>
         failed === undefined
-          ? decodeInput(session, handler, input, place)
+          ? decodeInput(session, handler, input, location)
           : decodeFailedInvocation(session, definitions, failed, input);
       const schema =
         handler.input ?? (events && handler.subscription && eventInputSchema(handler.subscription, events));
@@ -166,9 +193,9 @@ function toProgram(
         isAwaited: false,
         what,
         bytes: input.value,
-        place,
+        location,
         decode,
-        refused: (issues) => {
+        onInvalid: (issues) => {
           const hasStarted = session.notes.isReplaying;
           if (events !== undefined && isEventBatch(events) && !hasStarted && !session.isCancelAhead)
             failInvalidEvents(session, what, events, issues);
@@ -228,14 +255,16 @@ function decodeInput(
   session: Session,
   handler: DefinedHandler,
   input: InputCommand,
-  place: ValuePlace,
+  location: ValuePlace,
 ): unknown {
   const events = triggeringEvents(input);
   try {
     if (events !== undefined)
       return decodeEvents(session, handler.subscription?.batch !== undefined, events, input.value);
     if (bypassesCodec(session, handler, input)) return decodeValue(input.value);
-    return decodeScheduledInput(handler, input, () => session.environment.codec.decode(input.value, place));
+    return decodeScheduledInput(handler, input, () =>
+      session.environment.codec.decode(input.value, location),
+    );
   } catch (cause) {
     if (events !== undefined && isEventBatch(events))
       throw undecodableBatchError(session, events, input.value, cause);
@@ -260,4 +289,168 @@ function invalidInputError(handler: DefinedHandler, issues: readonly StandardIss
 
 function inputError(message: string, cause: unknown, data?: object): TerminalError {
   return new TerminalError(message, { status: 400, code: INPUT_REJECTED, cause, data });
+}
+
+// Runs a handler's `tags` function at the start of an attempt, and reports the tags if they differ from the engine's stored
+// tags.
+
+/** Never throws. It is better for an invocation to run without tags than to fail because of them. */
+function reportTags(session: Session, tagsOf: TagsFunction, input: unknown): void {
+  const { tags: known, attempt } = session.start;
+  // Older engines do not support tags.
+  if (known === undefined) return;
+  const warn = (problem: string): void => void (attempt === 1 && session.warn(problem));
+  const found: Array<readonly [string, string]> = [];
+  try {
+    for (const [name, value] of tagEntries(tagsOf(input as never))) {
+      if (value === undefined || value === null || value === "") continue;
+      const text = toTagValue(value);
+      if (text !== undefined && isTagValue(text) && TAG_NAME_PATTERN.test(name) && found.length < TAGS_MAX)
+        found.push([name, text]);
+      else warn(`ignoring the tag "${name.slice(0, 64)}": ${LIMITS}`);
+    }
+  } catch (error) {
+    warn(`the \`tags\` function failed, so the invocation continues without its result: ${errorText(error)}`);
+    return;
+  }
+  const tags = Object.fromEntries(found);
+  if (found.length !== Object.keys(known).length || !hasTags(known, tags)) session.setTags(tags);
+}
+
+const LIMITS = `at most ${TAGS_MAX} tags are allowed, and each must be a string of up to ${TAG_LENGTH_MAX} characters, a number, a boolean or a date`;
+
+function toTagValue(value: unknown): string | undefined {
+  if (value instanceof Date) return Number.isNaN(value.getTime()) ? undefined : value.toISOString();
+  return ["string", "number", "boolean", "bigint"].includes(typeof value) ? String(value) : undefined;
+}
+
+// Builds the input of a failure handler. A codec binds the stored value to the failed handler, not to this one.
+
+function readFailureHeader({ headers }: InputCommand): FailureHeader | undefined {
+  const header = headers.find(([name]) => name === FAILURE_HEADER);
+  return header === undefined ? undefined : (JSON.parse(header[1]) as FailureHeader);
+}
+
+function decodeFailedInvocation(
+  session: Session,
+  definitions: readonly Definition[],
+  header: FailureHeader,
+  input: InputCommand,
+): FailedInvocation {
+  const { invocationId, service, handler, key } = header;
+  const failed = { invocationId, service, handler, key, failure: describeFailure(header.failure) };
+  const defined = definitions.find(({ name }) => name === service)?.handlers.get(handler);
+  try {
+    const value = decodeOriginal(session, defined, header, input);
+    return { ...failed, input: header.isRaw === true ? (toRawBytes(value) ?? value) : value };
+  } catch (error) {
+    // A missing decryption key can be restored. Any other error is permanent, and may be the reason for the failure.
+    if (mayPass(error)) throw error;
+    return { ...failed, input: undefined, inputError: errorText(error) };
+  }
+}
+
+/** Only the failed handler's definition can exempt JSON from an encrypting codec, because the header is not authenticated. */
+function decodeOriginal(
+  session: Session,
+  defined: DefinedHandler | undefined,
+  header: FailureHeader,
+  input: InputCommand,
+): unknown {
+  const events = triggeringEvents(input);
+  if (events !== undefined)
+    return decodeEvents(session, header.takesBatches === true || isEventBatch(events), events, input.value);
+  const decode = (): unknown =>
+    session.environment.codec.decode(input.value, inputLocation(header, session.start));
+  if (defined === undefined)
+    return header.isRaw === true && isStoredBytes(input.value) ? decodeValue(input.value) : decode();
+  return bypassesCodec(session, defined, input)
+    ? decodeValue(input.value)
+    : decodeScheduledInput(defined, input, decode);
+}
+
+function describeFailure(failure: Failure): FailedInvocation["failure"] {
+  const { name, message, code, status, data } = failureToError(failure);
+  const { cancelReason } = toStopDetails(failure);
+  const fallback =
+    detectKillOrCancel(failure) ?? (cancelReason === undefined ? "invocation-failed" : "cancelled");
+  return {
+    name,
+    message,
+    code: typeof code === "string" ? code : fallback,
+    status,
+    ...(data === undefined ? {} : { data }),
+    ...(cancelReason && { cancelReason }),
+    abandonedSteps: readAbandonedSteps(failure),
+  };
+}
+
+// Finds the invalid events of a batch, so that the engine can fail them without holding up the others.
+
+/** Bounds the error message of a batch in which every event is invalid. */
+const MESSAGE_LENGTH_MAX = 500;
+const ADVICE =
+  "If the invocation pauses, correct the schema and resume it, or kill it and restart it with only the valid events.";
+
+/** Ends the attempt if every issue belongs to one event. Returns if the schema rejects the batch as a whole. */
+function failInvalidEvents(
+  session: Session,
+  what: string,
+  events: readonly EventHeader[],
+  issues: readonly StandardIssue[],
+): void {
+  const { service, handler } = session.start;
+  const invalid: InvalidEvent[] = [];
+  const byEvent = new Map<number, StandardIssue[]>();
+  for (const issue of issues) {
+    const first = issue.path?.[0];
+    const index = Number(String(typeof first === "object" ? first.key : first));
+    if (events[index] === undefined) return;
+    if (byEvent.get(index)?.push(issue) === undefined) byEvent.set(index, [issue]);
+  }
+  for (const [index, own] of byEvent) {
+    const detail = describeIssues(own.map(({ message, path = [] }) => ({ message, path: path.slice(1) })));
+    invalid.push(invalidEvent(index, `invalid input for ${service}/${handler}: ${detail}`));
+  }
+  if (invalid.length === 0) return;
+  session.notes.mismatch ??= toSchemaMismatch(session, what, issues);
+  session.failWith(markIncompatible(batchError(events, invalid, describeIssues(issues))));
+  throw new AttemptOver();
+}
+
+function undecodableBatchError(
+  session: Session,
+  events: readonly EventHeader[],
+  input: Uint8Array,
+  cause: unknown,
+): PauseError {
+  if (mayPass(cause)) return cause;
+  const invalid: InvalidEvent[] = [];
+  for (const [index, decode] of eventDecoders(session, events, input).entries()) {
+    try {
+      decode();
+    } catch (error) {
+      if (mayPass(error)) return error;
+      invalid.push(invalidEvent(index, `the input cannot be decoded: ${errorText(error)}`));
+    }
+  }
+  return batchError(events, invalid, `a payload cannot be decoded: ${errorText(cause)}`);
+}
+
+/** Returns true if the payload may be valid. For example, a missing decryption key can be restored. */
+function mayPass(error: unknown): error is PauseError {
+  return error instanceof PauseError && !(error instanceof UnencryptedValueError);
+}
+
+function invalidEvent(index: number, message: string): InvalidEvent {
+  return { index, message: truncateText(message, MESSAGE_LENGTH_MAX) };
+}
+
+function batchError(
+  events: readonly EventHeader[],
+  invalid: readonly InvalidEvent[],
+  detail: string,
+): PauseError {
+  const message = `${invalid.length} of the ${events.length} events in the batch ${invalid.length === 1 ? "is" : "are"} invalid. ${ADVICE} Cause: ${detail}`;
+  return new InvalidBatchError(message, invalid);
 }

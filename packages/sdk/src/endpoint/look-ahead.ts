@@ -31,7 +31,7 @@ export class LookAheadRun {
   readonly #waits = new Set<string>();
   #hasNewUnnamedSleep = false;
   /** The completion ids of the timers that limit a wait which was already pending. */
-  readonly #keptTimeouts = new Set<number>();
+  readonly #retainedTimeouts = new Set<number>();
   #current: readonly string[] | undefined = undefined;
   #hasTimedOut = false;
   #hasNewStep = false;
@@ -61,7 +61,7 @@ export class LookAheadRun {
   wake(): boolean {
     const awaited = this.#awaited();
     const waits = this.#recordWaits(awaited);
-    if (this.#current === undefined) this.#findKeptTimeouts(awaited);
+    if (this.#current === undefined) this.#findRetainedTimeouts(awaited);
     this.#current ??= waits;
     const sleeps = awaited.filter(({ kind }) => kind === "sleep");
     if (sleeps.length === 0 || this.#hasNewStep || this.#hasOpenStep || this.#engine.lacksData) return false;
@@ -75,13 +75,13 @@ export class LookAheadRun {
     return true;
   }
 
-  #findKeptTimeouts(awaited: readonly Operation[]): void {
+  #findRetainedTimeouts(awaited: readonly Operation[]): void {
     const { awaitedBefore } = this.#session.start;
     const pending = awaitedBefore === undefined ? [] : listWaitIds(awaitedBefore);
     for (const operation of awaited) {
       const timer = operation.timeout?.awaits;
       if (timer?.kind === "completion" && this.#waitId(operation).every((wait) => pending.includes(wait)))
-        this.#keptTimeouts.add(timer.id);
+        this.#retainedTimeouts.add(timer.id);
     }
   }
 
@@ -94,7 +94,8 @@ export class LookAheadRun {
     if (lookAhead === undefined || (hasEnded && !this.#hasNewUnnamedSleep)) return false;
     const starts = new Map(lookAhead.sleeps);
     return this.#session.replayedSleeps.some(({ recorded: { completionId, wakeUpAt }, issued }) => {
-      if (!this.#engine.recordedOpen.has(completionId) || this.#keptTimeouts.has(completionId)) return false;
+      if (!this.#engine.recordedOpen.has(completionId) || this.#retainedTimeouts.has(completionId))
+        return false;
       // An older server reports only the time of the last entry.
       const startedAt = starts.get(completionId) ?? lookAhead.now - sinceLastEntryMs;
       const hasSameEnd = isNear(issued.wakeUpAt, Math.max(wakeUpAt, lookAhead.now));
@@ -193,7 +194,6 @@ export class LookAheadRun {
   }
 }
 
-/** Returns the wait identifiers of the signals and awakeables in the set. */
 export function listWaitIds({ signals, namedSignals }: AwaitingSet): readonly string[] {
   return [
     ...signals.filter((index) => index >= FIRST_AWAKEABLE_SIGNAL).map(awakeableWait),

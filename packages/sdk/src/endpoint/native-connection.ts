@@ -30,7 +30,6 @@ import { createTickQueue } from "../replay/microtask-drain.ts";
 import { whenStepsFinished } from "../replay/step-executions.ts";
 import type { HandlerTable } from "./handler-table.ts";
 
-/** The transport of the connection. */
 export interface ByteTransport extends FrameSink {
   /** Returns false to signal backpressure. The connection must then stop writing until its `resume` method is called. */
   write(bytes: Uint8Array): boolean;
@@ -136,7 +135,6 @@ export class NativeConnection {
     return this.#sessions.size;
   }
 
-  /** The ids of the invocations that have open attempts. */
   get invocationIds(): readonly string[] {
     return Array.from(this.#sessions.values(), ({ invocationId }) => invocationId).filter((id) => id !== "");
   }

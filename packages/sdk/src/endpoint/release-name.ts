@@ -1,5 +1,3 @@
-/** The release name that an endpoint reports to the server. */
-
 import { isReleaseName, RELEASE_NAME_RULE, type EndpointManifest } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
@@ -23,7 +21,7 @@ const COMMIT_VARIABLES = [
   "CI_COMMIT_SHA",
 ];
 const COMMIT = /^[0-9a-f]{7,64}$/i;
-const COMMIT_LENGTH_SHOWN = 12;
+const SHORT_COMMIT_LENGTH = 12;
 
 interface RuntimeGlobals {
   readonly process?: { readonly env?: Readonly<Record<string, string | undefined>> };
@@ -49,7 +47,7 @@ export function withReleaseName(
   }
   const commit = COMMIT_VARIABLES.map((name) => read(name)?.trim() ?? "").find((value) => COMMIT.test(value));
   if (commit === undefined) return manifest;
-  return { ...manifest, release: commit.slice(0, COMMIT_LENGTH_SHOWN).toLowerCase() };
+  return { ...manifest, release: commit.slice(0, SHORT_COMMIT_LENGTH).toLowerCase() };
 }
 
 /** Returns the manifest for a discovery request. See `ACCEPTS_RELEASE_HEADER`. */

@@ -28,7 +28,6 @@ const MESSAGE_LENGTH_MAX = 1_000;
 /** The names of errors that indicate a programming mistake, which a retry cannot fix. */
 const MISTAKES: ReadonlySet<string> = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError"]);
 
-/** Describes an error that the handler threw. */
 export function thrownFailure(thrown: unknown): ReplayFailure {
   const terminal = asTerminalError(toReadableError(thrown));
   const error = terminal ?? toReadableError(thrown);

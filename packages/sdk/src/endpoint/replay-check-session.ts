@@ -13,7 +13,6 @@ import type {
 } from "../replay/operations.ts";
 import { Session } from "../replay/session.ts";
 
-/** A command that is not in the journal. */
 export interface UnrecordedCommand {
   readonly command: Command;
   /** See `Environment.errorBlockOf`. */

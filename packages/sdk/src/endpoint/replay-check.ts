@@ -72,12 +72,12 @@ export function openReplayCheck(
   start: StartMessage,
   engine: EngineSessionPort,
   decide: (journal: readonly EngineMessage[]) => Promise<Verdict>,
-  waitForTurn?: () => Promise<void>,
+  waitForTick?: () => Promise<void>,
 ): SdkSessionPort {
   const journal: EngineMessage[] = [];
   let isAborted = false;
   const respond = async (): Promise<void> => {
-    if (waitForTurn !== undefined) await waitForTurn();
+    if (waitForTick !== undefined) await waitForTick();
     const verdict = isAborted ? undefined : await decide(journal);
     if (verdict !== undefined && !isAborted) engine.receive(encodeReplayVerdict(verdict));
   };

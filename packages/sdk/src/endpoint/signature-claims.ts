@@ -19,6 +19,21 @@ import {
  */
 const NONCES_MAX = 1_000_000;
 
+export interface IdentityOptions {
+  /**
+   * The public keys of the engines that may run handlers here, as printed by `holdfast version --server`. Requests that are
+   * not signed with one of these keys are rejected, except for /health. Set two keys during a key rotation. By default no
+   * signature is required, so anyone who can reach the URL can run any handler.
+   */
+  readonly identityKeys?: readonly string[];
+  /**
+   * Used with `identityKeys`: the "host:port" addresses at which engines call this endpoint. A request that was signed for
+   * another endpoint is then rejected, even if its Host header was rewritten in transit. Default: the Host header of the
+   * request.
+   */
+  readonly identityAuthorities?: readonly string[];
+}
+
 export interface SignatureRejection {
   readonly ok: false;
   readonly reason: string;

@@ -86,7 +86,6 @@ export class SimulatedEngine {
   readonly #promises: Map<string, Result> | undefined;
   /** The names of the unsettled promises that the handler is waiting for, by completion id. */
   readonly #promiseWaits = new Map<number, string>();
-  /** Completions that have not been delivered yet. */
   readonly #ready: CompletionNotification[] = [];
   /** Both are undefined if the server is too old to send them. The look-ahead then ends at the read. */
   readonly #events: Map<string, EventLookup> | undefined;

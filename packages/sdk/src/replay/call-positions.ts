@@ -113,7 +113,7 @@ export class CallPositions {
   #order = 0;
   /** The winners of the races since the last command. */
   #winners: string[] | undefined = undefined;
-  #doubt: InconclusiveReason | undefined = undefined;
+  #inconclusive: InconclusiveReason | undefined = undefined;
   #hasUncounted = false;
 
   constructor(signals: NamedSignals) {
@@ -121,7 +121,7 @@ export class CallPositions {
   }
 
   get doubt(): InconclusiveReason | undefined {
-    return this.#doubt ?? (this.#hasUncounted ? { kind: "older-sdk" } : undefined);
+    return this.#inconclusive ?? (this.#hasUncounted ? { kind: "older-sdk" } : undefined);
   }
 
   count(method: Method, name: string | undefined): void {
@@ -164,7 +164,7 @@ export class CallPositions {
     this.#winners = undefined;
     this.#hasUncounted = positions === undefined && beganOnOlderSdk && this.#methods !== undefined;
     if (command.hasNoUndo === true && hasNoUndo !== true && !beganOnOlderSdk)
-      this.#doubt ??= { kind: "undo-removed", step: name };
+      this.#inconclusive ??= { kind: "undo-removed", step: name };
     if (positions === undefined) return undefined;
     const entries = new Map(positions);
     let shift = this.#otherCalls(entries);

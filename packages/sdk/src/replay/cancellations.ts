@@ -112,7 +112,6 @@ export class Cancellations {
     return this.#queued.length > 0;
   }
 
-  /** True once a cancellation has been delivered. */
   get isDelivered(): boolean {
     return this.#commands.cancels > 0;
   }
@@ -204,7 +203,6 @@ export class Cancellations {
     if (this.isEnding) this.#receipt = undefined;
   }
 
-  /** Implements `ctx.cancelSignal`. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = safeAbortController(this.#steps);

@@ -69,7 +69,6 @@ export class CommandTracker {
     this.#positions = positions;
   }
 
-  /** Adds a recorded command from the journal. */
   load(command: Command): void {
     if (this.#recorded.length === 0) {
       this.beganOnOlderSdk = command.cancelsBefore === undefined;
@@ -92,7 +91,6 @@ export class CommandTracker {
     return this.#recorded.length - this.#next;
   }
 
-  /** The number of recorded commands. */
   get recorded(): number {
     return this.#recorded.length;
   }
@@ -119,7 +117,6 @@ export class CommandTracker {
     this.#index += count;
   }
 
-  /** The position of the next command. */
   get nextIndex(): number {
     return this.#index + 1;
   }
@@ -129,7 +126,6 @@ export class CommandTracker {
     this.#delivered = completionId;
   }
 
-  /** Returns the next recorded command. */
   peek(): Command | undefined {
     return this.#recorded[this.#next];
   }

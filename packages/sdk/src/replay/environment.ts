@@ -136,12 +136,12 @@ export type ValuePlace =
  */
 export interface ValueCodec {
   /** Throws UnstorableValueError if the value cannot be stored. The error message starts with `root`. */
-  encode(value: unknown, root: string, place: ValuePlace): Uint8Array;
+  encode(value: unknown, root: string, location: ValuePlace): Uint8Array;
   /**
    * Throws PauseError if the value may become readable later, e.g. when a key is missing. The invocation then waits for an
    * operator.
    */
-  decode(bytes: Uint8Array, place: ValuePlace): unknown;
+  decode(bytes: Uint8Array, location: ValuePlace): unknown;
   /** Set this if equal values can have different bytes, e.g. because of a nonce. A replay then does not compare payloads. */
   readonly isRandomized?: boolean;
 }
@@ -184,8 +184,8 @@ const OWN_CODEC: ValueCodec = { encode: encodeValue, decode: decodeValue };
 /** Copies the codec's output, because a codec may reuse one buffer, and large values are sent later without being copied. */
 function withOwnedBytes(codec: ValueCodec): ValueCodec {
   return {
-    encode: (value, root, place) => new Uint8Array(codec.encode(value, root, place)),
-    decode: (bytes, place) => codec.decode(bytes, place),
+    encode: (value, root, location) => new Uint8Array(codec.encode(value, root, location)),
+    decode: (bytes, location) => codec.decode(bytes, location),
     isRandomized: codec.isRandomized === true,
   };
 }

@@ -268,10 +268,6 @@ export class InvalidBatchError extends PauseError {
   }
 }
 
-export function withErrorNote(error: ErrorMessage, note: string | undefined): ErrorMessage {
-  return note === undefined ? error : { ...error, message: `${error.message}\n${note}` };
-}
-
 export function protocolViolation(what: string): ErrorMessage {
   return attemptError(PROTOCOL_VIOLATION, `protocol violation: ${what}`);
 }
@@ -288,7 +284,7 @@ export function messageTooLarge(cause: unknown): ErrorMessage {
 // -- logging (retried failures are reported nowhere else) --------------------------------------------------------------
 
 /** The maximum logged length of an error message, in characters. Some messages contain whole documents. */
-const SHOWN_MAX = 1_000;
+const EXCERPT_LENGTH_MAX = 1_000;
 
 export type LogContext = { readonly start: StartMessage; readonly environment: Environment };
 
@@ -296,12 +292,8 @@ export function logFailedAttempt(logged: LogContext, { message, stacktrace }: Er
   log(logged, `attempt ${logged.start.attempt} failed: ${formatError(message, stacktrace)}`);
 }
 
-/** Logs the failure of a step that is retried within the attempt. */
-export function logFailedStep(logged: LogContext, name: string, failures: number, error: unknown): void {
-  log(
-    logged,
-    `step ${JSON.stringify(name)} failed (execution ${failures}): ${formatError(errorText(error), errorStack(error))}`,
-  );
+export function logError(logged: LogContext, what: string, error: unknown): void {
+  log(logged, `${what}: ${formatError(errorText(error), errorStack(error))}`);
 }
 
 /**
@@ -309,11 +301,7 @@ export function logFailedStep(logged: LogContext, name: string, failures: number
  * only trace.
  */
 export function logUnhandled(logged: LogContext, reason: unknown): void {
-  log(logged, `unhandled promise rejection: ${formatError(errorText(reason), errorStack(reason))}`);
-}
-
-export function logFailedListener(logged: LogContext, error: unknown): void {
-  log(logged, `an abort listener failed: ${formatError(errorText(error), errorStack(error))}`);
+  logError(logged, "unhandled promise rejection", reason);
 }
 
 /** Logs a failure that ends a cancelled invocation instead of being retried. */
@@ -337,7 +325,7 @@ export function logWarning(logged: LogContext, message: string): void {
 
 /** Formats the message on one line, followed by the first user frame of the stack. */
 function formatError(message: string, stack: string): string {
-  const line = message.slice(0, SHOWN_MAX).replace(/\s+/g, " ");
+  const line = message.slice(0, EXCERPT_LENGTH_MAX).replace(/\s+/g, " ");
   const frame = firstUserFrame(stack);
   return frame === undefined ? line : `${line} ${frame}`;
 }

@@ -1,4 +1,3 @@
-/** The engine messages that a session delivers to its handler. */
 import {
   CANCEL_SIGNAL,
   MessageType,

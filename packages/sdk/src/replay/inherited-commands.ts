@@ -77,11 +77,11 @@ export class InheritedCommands {
 export function keptStepResult(
   { value, failure, origin }: InheritedCommand,
   codec: Environment["codec"],
-  place: ValuePlace,
+  location: ValuePlace,
 ): Result {
   if (failure !== undefined) return { kind: "failure", failure };
   const bytes = value === undefined ? undefined : decodeBase64(value);
   if (value !== undefined && bytes === undefined) throw new Error("the kept result is not valid base64");
-  const decoded = bytes && codec.decode(bytes, origin === undefined ? place : { kind: "step", ...origin });
-  return { kind: "value", value: codec.encode(decoded, "the kept result", place) };
+  const decoded = bytes && codec.decode(bytes, origin === undefined ? location : { kind: "step", ...origin });
+  return { kind: "value", value: codec.encode(decoded, "the kept result", location) };
 }

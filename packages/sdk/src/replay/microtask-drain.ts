@@ -1,5 +1,3 @@
-/** Detects when the microtask queue has drained. */
-
 /**
  * The runtime's original `queueMicrotask`. It is captured at load time, because tests may replace the global with a fake, as
  * Jest does.

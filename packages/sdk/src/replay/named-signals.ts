@@ -1,4 +1,3 @@
-/** The queues of named signals and events, and the waits for them. */
 import type { Result, SignalNotification } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";

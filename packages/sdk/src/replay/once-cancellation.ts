@@ -67,7 +67,7 @@ export class OnceCancellation {
   readonly #error: CancelledError;
   readonly #turns: Turns;
   /** The round of `Turns` in which the handler may be reacting to the cancellation, or 0 if there is none. */
-  #turn = 0;
+  #round = 0;
   #state: State;
   #hasListenerTakenReason = false;
   #isListenerRemoved = false;
@@ -90,7 +90,7 @@ export class OnceCancellation {
       beganOnOlderSdk && awaited.length > 0
         ? "received"
         : stateAfterRejecting(awaited, operations.receipts.count);
-    if (hasSignal || awaited.length > 0) this.#turn = turns.touch();
+    if (hasSignal || awaited.length > 0) this.#round = turns.touch();
     for (const operation of unsettled) this.#reject(operation);
   }
 
@@ -119,7 +119,7 @@ export class OnceCancellation {
       return this.#rejectsAsOlderSdk(operation, isRecorded);
     this.isPendingForOlderSdk = false;
     // If the handler starts an operation in the round that delivered the cancellation, it is reacting to the cancellation.
-    if (!this.#turns.isOver(this.#turn)) this.#state = "received";
+    if (!this.#turns.isOver(this.#round)) this.#state = "received";
     if (this.#state === "presumed" && kind !== "signal" && kind !== "waitFor") this.#state = "received";
     if (this.#state === "received" || (this.#state === "uncertain" && !WAITS.has(kind))) return false;
     const isMessage = MESSAGES.has(kind);

@@ -1,4 +1,3 @@
-/** The operations of an attempt. */
 import {
   CANCEL_SIGNAL,
   type AwaitingSet,
@@ -33,10 +32,6 @@ export class OperationTable {
   /** Unsettled operations in creation order. Settled operations remain until the next pruning. */
   #live: Operation[] = [];
   #pruneAt = PRUNE_AT_MIN;
-
-  beginRound(): void {
-    this.round += 1;
-  }
 
   /** Registers an operation, and settles it immediately if its notification has already arrived. */
   add(operation: Operation): void {
@@ -92,7 +87,6 @@ export class OperationTable {
     return this.#live.filter((operation) => !operation.isSettled);
   }
 
-  /** Returns the unsettled operations that the handler is awaiting. */
   awaited(): readonly Operation[] {
     return this.#live.filter((operation) => !operation.isSettled && operation.promise.awaited);
   }

@@ -75,7 +75,7 @@ export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopT
    */
   readonly verifiesOutcome?: boolean;
   /** Replaces the reader of the step's result. */
-  readonly readerOf?: (place: ValuePlace, completionId: number) => ResultReader<unknown>;
+  readonly readerOf?: (location: ValuePlace, completionId: number) => ResultReader<unknown>;
 };
 
 /** Marks an error that ends the attempt regardless of the step's `retry`, because the step must not fail permanently yet. */
@@ -119,8 +119,7 @@ export class RunStep {
   readonly name: string;
   readonly operation: Operation;
   readonly completionId: number;
-  /** The location of the step's result. */
-  readonly place: ValuePlace;
+  readonly location: ValuePlace;
   /** The position of the step's command. The input is at position 0. */
   readonly commandIndex: number;
   readonly context: CapturedContext | undefined;
@@ -162,7 +161,7 @@ export class RunStep {
     this.name = operation.name;
     this.operation = operation;
     this.completionId = step.completionId;
-    this.place = step.place;
+    this.location = step.location;
     this.commandIndex = step.commandIndex;
     this.context = step.context;
     this.failures = stepStartValue(steps.start.stepFailures, step.completionId);
@@ -193,7 +192,6 @@ export class RunStep {
     this.#undoes = step.undoes;
   }
 
-  /** The result proposed in this attempt. */
   get proposal(): Result | undefined {
     return this.#proposal;
   }
@@ -216,7 +214,7 @@ export class RunStep {
   }
 
   start(): void {
-    if (this.kept !== undefined) return this.#proposeKept(this.kept);
+    if (this.kept !== undefined) return this.#proposeInherited(this.kept);
     if (this.#cancellation !== undefined) {
       this.drop(this.#cancellation);
       this.failure = undefined;
@@ -398,7 +396,11 @@ export class RunStep {
     this.#endExecution(undefined);
     let bytes: Uint8Array;
     try {
-      bytes = this.#steps.values.encode(value, `result of ctx.run(${JSON.stringify(this.name)})`, this.place);
+      bytes = this.#steps.values.encode(
+        value,
+        `result of ctx.run(${JSON.stringify(this.name)})`,
+        this.location,
+      );
     } catch (error) {
       this.#endAttempt(error, ErrorBehavior.Pause);
       return;
@@ -466,9 +468,9 @@ export class RunStep {
     this.#proposeFailure(new TerminalError(message, { ...options, code: "step-outcome-unknown" }), false);
   }
 
-  #proposeKept(kept: InheritedCommand): void {
+  #proposeInherited(kept: InheritedCommand): void {
     try {
-      this.#propose(keptStepResult(kept, this.#steps.environment.codec, this.place));
+      this.#propose(keptStepResult(kept, this.#steps.environment.codec, this.location));
     } catch (unreadable) {
       this.#endAttempt(unreadable, ErrorBehavior.Pause);
     }
@@ -579,7 +581,7 @@ type StepState =
 interface StepDefinition<Step> {
   readonly run: (step: StepContext) => unknown;
   readonly options: StepOptions | undefined;
-  readonly place: ValuePlace;
+  readonly location: ValuePlace;
   readonly completionId: number;
   readonly commandIndex: number;
   /** The value of `OutcomeCounter.position` when the handler started the step. */

@@ -174,7 +174,6 @@ export class SchemaNotes {
     return this.isReplaying && beforeCommand > this.#commands.nextIndex;
   }
 
-  /** Adds a note from the stored journal. */
   load({ note, result }: NoteSignal): void {
     this.#keep(note, result, this.#commands.remaining + 1);
   }

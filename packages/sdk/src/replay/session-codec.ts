@@ -41,9 +41,9 @@ export class SessionCodec {
   }
 
   /** Throws UnstorableValueError or MessageTooLargeError, with a message that starts with `root`. */
-  encode(value: unknown, root: string, place: ValuePlace): Uint8Array {
+  encode(value: unknown, root: string, location: ValuePlace): Uint8Array {
     const { codec, messageBytesMax } = this.#environment;
-    const bytes = codec.encode(value, root, place);
+    const bytes = codec.encode(value, root, location);
     if (bytes.length <= messageBytesMax) return bytes;
     throw new MessageTooLargeError(
       `${root} has ${bytes.length} bytes, more than the ${messageBytesMax} that one message may hold. ` +
@@ -56,12 +56,12 @@ export class SessionCodec {
    * the attempt and throws AttemptOver. Otherwise a handler that catches errors could mistake the codec's error for a step
    * failure.
    */
-  decode(bytes: Uint8Array, place: ValuePlace): unknown {
+  decode(bytes: Uint8Array, location: ValuePlace): unknown {
     try {
-      return this.#environment.codec.decode(bytes, place);
+      return this.#environment.codec.decode(bytes, location);
     } catch (error) {
-      if (error instanceof ValueDecodeError && COMES_FROM_OTHERS.has(place.kind)) {
-        throw new TerminalError(`The value of the ${place.kind} cannot be decoded: ${error.message}`, {
+      if (error instanceof ValueDecodeError && COMES_FROM_OTHERS.has(location.kind)) {
+        throw new TerminalError(`The value of the ${location.kind} cannot be decoded: ${error.message}`, {
           status: 400,
           code: "payload-invalid",
         });
@@ -72,11 +72,10 @@ export class SessionCodec {
     }
   }
 
-  /** Returns a reader for results that contain a user value at this location. */
-  reader(place: ValuePlace): ResultReader<unknown> {
+  reader(location: ValuePlace): ResultReader<unknown> {
     return (result) => {
-      if (result.kind === "failure") throw failureToError(result.failure, place.kind === "output");
-      return result.kind === "value" ? this.decode(result.value, place) : readVoidResult(result);
+      if (result.kind === "failure") throw failureToError(result.failure, location.kind === "output");
+      return result.kind === "value" ? this.decode(result.value, location) : readVoidResult(result);
     };
   }
 
@@ -90,28 +89,17 @@ export class SessionCodec {
     return { kind: "output", invocationId, service, handler, key, ...scopeField(this.#start) };
   }
 
-  state(name: string): ValuePlace {
+  /** The location of a value that belongs to the invocation's key. */
+  keyed(kind: "state" | "list" | "promise", name: string): ValuePlace {
     const { service, key } = this.#start;
-    return { kind: "state", service, key, name, ...scopeField(this.#start) };
-  }
-
-  list(name: string): ValuePlace {
-    const { service, key } = this.#start;
-    return { kind: "list", service, key, name, ...scopeField(this.#start) };
-  }
-
-  promise(name: string): ValuePlace {
-    const { service, key } = this.#start;
-    return { kind: "promise", service, key, name, ...scopeField(this.#start) };
+    return { kind, service, key, name, ...scopeField(this.#start) };
   }
 }
 
-/** Returns the scope in the form that `ValuePlace` uses. */
 export function scopeField({ scope }: FlowControl): { readonly scope?: string } {
   return scope === undefined ? {} : { scope };
 }
 
-/** Returns the location of a call's input. */
 export function inputLocation(
   { service, handler, key }: Pick<CallCommand, "service" | "handler" | "key">,
   flow: FlowControl,

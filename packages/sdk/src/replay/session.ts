@@ -61,12 +61,11 @@ import {
   handlerError,
   isThrownError,
   logFailedAttempt,
-  logFailedStep,
+  logError,
   logCallAfterReturn,
   logUnhandled,
   logWarning,
   protocolViolation,
-  withErrorNote,
 } from "./error-conversion.ts";
 import { isCancel, isIncoming, mayTriggerSend, type IncomingMessage } from "./incoming-messages.ts";
 import type { StepInterceptors } from "./interceptors/step-interceptors.ts";
@@ -91,7 +90,6 @@ import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideAttemptEnd, type AttemptEndDecision } from "./suspension.ts";
 import type { RunUndoStep } from "./undo.ts";
 
-/** The handler that a session runs. */
 export interface HandlerProgram extends FinalizerOptions {
   /** The current "service/handler", if the program is served under a former name. */
   readonly currentName?: string | undefined;
@@ -267,11 +265,11 @@ export class Session implements SdkSessionPort {
   /** The number of notifications from the stored journal that have not been delivered. */
   #known = 0;
   /** The 1-based journal position of each stored notification. */
-  #places: number[] | undefined = undefined;
+  #journalPositions: number[] | undefined = undefined;
   #hasHandlerStarted = false;
   #isDeliveryScheduled = false;
   /** The round of `Turns` in which the handler last received something. */
-  #turn = 0;
+  #round = 0;
   /** The number of pending `inTurn` calls. `#lastHold` resolves when the most recent of them may continue. */
   #holds = 0;
   #lastHold: Promise<unknown> | undefined = undefined;
@@ -279,7 +277,7 @@ export class Session implements SdkSessionPort {
   /** Call after the handler has been invoked. Notifications are delivered only after this call. */
   handlerStarted(): void {
     this.#hasHandlerStarted = true;
-    this.#turn = this.environment.turns.touch();
+    this.#round = this.environment.turns.touch();
     if (this.#hasUndelivered) this.#deliverWhenQuiet();
     if (!this.#steps.mayStart) this.#checkReplayWhenQuiet();
   }
@@ -290,20 +288,21 @@ export class Session implements SdkSessionPort {
 
   /** True while code triggered by the last delivery may still be waiting to run. */
   get #hasPendingTasks(): boolean {
-    return !this.environment.turns.isOver(this.#turn);
+    return !this.environment.turns.isOver(this.#round);
   }
 
   #loadNotification(message: IncomingMessage): void {
     this.#enqueue(message);
     this.#known += 1;
     if (this.start.givenEntries !== undefined || this.start.passedEntries !== undefined)
-      (this.#places ??= []).push(this.start.knownEntries - this.#entriesMissing);
+      (this.#journalPositions ??= []).push(this.start.knownEntries - this.#entriesMissing);
   }
 
   /** Returns true if all notifications that the handler has received are among the first `entries` entries of the journal. */
   isWithin(entries = 0): boolean {
-    const place = this.#operations.position === 0 ? 1 : this.#places?.[this.#operations.position - 1];
-    return place !== undefined && place <= entries;
+    const position =
+      this.#operations.position === 0 ? 1 : this.#journalPositions?.[this.#operations.position - 1];
+    return position !== undefined && position <= entries;
   }
 
   /** Appends a live notification. The engine is the caller, so this must not call back into the engine. */
@@ -367,8 +366,8 @@ export class Session implements SdkSessionPort {
   }
 
   #beginRound(): void {
-    this.#turn = this.environment.turns.touch();
-    this.#operations.beginRound();
+    this.#round = this.environment.turns.touch();
+    this.#operations.round += 1;
   }
 
   #settle(notification: Notification): void {
@@ -405,7 +404,7 @@ export class Session implements SdkSessionPort {
     this.#lastHold = turn;
     await turn;
     this.#holds -= 1;
-    this.#turn = this.environment.turns.touch();
+    this.#round = this.environment.turns.touch();
     this.#continueDeliveries();
     this.#resume();
     return await work;
@@ -577,8 +576,8 @@ export class Session implements SdkSessionPort {
     if (this.environment.isDevelopment === true && this.program.warnings !== false)
       warnOfPendingWait(this, name, this.namedSignals.findAwaited());
     const completionId = this.#ignores(entry) ? 0 : this.#takeCompletionId();
-    const place = this.values.step(completionId);
-    const read = options?.readerOf?.(place, completionId) ?? this.values.reader(place);
+    const location = this.values.step(completionId);
+    const read = options?.readerOf?.(location, completionId) ?? this.values.reader(location);
     const operation = new Operation("run", name, { kind: "completion", id: completionId }, read);
     if (this.#cancellations?.rejects(operation) === true) return operation.promise;
     const role = options?.role ?? "step";
@@ -587,7 +586,7 @@ export class Session implements SdkSessionPort {
     const step = new RunStep(this.#steps, operation, {
       run,
       options,
-      place,
+      location,
       completionId,
       commandIndex: this.#commands.nextIndex,
       receivedPosition: this.#operations.receipts.position,
@@ -641,13 +640,13 @@ export class Session implements SdkSessionPort {
   #detectOutsideWait(): void {
     if (!this.#hasHandlerStarted || this.#hasPendingTasks) return;
     this.#hasWaitedOutside = true;
-    this.#turn = this.environment.turns.touch();
+    this.#round = this.environment.turns.touch();
   }
 
   #stepChanged(step: RunStep): void {
     if (step.state === "backing off") {
       this.#onWaitStarted(step.retryAt);
-      logFailedStep(this, step.name, step.failures, step.lastError);
+      logError(this, `step ${JSON.stringify(step.name)} failed (execution ${step.failures})`, step.lastError);
     }
     if (step.state === "proposed") {
       this.#hasAddedEntries = true;
@@ -752,12 +751,10 @@ export class Session implements SdkSessionPort {
     return operation;
   }
 
-  /** True if a cancellation is queued for the handler. */
   get isCancelAhead(): boolean {
     return this.#cancellations?.isQueued === true;
   }
 
-  /** True if a cancellation has been delivered to the handler. */
   get isCancelDelivered(): boolean {
     return this.#cancellations?.isDelivered === true;
   }
@@ -949,7 +946,6 @@ export class Session implements SdkSessionPort {
     this.#fail(handlerError(error, retryAfterMs(error, this.environment.now(), this.warn.bind(this))));
   }
 
-  /** Handles a failure outside a step. */
   #fail(error: ErrorMessage): void {
     if (this.isOver || this.#cancellations?.waitingOutcome !== undefined) return;
     const verdict = this.#cancellations?.classifyError(error, this.#ending.hasBegun);
@@ -958,7 +954,8 @@ export class Session implements SdkSessionPort {
       this.#failure = error;
       return;
     }
-    const explained = withErrorNote(this.notes.explain(error), verdict?.note);
+    let explained = this.notes.explain(error);
+    if (verdict !== undefined) explained = { ...explained, message: `${explained.message}\n${verdict.note}` };
     this.#end(explained);
     logFailedAttempt(this, explained);
   }

@@ -9,7 +9,6 @@ import { CancelledError, isInstance, toReadableError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import { safeAbortController, type AbortListenerHost } from "./abort-listeners.ts";
 
-/** The result of a step function. */
 export type StepResult =
   | { readonly kind: "returned"; readonly value: unknown }
   | { readonly kind: "threw"; readonly error: unknown };
@@ -44,7 +43,6 @@ interface Owner {
   executionFailed(execution: StepExecution, error: unknown): void;
 }
 
-/** The attempt that started an execution. */
 export interface OriginAttempt extends AbortListenerHost {
   createOutput(send: (write: StreamWrite) => void): StepStreamOutput;
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
@@ -215,7 +213,7 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
  * The minimum time for which an execution is kept after its attempt ends. It is not kept indefinitely, because the next
  * attempt may run in another process, and an aborted function may never finish.
  */
-const KEPT_MS = 15 * 60_000;
+const RETENTION_MS = 15 * 60_000;
 
 interface RunningAttempt {
   readonly start: Pick<StartMessage, "invocationId" | "attempt" | "deployment">;
@@ -255,7 +253,7 @@ export class OrphanedExecutions {
    */
   readonly #attempts = new HighChurnMap<string, RunningAttempt>();
   /** Executions by group, oldest first. */
-  readonly #left = new Map<string, Orphan[]>();
+  readonly #orphans = new Map<string, Orphan[]>();
 
   attemptBegins(attempt: RunningAttempt): void {
     const { invocationId, deployment } = attempt.start;
@@ -283,26 +281,27 @@ export class OrphanedExecutions {
   /** Returns the invocations that have a function that is still running, or whose result no attempt has consumed yet. */
   invocationIds(): readonly string[] {
     const ids = new Set<string>();
-    for (const left of this.#left.values()) for (const { execution } of left) ids.add(execution.invocationId);
+    for (const left of this.#orphans.values())
+      for (const { execution } of left) ids.add(execution.invocationId);
     return [...ids];
   }
 
   isExecuting(invocationId: string): boolean {
-    for (const left of this.#left.values())
+    for (const left of this.#orphans.values())
       if (left.some(({ execution }) => execution.invocationId === invocationId)) return true;
     return false;
   }
 
   /** Returns the invocation's aborted executions that are still running and still block the next execution. */
   blocking(invocationId: string, now: number): readonly StepExecution[] {
-    return [...this.#left.values()]
+    return [...this.#orphans.values()]
       .flatMap((left) => left.map(({ execution }) => execution))
       .filter((one) => one.invocationId === invocationId && one.end === undefined && one.blocksUntil > now);
   }
 
   of(group: string): readonly StepExecution[] {
-    if (this.#left.size === 0) return NONE;
-    return this.#left.get(group)?.map(({ execution }) => execution) ?? NONE;
+    if (this.#orphans.size === 0) return NONE;
+    return this.#orphans.get(group)?.map(({ execution }) => execution) ?? NONE;
   }
 
   /** Keeps an execution until `take` is called. An aborted execution is kept only until its function finishes. */
@@ -310,9 +309,9 @@ export class OrphanedExecutions {
     execution.owner = undefined;
     if (execution.isAborted && execution.end !== undefined) return;
     this.#dropOverdue(now);
-    const left = { execution, overdueAt: Math.max(now + KEPT_MS, execution.stopBy) };
-    const others = this.#left.get(execution.group);
-    if (others === undefined) this.#left.set(execution.group, [left]);
+    const left = { execution, overdueAt: Math.max(now + RETENTION_MS, execution.stopBy) };
+    const others = this.#orphans.get(execution.group);
+    if (others === undefined) this.#orphans.set(execution.group, [left]);
     else others.push(left);
     execution.whenFinished(() => {
       if (execution.isAborted) this.take(execution);
@@ -321,16 +320,16 @@ export class OrphanedExecutions {
 
   /** Removes an execution that a newer attempt has adopted, or that is no longer needed. */
   take(execution: StepExecution): void {
-    const left = this.#left.get(execution.group);
+    const left = this.#orphans.get(execution.group);
     const index = left?.findIndex((one) => one.execution === execution) ?? -1;
     if (left === undefined || index < 0) return;
     left.splice(index, 1);
-    if (left.length === 0) this.#left.delete(execution.group);
+    if (left.length === 0) this.#orphans.delete(execution.group);
   }
 
   /** Removes the executions of a completed invocation that has its own group. No later step can conflict with them. */
   forget(group: string): void {
-    this.#left.delete(group);
+    this.#orphans.delete(group);
   }
 
   /**
@@ -338,7 +337,7 @@ export class OrphanedExecutions {
    * alive.
    */
   #dropOverdue(now: number): void {
-    for (const left of this.#left.values()) {
+    for (const left of this.#orphans.values()) {
       const overdue = left.filter(({ overdueAt }) => overdueAt <= now);
       if (overdue.length === 0) return; // The remaining groups are newer, so they have not expired either.
       for (const { execution } of overdue) {

@@ -41,15 +41,14 @@ export function streamAddress(start: StartMessage, name: unknown, options?: Stre
   return keepFailed === undefined ? address : { ...address, keepFailed };
 }
 
-/** Returns a function that encodes an item of the stream. */
 export function itemEncoder(
   values: SessionCodec,
   { key, scope }: StreamAddress,
 ): (item: unknown) => Uint8Array {
   const what = `item of the stream ${JSON.stringify(key)}`;
-  const place = { kind: "stream", name: key, ...(scope === "" ? {} : { scope }) } as const;
+  const location = { kind: "stream", name: key, ...(scope === "" ? {} : { scope }) } as const;
   return (item) => {
-    const bytes = values.encode(item, what, place);
+    const bytes = values.encode(item, what, location);
     if (bytes.length <= STREAM_ITEM_BYTES_MAX) return bytes;
     throw new MessageTooLargeError(
       `an ${what} has ${bytes.length} bytes, but the limit is ${STREAM_ITEM_BYTES_MAX}. Write it in several items.`,

@@ -10,13 +10,11 @@ import type { RunStep } from "./run-step.ts";
 
 export interface AttemptWaitState {
   readonly environment: Environment;
-  /** Operations that the handler awaits. */
   readonly awaited: readonly Operation[];
   /** Steps that have started and are not settled. */
   readonly active: readonly RunStep[];
   /** The current round. Operations in this round started after the last delivery. */
   readonly round: number;
-  /** True if the engine has requested a suspension. */
   readonly isRequested: boolean;
   /** True if no more steps may start, and the results of running steps must be recorded in this attempt. */
   readonly isDraining: boolean;

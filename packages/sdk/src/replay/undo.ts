@@ -35,11 +35,10 @@ export type StepUndo =
 
 interface DoneStep {
   readonly name: string;
-  readonly place: ValuePlace;
+  readonly location: ValuePlace;
   readonly outcome: NotificationResult | undefined;
 }
 
-/** A step that is undone when the invocation fails. */
 export interface UndoableStep<Step = DoneStep> {
   readonly step: Step;
   readonly undo: StepUndo;
@@ -104,7 +103,7 @@ function runUndo(
     // The step's failure can arrive after its undo was issued. A successful undo must mean that no effect is left.
     if (skipsUndo(outcome) && !isUnknown(outcome)) return undefined;
     const result =
-      outcome === undefined || outcome.kind === "failure" ? undefined : values.reader(step.place)(outcome);
+      outcome === undefined || outcome.kind === "failure" ? undefined : values.reader(step.location)(outcome);
     return (take as Undo<unknown>)(result, execution);
   };
   return runStep(UNDO_PREFIX + step.name, run, { ...options, role: "undo" });

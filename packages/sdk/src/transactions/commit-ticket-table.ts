@@ -51,7 +51,7 @@ export class CommitTicketTable {
   readonly #recorded = new Set<string>();
   /** The latest round of deletes. Rounds run sequentially, and each deletes the tickets that are pending when it starts. */
   #round: Promise<void> = Promise.resolve();
-  #hasRoundBegun = true;
+  #hasRoundStarted = true;
 
   private constructor(db: DatabaseAdapter<unknown>) {
     this.db = db;
@@ -185,14 +185,14 @@ export class CommitTicketTable {
    */
   forget(ticket: string): Promise<void> {
     this.#recorded.add(ticket);
-    if (this.#hasRoundBegun)
+    if (this.#hasRoundStarted)
       this.#round = this.#round.then(() => this.#deleteRecorded()).catch(ignoreDeleteError);
-    this.#hasRoundBegun = false;
+    this.#hasRoundStarted = false;
     return this.#round;
   }
 
   async #deleteRecorded(): Promise<void> {
-    this.#hasRoundBegun = true;
+    this.#hasRoundStarted = true;
     // A schema that has been dropped must not prevent the deletions in the others.
     const all = [...this.#recorded];
     const deleteIn = (schema: string | undefined): Promise<void> =>

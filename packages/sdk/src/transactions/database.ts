@@ -8,7 +8,6 @@ export const ISOLATION_LEVELS = ["read committed", "repeatable read", "serializa
 
 export type IsolationLevel = (typeof ISOLATION_LEVELS)[number];
 
-/** The options with which a transaction starts. */
 export interface TransactionMode {
   /** If undefined, the database's default applies. */
   readonly isolationLevel: IsolationLevel | undefined;

@@ -26,9 +26,22 @@ import type { Session } from "../replay/session.ts";
 import { MULTI_STEP_UNDO, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
 import { CommitRecord, type CommitState, type Deduplication } from "./commit-records.ts";
 import { ignoreDeleteError, requireTicket, CommitTicketTable } from "./commit-ticket-table.ts";
-import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
+import {
+  ISOLATION_LEVELS,
+  type Database,
+  type IsolationLevel,
+  type TransactionOf,
+  type DatabaseAdapter,
+  type MysqlPool,
+  type PgPool,
+  type SqliteDatabase,
+} from "./database.ts";
 import { cachedDbDefaults } from "./db-session-settings.ts";
-import { selectDriver } from "./drivers/select-driver.ts";
+import { customDriver } from "./drivers/custom.ts";
+import type { Driver } from "./drivers/driver.ts";
+import { mysqlDriver, type MysqlConnection } from "./drivers/mysql.ts";
+import { postgresDriver, type PgClient } from "./drivers/postgres.ts";
+import { sqliteDriver } from "./drivers/sqlite.ts";
 import {
   isTicketUsed,
   decodeResult,
@@ -176,11 +189,11 @@ type TicketAttempt = { readonly ticket: string; recorded?: { readonly value: unk
 function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unknown> {
   const { session, name } = plan;
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
-  const whole = new DurablePromise((...settle) => void promise.then(...settle));
+  const combined = new DurablePromise((...settle) => void promise.then(...settle));
   const runStep = (...[stepName, run, options]: Parameters<Session["run"]>): Promise<unknown> => {
     const step = session.run(stepName, run, options, transaction);
-    whole.onAwaited = () => void step.catch(ignoreError);
-    if (whole.awaited) whole.onAwaited();
+    combined.onAwaited = () => void step.catch(ignoreError);
+    if (combined.awaited) combined.onAwaited();
     return Promise.prototype.then.call(step);
   };
   const steps = withTicket(plan, limits, {
@@ -198,8 +211,8 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
   });
   steps.then(resolve, reject);
   // Bypass the promise's own `then`, which would count as awaiting it.
-  void Promise.prototype.then.call(whole, undefined, ignoreError);
-  return whole;
+  void Promise.prototype.then.call(combined, undefined, ignoreError);
+  return combined;
 }
 
 function ignoreError(): void {
@@ -303,4 +316,41 @@ function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["
     });
   };
   return { [MULTI_STEP_UNDO]: steps };
+}
+
+const DIALECTS: readonly unknown[] = ["postgres", "mysql", "sqlite"];
+
+/** One driver per pool or file, because the SQLite driver queues its transactions. */
+const drivers = new WeakMap<object, Driver>();
+
+function selectDriver(db: unknown): Driver {
+  if (typeof db !== "object" || db === null) throw notADatabase(`got ${formatValue(db)}`);
+  let driver = drivers.get(db);
+  if (driver === undefined) drivers.set(db, (driver = recognize(db)));
+  return driver;
+}
+
+function recognize(db: object): Driver {
+  const has = (...names: readonly string[]): boolean =>
+    names.every((name) => typeof Reflect.get(db, name) === "function");
+  if (has("transaction", "query") && DIALECTS.includes(Reflect.get(db, "dialect")))
+    return customDriver(db as DatabaseAdapter<unknown>);
+  if (has("getConnection", "promise"))
+    throw notADatabase("got a callback-based pool. Pass `pool.promise()` instead");
+  if (has("getConnection")) return mysqlDriver(db as MysqlPool<MysqlConnection>);
+  if (has("connect") && "totalCount" in db) return postgresDriver(db as PgPool<PgClient>);
+  if (has("connect", "query"))
+    throw notADatabase(
+      "got a single connection, which cannot keep the transactions of concurrent invocations separate",
+    );
+  if (has("exec", "prepare") && "isTransaction" in db) return sqliteDriver(db as SqliteDatabase);
+  if (has("exec", "prepare", "createSession"))
+    throw notADatabase("got a DatabaseSync of an old Node version. Use Node 22.16 or later");
+  throw notADatabase("got an unsupported object. See docs/guides/transactions.md for query builder adapters");
+}
+
+function notADatabase(instead: string): UsageError {
+  return new UsageError(
+    `transaction requires a pg or mysql2/promise pool, a node:sqlite DatabaseSync, or an adapter, but ${instead}.`,
+  );
 }

@@ -16,7 +16,7 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
   {
     name: "streams-adopt-without-resending",
     breaks: "An adopted execution does not repeat its withdrawn items, so readers lose them.",
-    file: "packages/sdk/src/replay/step-output.ts",
+    file: "packages/sdk/src/replay/pending-steps.ts",
     find: "for (const batch of this.#sent?.batches(BATCH_BYTES) ?? []) this.#sendBatch(batch);",
     replace: "",
   },

@@ -50,13 +50,13 @@ export function customDriver(adapter: DatabaseAdapter<unknown>): Driver {
     query: (text, tx) => adapter.query(text, tx),
     async transaction(work, mode) {
       if (dialect === "sqlite") await exclusiveMacrotask();
-      const givenUp = Promise.withResolvers<never>();
+      const abandoned = Promise.withResolvers<never>();
       const workOrSettle = (tx: unknown): ReturnType<typeof work> =>
         work(tx).catch(async (error: unknown) => {
-          if (dialect === "postgres") await whenResponsive(adapter, tx, () => givenUp.reject(error));
+          if (dialect === "postgres") await whenResponsive(adapter, tx, () => abandoned.reject(error));
           throw error;
         });
-      return await Promise.race([adapter.transaction(workOrSettle, mode), givenUp.promise]);
+      return await Promise.race([adapter.transaction(workOrSettle, mode), abandoned.promise]);
     },
     guard: (tx, gate) => new Handles(gate, dialect !== "postgres").wrap(tx),
     async isOpenAfter(outcome, tx) {

@@ -18,7 +18,6 @@ export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
 
 export type AnyFunction = (...args: unknown[]) => unknown;
 
-/** Calls the method `name` of `target`. */
 export function invokeMethod(target: object, name: PropertyKey, args: readonly unknown[]): unknown {
   return Reflect.apply(Reflect.get(target, name) as AnyFunction, target, args);
 }
