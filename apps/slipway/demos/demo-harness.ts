@@ -50,7 +50,7 @@ export class DemoHarness implements AsyncDisposable {
     this.#log = log;
   }
 
-  /** Creates a second stage. It is disposed with this one at the latest. */
+  /** Creates a second harness. It is disposed with this one at the latest. */
   beside(): DemoHarness {
     this.#over.signal.throwIfAborted();
     const harness = new DemoHarness(this.#log);

@@ -9,7 +9,7 @@ export const failedRegion: Demo = {
     const { client } = harness;
     const regions = ["fra", "iad"];
     // The application crashes in one region until the file exists.
-    const before = `if (process.env.REGION === "iad" && !require("fs").existsSync("${harness.folder}/mended")) process.exit(1);`;
+    const before = `if (process.env.REGION === "iad" && !require("fs").existsSync("${harness.folder}/repaired")) process.exit(1);`;
     const first = await harness.deploy("shop", { version: "one", settings: { regions } });
     const load = harness.visit("shop", 50);
     harness.log("A new version crashes in one of its two regions.");
@@ -33,7 +33,7 @@ export const failedRegion: Demo = {
     const settings = { regions, ready: "all but one" };
     const partly = await harness.deploy("shop", { version: "three", settings, before });
     harness.see("The deployment is live in the healthy region.", partly.isLive);
-    harness.release("mended");
+    harness.release("repaired");
     await harness.waitFor("After the fault is fixed, the other region catches up automatically.", async () =>
       (await client.deployment(partly.id)).instances.every(({ status }) => status === "healthy"),
     );

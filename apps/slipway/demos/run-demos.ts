@@ -2,8 +2,8 @@
 
 import { fileURLToPath } from "node:url";
 
+import { ExitCode } from "../src/cli/command-context.ts";
 import type { RunDemos } from "../src/cli/commands/demo.ts";
-import { ExitCode } from "../src/cli/exit-code.ts";
 import { errorReason } from "../src/model/error-reason.ts";
 import { UsageError } from "../src/platform/config.ts";
 import { isInNetns, netnsMissing, runInNetns } from "../test-servers/network-namespace.ts";

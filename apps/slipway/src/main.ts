@@ -16,7 +16,7 @@ if (/:\/\/[^:]*:.*@|\0--token|\0env\0(.*\0)?set\0/s.test(process.argv.join("\0")
 // Enable the compile cache before the imports below. This matters only when the file is run directly, because `npm start`
 // has already enabled the cache.
 enableCompileCache();
-const { toCliProcess } = await import("./cli/cli-process.ts");
+const { toCliProcess } = await import("./cli/command-context.ts");
 const { runCommandLine } = await import("./cli/program.ts");
 
 /** The time allowed for flushing the remaining output. */

@@ -26,7 +26,7 @@ const VISITS_PER_SECOND = 20;
 const KEPT = ["audit", "deletion"];
 
 interface DemoContext extends ConnectorServers {
-  readonly stage: DemoHarness;
+  readonly harness: DemoHarness;
   readonly orders: OrdersApp;
 }
 
@@ -52,8 +52,8 @@ export const connectors: Demo = {
     if (missing.length > 0)
       throw new Error(["This demo cannot run on this machine. It", ...missing].join("\n      "));
     harness.log("Starting MariaDB, an S3 server, a registry and podman. Slipway uses this config.json:");
-    const scene = {
-      stage: harness,
+    const setup = {
+      harness,
       ...(await startServers(harness)),
       orders: await harness.own(() => OrdersApp.open(harness)),
     };
@@ -61,45 +61,45 @@ export const connectors: Demo = {
       harness.log(`  ${line}`);
     harness.see("slipway doctor connects to all four.", await listConnectors(harness, true), CONNECTORS);
     await harness.start();
-    const deployments = [await deployFirst(scene)];
+    const deployments = [await deployFirst(setup)];
     const load = new LoadGenerator({ port: harness.edgePort, host: DOMAIN, perSecond: VISITS_PER_SECOND });
     try {
-      for (const crash of listCrashes(scene)) deployments.push(await deployWithCrash(scene, crash));
+      for (const crash of listCrashes(setup)) deployments.push(await deployWithCrash(setup, crash));
       const switches = await harness.client.history({ project: PROJECT });
       harness.see("Traffic was switched once for each deployment.", switches.length, deployments.length);
-      await rollBack(scene);
+      await rollBack(setup);
     } finally {
       await load.leave();
     }
     harness.see(`None of the ${load.visits.length} requests failed.`, load.failures, []);
-    await deleteAll(scene, deployments);
-    await deployWithoutFile(scene);
+    await deleteAll(setup, deployments);
+    await deployWithoutFile(setup);
   },
 };
 
-async function deployFirst(scene: DemoContext): Promise<string> {
-  const { stage, orders, database, store, registry } = scene;
-  await stage.command("env", "set", `PAUSE_URL=${orders.pauseUrl}`, "--plain", "--project", PROJECT);
+async function deployFirst(setup: DemoContext): Promise<string> {
+  const { harness, orders, database, store, registry } = setup;
+  await harness.command("env", "set", `PAUSE_URL=${orders.pauseUrl}`, "--plain", "--project", PROJECT);
   await orders.add("item");
-  await stage.command("deploy", PROJECT);
-  await stage.command("domain", "add", DOMAIN);
-  const { id, image = "" } = await stage.client.deployment((await stage.environment(PROJECT)).live ?? "");
-  stage.see(
+  await harness.command("deploy", PROJECT);
+  await harness.command("domain", "add", DOMAIN);
+  const { id, image = "" } = await harness.client.deployment((await harness.environment(PROJECT)).live ?? "");
+  harness.see(
     "The deployment's rows are in MariaDB.",
     (await searchTables(database, [id])).includes("deployment"),
   );
-  stage.see("The source is in the bucket.", store.objectsIn(RESOURCE_NAME).length > 0);
-  stage.see("The image is in the registry.", image.startsWith(`${registry.host}/team/${PROJECT}@sha256:`));
-  stage.see("The application runs in a container.", (await listContainers(scene)).includes(id));
-  await expectServed(scene, `${DOMAIN} routes to the deployment, and the migration has run.`);
+  harness.see("The source is in the bucket.", store.objectsIn(RESOURCE_NAME).length > 0);
+  harness.see("The image is in the registry.", image.startsWith(`${registry.host}/team/${PROJECT}@sha256:`));
+  harness.see("The application runs in a container.", (await listContainers(setup)).includes(id));
+  await expectServed(setup, `${DOMAIN} routes to the deployment, and the migration has run.`);
   return id;
 }
 
-function listCrashes({ stage, database, store, registry, engine }: DemoContext): readonly Crash[] {
+function listCrashes({ harness, database, store, registry, engine }: DemoContext): readonly Crash[] {
   const says =
     (expected: RegExp, ...words: readonly string[]) =>
     async (id: string) =>
-      expected.test((await stage.slipway(...words, id)).text);
+      expected.test((await harness.slipway(...words, id)).text);
   return [
     {
       program: "The registry",
@@ -125,8 +125,8 @@ function listCrashes({ stage, database, store, registry, engine }: DemoContext):
       isNoticed: says(/The database is unavailable/, "status"),
       start: async () => {
         await database.restart();
-        await stage.until("Slipway has reconnected to the database.", () =>
-          stage.client.projects().catch(() => undefined),
+        await harness.until("Slipway has reconnected to the database.", () =>
+          harness.client.projects().catch(() => undefined),
         );
       },
     },
@@ -143,80 +143,83 @@ function listCrashes({ stage, database, store, registry, engine }: DemoContext):
       program: "Slipway",
       column: "sent",
       at: "migrate",
-      kill: () => stage.kill(),
-      start: () => stage.start(),
+      kill: () => harness.kill(),
+      start: () => harness.start(),
     },
   ];
 }
 
-async function deployWithCrash(scene: DemoContext, crash: Crash): Promise<string> {
-  const { stage, orders } = scene;
+async function deployWithCrash(setup: DemoContext, crash: Crash): Promise<string> {
+  const { harness, orders } = setup;
   const { program, at, isNoticed } = crash;
   await orders.add(crash.column);
   const id = await orders.deployUntil(at);
   const when = at === "check" ? "is being built" : "is running its migration";
-  stage.log(`${program} is killed with kill -9 while version ${orders.columns.length} ${when}.`);
+  harness.log(`${program} is killed with kill -9 while version ${orders.columns.length} ${when}.`);
   await crash.kill();
-  orders.goOn();
+  orders.resume();
   if (isNoticed !== undefined)
-    await stage.waitFor("The deployment waits and reports the reason.", () => isNoticed(id));
+    await harness.waitFor("The deployment waits and reports the reason.", () => isNoticed(id));
   await crash.start();
-  const { isLive, failure, steps } = await stage.ended(id);
-  stage.see(`${program} is running again, and the deployment is live.`, failure?.message ?? isLive);
+  const { isLive, failure, steps } = await harness.ended(id);
+  harness.see(`${program} is running again, and the deployment is live.`, failure?.message ?? isLive);
   const done = steps.filter((step) => step.status === "done").map(({ name }) => name);
-  stage.see("Each step completed exactly once.", done, [...new Set(done)]);
+  harness.see("Each step completed exactly once.", done, [...new Set(done)]);
   await expectServed(
-    scene,
+    setup,
     "The domain routes to the new version, and the new column was added exactly once.",
   );
   return id;
 }
 
-async function rollBack(scene: DemoContext): Promise<void> {
-  await scene.stage.command("rollback");
-  const version = scene.orders.columns.length - 1;
+async function rollBack(setup: DemoContext): Promise<void> {
+  await setup.harness.command("rollback");
+  const version = setup.orders.columns.length - 1;
   await expectServed(
-    scene,
+    setup,
     `The domain routes to version ${version} again. The table is unchanged.`,
     version,
   );
 }
 
-async function deleteAll(scene: DemoContext, deployments: readonly string[]): Promise<void> {
-  const { stage, database, store } = scene;
-  await stage.command("delete", PROJECT, "--after", "1s", "--yes");
-  await stage.waitFor("The project is deleted.", async () => (await stage.client.projects()).length === 0);
+async function deleteAll(setup: DemoContext, deployments: readonly string[]): Promise<void> {
+  const { harness, database, store } = setup;
+  await harness.command("delete", PROJECT, "--after", "1s", "--yes");
+  await harness.waitFor(
+    "The project is deleted.",
+    async () => (await harness.client.projects()).length === 0,
+  );
   const tables = await searchTables(database, [PROJECT, ...deployments]);
-  stage.see(
+  harness.see(
     "Only the audit log and the deletion record remain in MariaDB.",
     tables.filter((name) => !KEPT.includes(name)),
     [],
   );
-  await stage.waitFor("The bucket is empty.", () => store.objectsIn(RESOURCE_NAME).length === 0);
-  await stage.waitFor("No containers remain.", async () => (await listContainers(scene)) === "");
-  stage.log(
+  await harness.waitFor("The bucket is empty.", () => store.objectsIn(RESOURCE_NAME).length === 0);
+  await harness.waitFor("No containers remain.", async () => (await listContainers(setup)) === "");
+  harness.log(
     "The images remain in the registry and in the container engine's cache. Slipway does not delete them.",
   );
 }
 
-async function deployWithoutFile(scene: DemoContext): Promise<void> {
-  const { stage, database, store, registry, engine } = scene;
-  stage.log("Stopping Slipway.");
-  await stage.stop();
-  await stage.command("move-rows", "sqlite");
+async function deployWithoutFile(setup: DemoContext): Promise<void> {
+  const { harness, database, store, registry, engine } = setup;
+  harness.log("Stopping Slipway.");
+  await harness.stop();
+  await harness.command("move-rows", "sqlite");
   await Promise.all([database, store, registry, engine].map((server) => server.kill()));
-  stage.see(
+  harness.see(
     "The four servers are stopped, and doctor reports each as unreachable.",
-    await listConnectors(stage, false),
+    await listConnectors(harness, false),
     CONNECTORS,
   );
-  stage.log("Removing config.json and starting Slipway.");
-  rmSync(join(stage.data, CONFIG_FILE));
-  await stage.start();
-  await stage.command("deploy", PROJECT);
-  await stage.command("domain", "add", DOMAIN);
-  const { pid } = await expectServed(scene, "The same directory is built with Go, migrated and deployed.");
-  stage.see("The application runs as a local process.", findOwnedProcesses(stage.data).includes(pid));
+  harness.log("Removing config.json and starting Slipway.");
+  rmSync(join(harness.data, CONFIG_FILE));
+  await harness.start();
+  await harness.command("deploy", PROJECT);
+  await harness.command("domain", "add", DOMAIN);
+  const { pid } = await expectServed(setup, "The same directory is built with Go, migrated and deployed.");
+  harness.see("The application runs as a local process.", findOwnedProcesses(harness.data).includes(pid));
 }
 
 /**
@@ -224,18 +227,18 @@ async function deployWithoutFile(scene: DemoContext): Promise<void> {
  * once.
  */
 async function expectServed(
-  { stage, orders }: DemoContext,
+  { harness, orders }: DemoContext,
   sentence: string,
   version = orders.columns.length,
 ) {
-  const response = await stage.until(sentence, async () => {
-    const visit = await fetchHomePage({ port: stage.edgePort, host: DOMAIN });
+  const response = await harness.until(sentence, async () => {
+    const visit = await fetchHomePage({ port: harness.edgePort, host: DOMAIN });
     return (
       visit.answer?.version === String(version) &&
       (visit.answer as DemoResponse & { readonly columns: unknown })
     );
   });
-  stage.see(sentence, response.columns, orders.columns);
+  harness.see(sentence, response.columns, orders.columns);
   return response;
 }
 

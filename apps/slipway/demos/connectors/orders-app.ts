@@ -51,7 +51,7 @@ export class OrdersApp implements AsyncDisposable {
     await promisify(execFile)("go", ["build", "-ldflags=-s", "-o", "orders"], { cwd: this.folder, env });
   }
 
-  /** Starts a deployment and returns its ID once it reaches `point`. The deployment pauses there until `goOn` is called. */
+  /** Starts a deployment and returns its ID once it reaches `point`. The deployment pauses there until `resume` is called. */
   async deployUntil(point: PausePoint): Promise<string> {
     const { client } = this.#harness;
     this.#pauseAt = point;
@@ -64,7 +64,7 @@ export class OrdersApp implements AsyncDisposable {
     return id;
   }
 
-  goOn(): void {
+  resume(): void {
     this.#pauseAt = undefined;
     for (const response of this.#waiting.splice(0)) response.end();
   }

@@ -65,10 +65,10 @@ export async function makeNamespace({ cluster, namespace }: DemoNamespace): Prom
 /** Configures Slipway with these regions and the registry. Returns the contents of the configuration file. */
 export async function configureRegions(
   harness: DemoHarness,
-  places: readonly DemoNamespace[],
+  namespaces: readonly DemoNamespace[],
   registry: RegistryServer,
 ): Promise<string> {
-  const regions = places.map(({ cluster, namespace }) => [
+  const regions = namespaces.map(({ cluster, namespace }) => [
     namespace,
     { kubeconfig: "kubeconfig", context: cluster.name, namespace },
   ]);
@@ -80,24 +80,24 @@ export async function configureRegions(
   const text = JSON.stringify(file, undefined, 2);
   mkdirSync(harness.data, { recursive: true });
   writeFileSync(join(harness.data, CONFIG_FILE), text);
-  await issueTokens(harness, places);
+  await issueTokens(harness, namespaces);
   return text;
 }
 
 /** Writes Slipway's kubeconfig with tokens that are valid for `seconds`. */
 export async function issueTokens(
   harness: DemoHarness,
-  places: readonly DemoNamespace[],
+  namespaces: readonly DemoNamespace[],
   seconds = DAY_SECONDS,
 ): Promise<void> {
-  const entries = [...new Set(places.map(({ cluster }) => cluster))].map(async (cluster) => ({
+  const entries = [...new Set(namespaces.map(({ cluster }) => cluster))].map(async (cluster) => ({
     cluster,
     user: { token: await cluster.tokenOf(ACCOUNT, ACCOUNT, seconds) },
   }));
   writeFileSync(join(harness.data, "kubeconfig"), buildKubeconfig(await Promise.all(entries)));
 }
 
-/** Copies the Go service in `shop/` to the stage's directory and compiles it. Writes `settings` as its slipway.json. */
+/** Copies the Go service in `shop/` to the harness's directory and compiles it. Writes `settings` as its slipway.json. */
 export async function makeShop(harness: DemoHarness, settings: object): Promise<void> {
   const folder = join(harness.folder, PROJECT);
   cpSync(join(import.meta.dirname, PROJECT), folder, { recursive: true });
@@ -144,9 +144,12 @@ export async function readyPods({ cluster, namespace }: DemoNamespace): Promise<
 }
 
 /** Returns whether Slipway reports a healthy instance of the live version in each of these regions. */
-export async function isHealthyIn(harness: DemoHarness, places: readonly DemoNamespace[]): Promise<boolean> {
+export async function isHealthyIn(
+  harness: DemoHarness,
+  namespaces: readonly DemoNamespace[],
+): Promise<boolean> {
   const { instances } = await harness.client.deployment((await harness.environment(PROJECT)).live ?? "");
-  return places.every(({ namespace }) =>
+  return namespaces.every(({ namespace }) =>
     instances.some(({ region, status }) => region === namespace && status === "healthy"),
   );
 }
@@ -154,7 +157,7 @@ export async function isHealthyIn(harness: DemoHarness, places: readonly DemoNam
 /** Deletes the project and checks that each namespace contains only the objects in `before`. */
 export async function deleteShop(
   harness: DemoHarness,
-  places: readonly DemoNamespace[],
+  namespaces: readonly DemoNamespace[],
   before: readonly string[],
 ): Promise<void> {
   await harness.command("delete", PROJECT, "--after", "1s", "--yes");
@@ -162,10 +165,10 @@ export async function deleteShop(
     "The project is deleted.",
     async () => (await harness.client.projects()).length === 0,
   );
-  for (const place of places)
+  for (const target of namespaces)
     harness.see(
-      `No objects were left behind in the namespace ${place.namespace}.`,
-      await listObjects(place),
+      `No objects were left behind in the namespace ${target.namespace}.`,
+      await listObjects(target),
       before,
     );
 }

@@ -40,9 +40,9 @@ export const kubernetes: Demo = {
       harness.own(() => RegistryServer.start(join(harness.folder, "registry"))),
       makeShop(harness, { regions: REGIONS }),
     ]);
-    const places = REGIONS.map((namespace) => ({ cluster, namespace }));
-    for (const place of places) await makeNamespace(place);
-    for (const line of (await configureRegions(harness, places, registry)).split("\n"))
+    const namespaces = REGIONS.map((namespace) => ({ cluster, namespace }));
+    for (const target of namespaces) await makeNamespace(target);
+    for (const line of (await configureRegions(harness, namespaces, registry)).split("\n"))
       harness.log(`  ${line}`);
     const findings = JSON.parse((await harness.slipway("doctor", "--json")).text) as readonly DoctorFinding[];
     const allowed = findings.filter(
@@ -51,10 +51,10 @@ export const kubernetes: Demo = {
     harness.see(
       "slipway doctor confirms the required permissions in both namespaces.",
       allowed.length,
-      places.length,
+      namespaces.length,
     );
     await harness.start();
-    const before = await Promise.all(places.map(listObjects));
+    const before = await Promise.all(namespaces.map(listObjects));
 
     setShopVersion(harness, "1");
     await harness.command("deploy", PROJECT);
@@ -64,33 +64,33 @@ export const kubernetes: Demo = {
       image.startsWith(`${registry.host}/team/${PROJECT}@sha256:`),
     );
     const load = harness.visit(PROJECT, VISITS_PER_SECOND);
-    await expectServed(harness, load, places, "1");
-    await loseRegion(harness, load, places);
+    await expectServed(harness, load, namespaces, "1");
+    await loseRegion(harness, load, namespaces);
 
     setShopVersion(harness, "2");
     await harness.command("deploy", PROJECT);
-    await expectServed(harness, load, places, "2");
+    await expectServed(harness, load, namespaces, "2");
     await harness.command("rollback");
-    await expectServed(harness, load, places, "1");
+    await expectServed(harness, load, namespaces, "1");
     await load.leave();
     harness.see(`None of the ${load.visits.length} requests failed.`, load.failures, []);
-    await deleteShop(harness, places, before[0] ?? []);
+    await deleteShop(harness, namespaces, before[0] ?? []);
   },
 };
 
 async function expectServed(
   harness: DemoHarness,
   load: LoadGenerator,
-  places: readonly DemoNamespace[],
+  namespaces: readonly DemoNamespace[],
   version: string,
 ): Promise<void> {
   await harness.waitFor(`Version ${version} is healthy in both namespaces.`, () =>
-    isHealthyIn(harness, places),
+    isHealthyIn(harness, namespaces),
   );
   await harness.waitFor(
     "The edge proxy routes requests to this version's pods, and the pods of other versions have stopped.",
     async () => {
-      const pods = await Promise.all(places.map(readyPods));
+      const pods = await Promise.all(namespaces.map(readyPods));
       const isServed = pods.flat().some(({ name }) => name === load.latest?.pod);
       return isServed && load.latest?.version === version && pods.every(({ length }) => length === 1);
     },
@@ -100,9 +100,9 @@ async function expectServed(
 async function loseRegion(
   harness: DemoHarness,
   load: LoadGenerator,
-  places: readonly DemoNamespace[],
+  namespaces: readonly DemoNamespace[],
 ): Promise<void> {
-  const lost = places.find(({ namespace }) => namespace === load.latest?.region);
+  const lost = namespaces.find(({ namespace }) => namespace === load.latest?.region);
   if (lost === undefined) throw new Error("No region is serving traffic.");
   const { cluster, namespace } = lost;
   harness.log(`$ kubectl delete namespace ${namespace}`);
@@ -114,6 +114,8 @@ async function loseRegion(
   );
   harness.log("The namespace is recreated with only Slipway's permissions.");
   await makeNamespace(lost);
-  await harness.waitFor("Slipway recreates the instances automatically.", () => isHealthyIn(harness, places));
+  await harness.waitFor("Slipway recreates the instances automatically.", () =>
+    isHealthyIn(harness, namespaces),
+  );
   await harness.waitFor("Traffic returns to the namespace.", () => load.latest?.region === namespace);
 }

@@ -44,8 +44,8 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     site = await startCluster();
     harness = new DemoHarness(() => undefined);
     const { cluster, registry } = site;
-    const places = ["eu", "us"].map((namespace) => ({ cluster, namespace }));
-    for (const place of places) await makeNamespace(place);
+    const namespaces = ["eu", "us"].map((namespace) => ({ cluster, namespace }));
+    for (const target of namespaces) await makeNamespace(target);
     await kubectl("eu", "label namespace eu pod-security.kubernetes.io/enforce=restricted");
     const limits = [{ type: "Container", max: { memory: "128Mi" } }];
     const range = { apiVersion: "v1", kind: "LimitRange", metadata: { name: "small" }, spec: { limits } };
@@ -53,7 +53,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     const authFile = join(harness.folder, "logins.json");
     const auth = btoa(`${REGISTRY_LOGIN.username}:${REGISTRY_LOGIN.password}`);
     writeFileSync(authFile, JSON.stringify({ auths: { [registry.host]: { auth } } }));
-    await configureRegions(harness, places, { host: registry.host, authFile });
+    await configureRegions(harness, namespaces, { host: registry.host, authFile });
     await harness.start();
   });
   after(async () => {

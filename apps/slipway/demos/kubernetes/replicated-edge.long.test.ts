@@ -163,15 +163,15 @@ describe("a region with edge replicas", { skip }, () => {
     return replica;
   }
 
-  async function begin(settings = {}, place = SHOP) {
+  async function begin(settings = {}, target = SHOP) {
     const label = JSON.stringify({ regions: ["eu"], instances: 2, keepWarm: "0s", ...settings });
     const tag = `v${++images}`;
     await pushImage(`http://${registry.host}/v2/shop`, tag, makeImage({ content: tag, label }));
-    return (await harness.client.deploy({ image: `${registry.host}/shop:${tag}`, ...place })).id;
+    return (await harness.client.deploy({ image: `${registry.host}/shop:${tag}`, ...target })).id;
   }
 
-  async function deploy(settings, place) {
-    const id = await begin(settings, place);
+  async function deploy(settings, target) {
+    const id = await begin(settings, target);
     const { failure } = await harness.ended(id);
     assert.equal(failure?.message, undefined);
     await harness.until("The switch is complete.", async () => (await switchOf(id))?.endedAt !== undefined);
@@ -325,17 +325,17 @@ describe("a region with edge replicas", { skip }, () => {
   });
 
   step("counts each request once, stops an idle preview, and wakes it", async () => {
-    const place = { project: "shop", environment: "cart" };
-    const id = await deploy({ instances: 1 }, place);
+    const target = { project: "shop", environment: "cart" };
+    const id = await deploy({ instances: 1 }, target);
     for (const replica of [a, b, a]) await request(replica, "shop-cart.localhost");
     const counted = async () =>
-      (await harness.client.traffic(place)).points.reduce((sum, each) => sum + each.requests, 0);
+      (await harness.client.traffic(target)).points.reduce((sum, each) => sum + each.requests, 0);
     await harness.until("The requests are counted.", async () => (await counted()) >= 3);
-    const idle = await deploy({ instances: 1, idleStop: "5s" }, place);
+    const idle = await deploy({ instances: 1, idleStop: "5s" }, target);
     await harness.until("The preview has stopped.", () => pods.of(id).length + pods.of(idle).length === 0);
     assert.equal(await counted(), 3);
     assert.ok((await request(b, "shop-cart.localhost")).body.startsWith(idle));
-    await harness.client.stop(place);
+    await harness.client.stop(target);
     await harness.until(
       "The preview is offline.",
       async () => (await request(a, "shop-cart.localhost")).status === 503,

@@ -56,16 +56,16 @@ test(
       makeShop(harness, {}),
       startCluster(harness, "east"),
     ]);
-    const place = { cluster, namespace: "east" };
+    const target = { cluster, namespace: "east" };
     const kubectl = (...args) => cluster.kubectl(["--namespace", "east", ...args]);
-    await makeNamespace(place);
-    await configureRegions(harness, [place], registry);
+    await makeNamespace(target);
+    await configureRegions(harness, [target], registry);
     await harness.start();
     const first = await deploy(harness, "1", "200MB");
     const second = await deploy(harness, "2", "64MB");
     const hasOnly = async (deployment) => {
       const names = (await kubectl("get", "deployments,pods", "--output=name")).split("\n").filter(Boolean);
-      return names.every((name) => name.includes(deployment)) && (await readyPods(place)).length === 1;
+      return names.every((name) => name.includes(deployment)) && (await readyPods(target)).length === 1;
     };
     await harness.until("Version 1 has stopped.", () => hasOnly(second));
     const load = harness.visit(PROJECT, 20);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 
-import { ExitCode } from "../../src/cli/exit-code.ts";
+import { ExitCode } from "../../src/cli/command-context.ts";
 import { Company } from "./company.ts";
 
 /** Takes a backup while clients write, then restores it to a second Slipway, which must pass the usual end-of-day checks. */
@@ -10,10 +10,10 @@ export async function backUpAndRestore(company: Company, log: (sentence: string)
   const sites = Object.values(company.production);
   const before = new Map(sites.map((site) => [site, [...site.items]]));
   const [greeting = ""] = await company.read(company.production.api, "/greeting");
-  const file = join(company.stage.folder, "backup.tar");
+  const file = join(company.harness.folder, "backup.tar");
   await company.team.command("backup", file);
 
-  await using harness = company.stage.beside();
+  await using harness = company.harness.beside();
   const { code, text } = await harness.slipway("restore", file);
   assert.equal(code, ExitCode.ok, `The backup cannot be restored:\n${text}`);
   await harness.start();

@@ -28,7 +28,7 @@ test("a response is a contradiction if its version is not yet live, no longer li
     const site = new Site("api");
     site.recordLive(ONE, 0, 10);
     site.recordLive(TWO, 100, 200);
-    site.calls.push({ what: "GET /", askedMs: 0, from, to, answeredBy });
+    site.calls.push({ what: "GET /", afterMs: 0, from, to, answeredBy });
     return site.contradictions().length;
   };
   assert.deepEqual([found(50, 150, TWO), found(150, 250, ONE), found(150, 160, TWO)], [0, 0, 0]);
@@ -39,20 +39,20 @@ test("a response is a contradiction if its version is not yet live, no longer li
 });
 
 test("wait checks discount an application's own time only if it keeps files, and count overlaps once", () => {
-  const judge = (name, to) => {
+  const check = (name, to) => {
     const site = new Site(name);
-    site.calls.push({ what: "GET /", askedMs: 0, from: 1_000, to });
+    site.calls.push({ what: "GET /", afterMs: 0, from: 1_000, to });
     const diary = [
       { from: 0, to: 2_000 },
       { from: 1_500, to: 2_500 },
     ];
     return checkWaits(measureWaits(site, { diary, absences: [{ from: 2_000, to: 3_000 }], dayOf: () => 4 }));
   };
-  assert.match(judge("api", 3_000), /^No request waited/);
-  assert.throws(() => judge("api", 3_001), /2001 ms \(api, day 4\)$/);
-  assert.match(judge("ledger", 5_000), /^No request waited/);
+  assert.match(check("api", 3_000), /^No request waited/);
+  assert.throws(() => check("api", 3_001), /2001 ms \(api, day 4\)$/);
+  assert.match(check("ledger", 5_000), /^No request waited/);
   assert.throws(
-    () => judge("ledger", 5_001),
+    () => check("ledger", 5_001),
     /4001 ms .* including 1500 ms .* 500 ms while Slipway was down/,
   );
 });

@@ -15,7 +15,7 @@ const SHOWN_MAX = 5;
 
 /** The state shared by all days of the month demo: the sites, their clients, the team that deploys, and the random source. */
 export class Company implements AsyncDisposable {
-  readonly stage: DemoHarness;
+  readonly harness: DemoHarness;
   readonly team: Team;
   /** The clients of every site that has received traffic, including deleted previews. */
   readonly crowds = new Map<Site, SiteClients>();
@@ -31,7 +31,7 @@ export class Company implements AsyncDisposable {
   #draws = 0;
 
   constructor(harness: DemoHarness, seed: number) {
-    this.stage = harness;
+    this.harness = harness;
     this.team = new Team(harness);
     this.#seed = seed;
   }
@@ -53,8 +53,8 @@ export class Company implements AsyncDisposable {
   /** Kills or stops Slipway and restarts it immediately, as a service manager would. */
   async restart(end: "kill" | "stop"): Promise<void> {
     const from = Date.now();
-    await this.stage[end]();
-    await this.stage.start(...SERVICE_SETTINGS);
+    await this.harness[end]();
+    await this.harness.start(...SERVICE_SETTINGS);
     this.absences.push({ from, to: Date.now() });
   }
 
@@ -84,7 +84,7 @@ export class Company implements AsyncDisposable {
   async expectItems(site: Site, items: readonly string[]): Promise<readonly string[]> {
     if (site.name === "orders") {
       const isDone = async (): Promise<boolean> => (await this.read(site, "/open")).length === 0;
-      await this.stage.until("The worker has processed all orders.", isDone);
+      await this.harness.until("The worker has processed all orders.", isDone);
     }
     const kept = await this.read(site, "/items");
     const lost = items.filter((item) => !kept.includes(item)).length;
@@ -110,7 +110,7 @@ export class Company implements AsyncDisposable {
   /** Returns the diary entries written by a site's programs. */
   processLog({ versions }: Site): readonly ProcessEvent[] {
     const isOwn = ({ version, files }: ProcessEvent): boolean =>
-      versions.has(version) && files.startsWith(this.stage.data);
+      versions.has(version) && files.startsWith(this.harness.data);
     return readProcessLog(this.team.diary).filter(isOwn);
   }
 
@@ -134,7 +134,7 @@ export class Company implements AsyncDisposable {
     const now = Date.now();
     for (const [, { heard }] of open) heard.clear();
     for (const [site, { streams, heard }] of open) {
-      await this.stage.until(`Requests and streams of ${site.title} reach the live version.`, () => {
+      await this.harness.until(`Requests and streams of ${site.title} reach the live version.`, () => {
         this.checkCalls(site);
         const isVisited = site.calls.some(({ from }) => from > now);
         return isVisited && streams.every((kind) => heard.get(kind) === site.live?.version);

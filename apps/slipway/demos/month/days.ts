@@ -107,7 +107,7 @@ function rollsBackAndPromotes(...names: [AppName, ...AppName[]]): Day {
 
 function preview(name: AppName): Day {
   return async (company, log) => {
-    const { stage, team } = company;
+    const { harness, team } = company;
     const site = new Site(name, "idea");
     log(
       `A branch of ${name} gets a preview, receives traffic, a bad commit and a good commit, and is deleted.`,
@@ -119,7 +119,7 @@ function preview(name: AppName): Day {
     await team.ship(site, "push");
     await company.close(site);
     await team.deleteBranch(site);
-    const { status } = await stage.ask(new URL(site.url).hostname.replace(/\.localhost$/, ""));
+    const { status } = await harness.ask(new URL(site.url).hostname.replace(/\.localhost$/, ""));
     assert.equal(status, 404, `${site.title} was reported as removed, but its URL returns ${status}.`);
   };
 }
@@ -150,19 +150,19 @@ async function cancelMigration(company: Company, log: (sentence: string) => void
 
 /** Starts a deployment. Returns when the step has started, or when the deployment has finished without reaching it. */
 async function deployUntil(
-  { stage, team }: Company,
+  { harness, team }: Company,
   site: Site,
   { way, flaw, step }: { readonly way: DeployMethod; readonly flaw?: InjectedBug; readonly step: string },
 ): Promise<{ readonly shipment: PendingRelease; readonly deployment: string }> {
-  const newest = async (): Promise<string | undefined> => (await stage.environment(site.name)).latest?.id;
+  const newest = async (): Promise<string | undefined> => (await harness.environment(site.name)).latest?.id;
   const before = await newest();
   const shipment = await team.begin(site, way, flaw);
-  const deployment = await stage.until(`A deployment of ${site.name} has started.`, async () => {
+  const deployment = await harness.until(`A deployment of ${site.name} has started.`, async () => {
     const id = await newest();
     return id !== before && id;
   });
-  await stage.until(`The step "${step}" has started.`, async () => {
-    const { status, steps } = await stage.client.deployment(deployment);
+  await harness.until(`The step "${step}" has started.`, async () => {
+    const { status, steps } = await harness.client.deployment(deployment);
     return steps.some(({ name }) => name === step) || !IN_FLIGHT_STATUSES.includes(status);
   });
   return { shipment, deployment };
@@ -177,7 +177,10 @@ function kills(name: AppName, what: ProcessEvent["what"], sentence: string): Day
     site.isDisturbed = true;
     const pid = newest();
     assert(pid !== undefined && sendSignal(pid, "SIGKILL"), `No process of ${name} was found to kill.`);
-    await company.stage.until("The process has been restarted.", () => ![pid, undefined].includes(newest()));
+    await company.harness.until(
+      "The process has been restarted.",
+      () => ![pid, undefined].includes(newest()),
+    );
   };
 }
 

@@ -45,7 +45,7 @@ export function month({ seed, checksWaits: judgesWaits }: MonthOptions): Demo {
 }
 
 function printOutcome(company: Company): void {
-  const { stage, crowds } = company;
+  const { harness, crowds } = company;
   const sites = [...crowds.keys()];
   const withFiles = sites.filter(({ keepsFiles }) => keepsFiles);
   for (const site of sites) company.checkCalls(site);
@@ -58,11 +58,11 @@ function printOutcome(company: Company): void {
   const downloads = calls.filter(({ what }) => what.startsWith("GET /download")).length;
   const closed = [...crowds.values()].reduce((sum, crowd) => sum + crowd.closed.all, 0);
   const items = withFiles.flatMap((site) => site.items).length;
-  stage.log(`✓ None of the ${calls.length} requests failed, and ${downloads} downloads completed intact.`);
-  stage.log(
+  harness.log(`✓ None of the ${calls.length} requests failed, and ${downloads} downloads completed intact.`);
+  harness.log(
     "✓ Every response came from the version that push, deploy, rollback, promote and status reported as live.",
   );
-  stage.log(`✓ Streams and WebSockets were closed ${closed} times and reconnected to the live version.`);
-  stage.log(`✓ All ${items} acknowledged rows, uploads and orders are stored exactly once.`);
-  stage.log("✓ No application with persistent files ran two versions concurrently.");
+  harness.log(`✓ Streams and WebSockets were closed ${closed} times and reconnected to the live version.`);
+  harness.log(`✓ All ${items} acknowledged rows, uploads and orders are stored exactly once.`);
+  harness.log("✓ No application with persistent files ran two versions concurrently.");
 }

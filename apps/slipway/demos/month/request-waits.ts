@@ -33,7 +33,7 @@ export function measureWaits(
 ): readonly RequestWait[] {
   return calls.map((call) => {
     // The delay that the client requested is at the end of the call.
-    const wait = { from: call.from, to: call.to - call.askedMs };
+    const wait = { from: call.from, to: call.to - call.afterMs };
     const excused = (spans: readonly TimeSpan[]): number =>
       keepsFiles ? Math.round(coveredMs(spans, wait)) : 0;
     const [all, own] = [wait.to - wait.from, excused(diary)];

@@ -23,7 +23,7 @@ const QUESTION = Uint8Array.of(0x81, 0x81, 0, 0, 0, 0, 0x3f);
 type Stream = "events" | "socket";
 
 interface RequestOptions {
-  readonly askedMs?: number;
+  readonly afterMs?: number;
   readonly headers?: Readonly<Record<string, string>>;
   /** Writes the body. */
   readonly send?: (outgoing: ClientRequest) => Promise<unknown>;
@@ -76,15 +76,15 @@ export class SiteClients {
     return lines.filter((line) => line !== "");
   }
 
-  /** Sends a row, an upload or an order in two halves, `askedMs` apart. */
-  async leaveItem(askedMs = 0): Promise<void> {
+  /** Sends a row, an upload or an order in two halves, `afterMs` apart. */
+  async leaveItem(afterMs = 0): Promise<void> {
     const item = randomBytes(this.#site.application.itemBytes ?? 0);
     const send = async (outgoing: ClientRequest): Promise<void> => {
       outgoing.write(item.subarray(0, item.length / 2));
-      await sleep(askedMs);
+      await sleep(afterMs);
       outgoing.write(item.subarray(item.length / 2));
     };
-    if ((await this.#fetch("POST /items", { askedMs, send })) !== undefined)
+    if ((await this.#fetch("POST /items", { afterMs, send })) !== undefined)
       this.#site.items.push(hashBytes(item));
   }
 
@@ -100,7 +100,7 @@ export class SiteClients {
   async #keepLongRequestOpen(): Promise<void> {
     while (!this.#leaving.signal.aborted) {
       if ((await this.#fetch(`GET /download?ms=${DOWNLOAD_MS}`)) === undefined) await sleep(PAUSE_MS);
-      await this.#fetch(`POST /slow?ms=${SLOW_MS}`, { askedMs: SLOW_MS });
+      await this.#fetch(`POST /slow?ms=${SLOW_MS}`, { afterMs: SLOW_MS });
       if (this.#site.keepsFiles) await this.leaveItem(SLOW_MS);
     }
   }
@@ -162,7 +162,7 @@ export class SiteClients {
   }
 
   /** Resolves when the headers of a successful response arrive. Records any other result as a failure. */
-  async #request(what: string, { askedMs = 0, headers, send }: RequestOptions) {
+  async #request(what: string, { afterMs = 0, headers, send }: RequestOptions) {
     const [method, path] = what.split(" ");
     const { host, port } = new URL(this.#site.url);
     const from = Date.now();
@@ -185,11 +185,11 @@ export class SiteClients {
       const sent = Promise.resolve(send?.(outgoing)).then(() => outgoing.end());
       const [[response, socket]] = await Promise.all([head, sent]);
       if (response.statusCode === (headers === undefined ? 200 : 101))
-        return { call: { what, askedMs, from, to: Date.now() }, answer: response, socket };
+        return { call: { what, afterMs, from, to: Date.now() }, answer: response, socket };
       response.resume();
       throw new Error(`${response.statusCode} ${String(response.headers["x-slipway-error"] ?? "")}`);
     } catch (error) {
-      this.#site.calls.push({ what, askedMs, from, to: Date.now(), failure: errorReason(error) });
+      this.#site.calls.push({ what, afterMs, from, to: Date.now(), failure: errorReason(error) });
       return undefined;
     }
   }

@@ -12,7 +12,7 @@ export interface TimedRequest extends TimeSpan {
   /** The method and path, such as "GET /about". */
   readonly what: string;
   /** The delay that the client caused on purpose, by requesting a slow response or by sending slowly, in milliseconds. */
-  readonly askedMs: number;
+  readonly afterMs: number;
   /** The reason for the failure. */
   readonly failure?: string;
   /** The version reported by the application and the deployment reported by the edge proxy. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { ExitCode } from "../../src/cli/exit-code.ts";
+import { ExitCode } from "../../src/cli/command-context.ts";
 import { PRODUCTION } from "../../src/model/environment-names.ts";
 import type { DeploymentDetail } from "../../src/operations/views.ts";
 import type { CommandResult, DemoHarness } from "../demo-harness.ts";

@@ -60,12 +60,12 @@ describe("applications of many kinds build and serve requests", () => {
     const home = data.file(`run-${name}`);
     await store.unpack(built.artifact.digest, home);
     const port = await freePort();
-    const place = { owner: data.path, root: home, directory: join(home, built.folder ?? "") };
+    const target = { owner: data.path, root: home, directory: join(home, built.folder ?? "") };
     const variables = { PORT: String(port), HOST: "127.0.0.1", NODE_ENV: "production" };
     const program = GuardedProcess.start({
       commandLine: built.start,
-      directory: place.directory,
-      environment: childEnvironment(process.env, place, variables),
+      directory: target.directory,
+      environment: childEnvironment(process.env, target, variables),
       output: "pipe",
     });
     t.after(() => program.stop());

@@ -8,7 +8,7 @@ import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { cacheScope } from "./build-environment.ts";
 
 /** The cache version. Increment it whenever a change to Slipway alters the build output for the same source. */
-const EDITION = 3;
+const CACHE_VERSION = 3;
 
 export interface CachedBuild {
   readonly built: BuildResult;
@@ -28,11 +28,11 @@ interface Entry {
 export class BuildCache {
   readonly #directory: string;
   readonly #store: TreeStore;
-  readonly #edition: number | string;
+  readonly #version: number | string;
 
   /** `usesDockerfiles` is part of the cache key, because it can change the build output for the same source. */
   constructor(directory: string, store: TreeStore, usesDockerfiles = false) {
-    this.#edition = usesDockerfiles ? `${EDITION} with images` : EDITION;
+    this.#version = usesDockerfiles ? `${CACHE_VERSION} with images` : CACHE_VERSION;
     this.#directory = directory;
     this.#store = store;
   }
@@ -68,7 +68,7 @@ export class BuildCache {
       .filter(([name]) => !links.includes(name))
       .toSorted(([a], [b]) => (a < b ? -1 : 1));
     const input = JSON.stringify([
-      this.#edition,
+      this.#version,
       process.version,
       cacheScope(request),
       source,

@@ -31,19 +31,16 @@ export interface BuildEnvOptions {
   /** The directory that package managers reuse between builds. */
   readonly cacheDirectory: string;
   readonly cacheOwner: CacheOwner;
-  /** The build's root directory. */
   readonly root: string;
   /** The command's working directory: `root` or a subdirectory. */
   readonly directory: string;
-  /** Directories to prepend to `PATH`. */
   readonly path: readonly string[];
-  /** The application's variables. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
 /** Returns a build's environment: the basic system variables, the tool settings and the application's variables. */
-export function buildEnvironment(place: BuildEnvOptions): Readonly<Record<string, string>> {
-  const { environment, owner, cacheDirectory, root, directory, variables } = place;
+export function buildEnvironment(location: BuildEnvOptions): Readonly<Record<string, string>> {
+  const { environment, owner, cacheDirectory, root, directory, variables } = location;
   const settings = Object.entries(environment).flatMap(([name, value]) =>
     value !== undefined && TOOL_SETTINGS.test(name) ? [[name, value] as const] : [],
   );
@@ -51,11 +48,11 @@ export function buildEnvironment(place: BuildEnvOptions): Readonly<Record<string
     CI: "1",
     NO_UPDATE_NOTIFIER: "1",
     NEXT_TELEMETRY_DISABLED: "1",
-    ...cacheVariables(cacheDirectory, place.cacheOwner),
+    ...cacheVariables(cacheDirectory, location.cacheOwner),
   };
   const additions = { ...Object.fromEntries(settings), ...own, ...variables, [OWNER_VARIABLE]: owner };
   const child = childEnvironment(environment, { owner, directory, root }, additions);
-  const path = [...place.path, child["PATH"]].join(delimiter);
+  const path = [...location.path, child["PATH"]].join(delimiter);
   return { ...child, PATH: path, [BUILD_DIR_VARIABLE]: root };
 }
 

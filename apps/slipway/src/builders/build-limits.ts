@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { listPids, processGroup, readProcFile } from "../processes/process-table.ts";
+import { listPids, processGroup, readProcFile } from "../processes/orphans.ts";
 import { memoryWithPs } from "../processes/ps-and-lsof.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 
@@ -29,14 +29,14 @@ export interface BuildLimits {
   /** The maximum combined memory of a build's processes. Not enforced on Windows. */
   readonly memoryBytes: number;
   /**
-   * The maximum number of concurrent builds. A build that has run longer than `turnMs` no longer counts toward this limit
+   * The maximum number of concurrent builds. A build that has run longer than `sliceMs` no longer counts toward this limit
    * for other projects.
    */
   readonly atOnce: number;
   /** The maximum total number of concurrent builds. */
   readonly atMost: number;
   /** How long a build may block the builds of other projects. */
-  readonly turnMs: number;
+  readonly sliceMs: number;
   /** How long to keep retrying when the registry does not accept the built image. */
   readonly registryMs: number;
 }
@@ -49,13 +49,12 @@ export const BUILD_LIMITS: BuildLimits = {
   atOnce: 2,
   // Leaves two free slots even if all production and preview builds of two projects hang.
   atMost: 10,
-  turnMs: 15_000,
+  sliceMs: 15_000,
   registryMs: 12 * MINUTE_MS,
 };
 
 /** Aborts `signal` with an error when a build exceeds a limit. Dispose of it when the build finishes. */
 export class BuildLimitMonitor implements Disposable {
-  /** The build's process groups. */
   readonly groups = new Set<number>();
   readonly #directory: string;
   readonly #limits: BuildLimits;

@@ -7,9 +7,9 @@ import { LogTimesWriter } from "../processes/log-times.ts";
 const LINE_CHARACTERS_MAX = 4_000;
 /** How many trailing lines are kept when the log is truncated, and how many of those appear in the failure message. */
 const LAST_LINES = 200;
-const SHOWN_LAST_LINES = 20;
+const EXCERPT_LAST_LINES = 20;
 /** The number of lines shown starting at the first error. */
-const SHOWN_FIRST_LINES = 5;
+const EXCERPT_FIRST_LINES = 5;
 const LOOKS_LIKE_AN_ERROR = /\b(error|fatal|failed|failure|exception|panic|cannot|not found|no such|ERR!)\b/i;
 const LOOKS_HARMLESS = /\b(0|no) (errors?|failures?|failed)\b|\bwarn(ing)?\b/i;
 const BYTES_PER_MB = 1024 * 1024;
@@ -66,7 +66,6 @@ export function renderTerminalLine(line: string): string {
 export interface BuildLogOptions {
   readonly path: string;
   readonly bytesMax: number;
-  /** Called for every line written to the log. */
   readonly onLine: (line: string) => void;
 }
 
@@ -89,14 +88,14 @@ export class BuildLog {
   }
 
   write(lines: readonly string[]): void {
-    const room = this.#options.bytesMax - this.#bytes;
+    const capacity = this.#options.bytesMax - this.#bytes;
     if (this.#leftOut > 0 || lines.length === 0) {
       this.#discard(lines);
       return;
     }
     let bytes = 0;
     // Measure the lines before sanitizing them, which can only shorten them.
-    const fitting = lines.findIndex((line) => (bytes += Buffer.byteLength(line) + 1) > room);
+    const fitting = lines.findIndex((line) => (bytes += Buffer.byteLength(line) + 1) > capacity);
     const written = (fitting === -1 ? lines : lines.slice(0, fitting)).map(renderTerminalLine);
     this.#remember(written);
     this.#append(written, Date.now());
@@ -128,16 +127,16 @@ export class BuildLog {
 
   /** Returns the lines that best explain a failure: the first apparent error and the final lines. */
   excerpt(): readonly string[] {
-    const last = this.#last.slice(-SHOWN_LAST_LINES);
-    const isShown = this.#firstError.every((line) => last.includes(line));
-    return isShown ? last : [...this.#firstError, "…", ...last];
+    const last = this.#last.slice(-EXCERPT_LAST_LINES);
+    const isPrinted = this.#firstError.every((line) => last.includes(line));
+    return isPrinted ? last : [...this.#firstError, "…", ...last];
   }
 
   #remember(lines: readonly string[]): void {
     this.#last = [...this.#last, ...lines].slice(-LAST_LINES);
     for (const line of lines) {
       const count = this.#firstError.length;
-      if (count === SHOWN_FIRST_LINES) return;
+      if (count === EXCERPT_FIRST_LINES) return;
       if (count > 0 || (LOOKS_LIKE_AN_ERROR.test(line) && !LOOKS_HARMLESS.test(line)))
         this.#firstError.push(line);
     }

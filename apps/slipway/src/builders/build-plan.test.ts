@@ -7,7 +7,7 @@ import { temporaryDirectory } from "@holdfast/testkit";
 
 import { parseSettings } from "../model/app-settings.ts";
 import { planBuild } from "./build-plan.ts";
-import { explainMissingFiles } from "./missing-start-files.ts";
+import { explainMissingFiles } from "./local-builder.ts";
 import { isWindowsShell } from "./shell-quoting.ts";
 
 type Files = Readonly<Record<string, string | object>>;

@@ -23,7 +23,7 @@ export interface BuildPlan extends Required<
   readonly findStart: () => StartPlan;
 }
 
-const LOOKED_FOR = [
+const EXPECTED_FILES = [
   'a package.json with a "start" script or with a "build" script that generates a site',
   "a server.js or index.js",
   "an index.html",
@@ -158,5 +158,5 @@ function noStartError({ root, folder }: AppLocation): TerminalError {
     );
   }
   const hint = HINTS.find(([path]) => existsSync(join(directory, path)))?.[1] ?? "";
-  return detectionError(`No start command was detected. ${hint}Looked for: ${LOOKED_FOR}.`);
+  return detectionError(`No start command was detected. ${hint}Looked for: ${EXPECTED_FILES}.`);
 }

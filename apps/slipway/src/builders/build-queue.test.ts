@@ -12,7 +12,7 @@ describe("the build queue", () => {
     const queue = new BuildQueue({
       atOnce,
       atMost: 5,
-      turnMs: 100,
+      sliceMs: 100,
       now: () => machine.now,
       hasCapacity: () => machine.hasCapacity,
     });

@@ -4,14 +4,14 @@ import type { BuildRequest, QueuePosition } from "../model/interfaces/builder.ts
 import type { BuildLimits } from "./build-limits.ts";
 
 /**
- * The interval between queue checks while builds are waiting. Between checks, a running build can exceed `turnMs` or free
+ * The interval between queue checks while builds are waiting. Between checks, a running build can exceed `sliceMs` or free
  * memory.
  */
 const POLL_MS = 1_000;
 
 type SlotRequest = Pick<BuildRequest, "deployment" | "project" | "priority" | "succession">;
 
-export interface BuildQueueOptions extends Pick<BuildLimits, "atOnce" | "atMost" | "turnMs"> {
+export interface BuildQueueOptions extends Pick<BuildLimits, "atOnce" | "atMost" | "sliceMs"> {
   /** Returns whether the machine has capacity for more than `atOnce` builds. */
   readonly hasCapacity: () => boolean;
   readonly now?: () => number;
@@ -27,13 +27,12 @@ interface QueueEntry extends SlotRequest {
 }
 
 /**
- * Limits the number of concurrent builds. Once a build has run for `turnMs`, it no longer counts toward the limit for other
+ * Limits the number of concurrent builds. Once a build has run for `sliceMs`, it no longer counts toward the limit for other
  * projects. A preview build then also stops counting toward the limit for production builds. A slow build is
  * indistinguishable from a hung one, so the queue stops a build only to make room for a later build of the same environment.
  */
 export class BuildQueue {
   readonly #options: Required<BuildQueueOptions>;
-  /** The running builds and their start times. */
   readonly #running = new Map<QueueEntry, number>();
   readonly #waiting = new Set<QueueEntry>();
   #timer: NodeJS.Timeout | undefined = undefined;
@@ -106,15 +105,15 @@ export class BuildQueue {
 
   /**
    * Frees a slot for `entry` by stopping the newest running build of the same environment. Does so only if every build that
-   * blocks `entry` has exceeded `turnMs`. Older builds keep running, so that at least one finishes even when deployments
+   * blocks `entry` has exceeded `sliceMs`. Older builds keep running, so that at least one finishes even when deployments
    * arrive frequently.
    */
   async #preempt(entry: QueueEntry): Promise<void> {
     const { succession } = entry;
     if (succession === undefined || entry.hasDeclined === true) return;
-    const { now, turnMs } = this.#options;
+    const { now, sliceMs } = this.#options;
     const blocking = this.#findBlockers(entry);
-    if (blocking.some((one) => now() - (this.#running.get(one) ?? 0) < turnMs)) return;
+    if (blocking.some((one) => now() - (this.#running.get(one) ?? 0) < sliceMs)) return;
     const [newest] = blocking
       .filter((one) => one.succession?.environment === succession.environment)
       .toSorted((a, b) => buildNumber(b) - buildNumber(a));
@@ -144,12 +143,12 @@ export class BuildQueue {
 
   /** Returns the running builds that prevent `requested` from starting. */
   #findBlockers(requested: SlotRequest): readonly QueueEntry[] {
-    const { atOnce, atMost, turnMs, hasCapacity, now } = this.#options;
+    const { atOnce, atMost, sliceMs, hasCapacity, now } = this.#options;
     if (this.#running.size < atOnce) return [];
     if (this.#running.size >= atMost || !hasCapacity()) return [...this.#running.keys()];
     const counted = [...this.#running].filter(
-      ([one, begunAt]) =>
-        now() - begunAt < turnMs ||
+      ([one, startedAt]) =>
+        now() - startedAt < sliceMs ||
         (one.project === requested.project && (isPreview(requested) || !isPreview(one))),
     );
     return counted.length < atOnce ? [] : counted.map(([one]) => one);

@@ -12,7 +12,7 @@ const DISK_SHARE = 0.1;
 /** The directory for caches that are pending deletion. After a crash, the next call to `limit` deletes them. */
 const CLEARED = "cleared";
 /** Directories that are never evicted. Running applications use the Python installations, and the build index is small. */
-const KEPT = new Set(["python", "builds", CLEARED]);
+const NEVER_EVICTED = new Set(["python", "builds", CLEARED]);
 
 /** Stores build caches in a directory, with one subdirectory per owner. */
 export class FolderCaches implements BuildCaches {
@@ -45,7 +45,7 @@ export class FolderCaches implements BuildCaches {
     const names = await readdir(this.directory).catch(() => []);
     if (!this.#mayHaveGrown || names.length === 0) return;
     const caches: { readonly name: string; readonly bytes: number }[] = [];
-    for (const name of names.filter((each) => !KEPT.has(each)))
+    for (const name of names.filter((each) => !NEVER_EVICTED.has(each)))
       caches.push({ name, bytes: await sizeOnDisk(join(this.directory, name)) });
     const { blocks, bsize } = await statfs(this.directory);
     const max = Math.min(this.#bytesMax, blocks * bsize * DISK_SHARE);

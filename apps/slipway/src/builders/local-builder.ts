@@ -1,9 +1,10 @@
-import { createReadStream } from "node:fs";
+import { createReadStream, existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { join, posix } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
+import { detectionError } from "../app-files/package-json.ts";
 import { readText, convertFilesToUtf8 } from "../app-files/text-files.ts";
 import type { ImageService } from "../images/image-service.ts";
 import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../model/app-settings.ts";
@@ -18,14 +19,19 @@ import { type BuildPlan, planBuild } from "./build-plan.ts";
 import { BuildQueue } from "./build-queue.ts";
 import type { ImageBuilder } from "./dockerfile/image-build.ts";
 import type { FolderCaches } from "./folder-caches.ts";
+import { IgnoreRules } from "./ignore-rules.ts";
 import type { BuildStep } from "./language-plan.ts";
-import { explainMissingFiles } from "./missing-start-files.ts";
 import { type BuildState, runBuildStep } from "./run-step.ts";
 import { findDockerfile } from "./source.ts";
 import { addStartFiles } from "./start-environment.ts";
-import { ToolInstaller } from "./tool-installer.ts";
+import { installTools } from "./tool-installer.ts";
 import { unsetVariablesWarning } from "./unset-variables.ts";
 
+/**
+ * Matches command-line references to files that Node cannot start without, as in "--env-file=.env" and "node dist/main.js".
+ * Only Node is checked, because many other programs tolerate missing files.
+ */
+const NEEDED_FILES = [/--env-file=([\w./-]+)/g, /\bnode (?:-\S+ )*([\w./-]+\.[cm]?[jt]s)(?=\s|$)/g];
 /** Build by-products, at any depth, that are not needed at run time. */
 const NOT_IN_ARTIFACTS = /(^|\/)(\.git|\.next\/cache|node_modules\/\.cache)$/;
 
@@ -59,7 +65,6 @@ export class LocalBuilder implements Builder {
   readonly #limits: BuildLimits;
   readonly #queue: BuildQueue;
   readonly #cache: BuildCache;
-  /** The resource limit monitors of the running builds. */
   readonly #watches = new Set<BuildLimitMonitor>();
   #imageBuilds: ImageBuilder | undefined = undefined;
   #builds = 0;
@@ -82,12 +87,12 @@ export class LocalBuilder implements Builder {
   async build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult> {
     const known = await this.#findEarlier(request);
     if (known !== undefined) return known;
-    return this.#queue.run(request, signal, async (whileWanted) => {
+    return this.#queue.run(request, signal, async (whileNeeded) => {
       // The same input may have been built while this build was queued.
       const built = await this.#findEarlier(request);
       if (built !== undefined) return built;
       await request.onBegin?.();
-      return this.#options.caches.use(request, () => this.#buildNow(request, whileWanted));
+      return this.#options.caches.use(request, () => this.#buildNow(request, whileNeeded));
     });
   }
 
@@ -194,16 +199,13 @@ export class LocalBuilder implements Builder {
 
   async #runSteps(build: BuildState, plan: BuildPlan): Promise<void> {
     const { environment, caches, workDirectory } = this.#options;
-    const machine = environment["PATH"] ?? "";
     // Use a project-specific tool directory, because the project's variables can select a different package registry for the
     // installation.
-    const toolbox = new ToolInstaller(
-      join(caches.directory, cacheScope(build.request), "tools"),
+    const tools = await installTools(plan.tools, environment["PATH"] ?? "", {
+      directory: join(caches.directory, cacheScope(build.request), "tools"),
       workDirectory,
-    );
-    const tools = await toolbox.prepare(plan.tools, machine, (command, directory) =>
-      this.#run(build, { command, folder: "", isInstall: true }, [], directory),
-    );
+      run: (command, directory) => this.#run(build, { command, folder: "", isInstall: true }, [], directory),
+    });
     const { folder = "" } = build.request;
     const programs = plan.path.map((path) => join(build.root, folder, path));
     for (const step of plan.steps) await this.#run(build, step, [...programs, ...tools]);
@@ -285,4 +287,38 @@ async function treeContainsAny(root: string, names: readonly string[]): Promise<
     }
   }
   return false;
+}
+
+/**
+ * Rejects a start command that references a file that is missing because `.gitignore` excluded it from the upload.
+ *
+ * @throws TerminalError "build_detect_failed" with suggested fixes.
+ */
+export function explainMissingFiles(root: string, folder: string, command: string): void {
+  const rules = new IgnoreRules(root, []);
+  const missing = NEEDED_FILES.flatMap((pattern) => [...command.matchAll(pattern)])
+    .map(([, path = ""]) => path)
+    .find(
+      (path) =>
+        !posix.isAbsolute(path) &&
+        !existsSync(join(root, folder, path)) &&
+        isIgnored(rules, posix.join(folder, path)),
+    );
+  if (missing === undefined) return;
+  const variables = command.includes(`--env-file=${missing}`)
+    ? "set its variables with env set and remove --env-file, or "
+    : "";
+  throw detectionError(
+    `"${command}" needs ${missing}, which is not uploaded because .gitignore lists it. Generate the file during the build, or ${variables}add ` +
+      `"!${missing}" to .slipwayignore.`,
+  );
+}
+
+/** Returns whether the file or one of its parent directories is ignored. */
+function isIgnored(rules: IgnoreRules, path: string): boolean {
+  if (path.startsWith("..")) return false;
+  const parts = path.split("/");
+  return parts.some((_, index) =>
+    rules.ignores(parts.slice(0, index + 1).join("/"), index < parts.length - 1),
+  );
 }

@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { planBuild } from "./build-plan.ts";
-import { nodeVersionWarnings } from "./node-version.ts";
+import { nodeVersionWarnings } from "./node-plan.ts";
 
 it("warns about a range only if it excludes the running major version", () => {
   const warns = (range) => nodeVersionWarnings([], range, "24.3.0").length > 0;

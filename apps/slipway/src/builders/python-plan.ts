@@ -108,18 +108,18 @@ function findSettings(directory: string): string | undefined {
  * first.
  */
 function modules(directory: string): readonly string[] {
-  const usual = ["main.py", "app.py", "server.py", "api.py", "wsgi.py", "asgi.py"];
+  const fallback = ["main.py", "app.py", "server.py", "api.py", "wsgi.py", "asgi.py"];
   const entries = readdirSync(directory, { withFileTypes: true });
   const files = entries
     .filter((entry) => entry.isFile() && entry.name.endsWith(".py"))
     .map(({ name }) => name);
   const packages = entries
     .filter((entry) => entry.isDirectory() && !entry.name.startsWith("."))
-    .flatMap(({ name }) => [...usual, "__init__.py"].map((file) => `${name}/${file}`))
+    .flatMap(({ name }) => [...fallback, "__init__.py"].map((file) => `${name}/${file}`))
     .filter((path) => existsSync(join(directory, path)));
   return [
-    ...usual.filter((name) => files.includes(name)),
-    ...files.filter((name) => !usual.includes(name)),
+    ...fallback.filter((name) => files.includes(name)),
+    ...files.filter((name) => !fallback.includes(name)),
     ...packages,
   ];
 }

@@ -14,7 +14,6 @@ import { type BuildLog, LineSplitter } from "./build-log.ts";
 const FINAL_OUTPUT_MS = 1_000;
 const NOT_FOUND = 127;
 const KILLED = 137;
-const UNPROCESSABLE = 422;
 /**
  * A shell prefix that gives builds lower priority than applications. Builds get less CPU time, and the OOM killer picks them
  * first. The build continues if the system or container does not allow the change.
@@ -22,7 +21,6 @@ const UNPROCESSABLE = 422;
 const LOWER_PRIORITY = "{ renice -n 5 -p $$; echo 700 > /proc/self/oom_score_adj; } > /dev/null 2>&1; ";
 
 export interface BuildStepOptions extends Pick<BuildState, "log" | "watch" | "signal"> {
-  /** The command as shown to the user. */
   readonly command: string;
   readonly commandLine: string;
   readonly directory: string;
@@ -72,7 +70,7 @@ function commandFailed(exitCode: number, { command, log }: BuildStepOptions): Te
     : `exited with code ${exitCode}${exitCode === NOT_FOUND ? ": a required program is not installed" : ""}`;
   return new TerminalError(`${command} ${reason}.`, {
     code: isOutOfMemory ? "build_oom" : "build_command_failed",
-    status: UNPROCESSABLE,
+    status: 422,
     data: { command, exitCode, lastLines },
   });
 }

@@ -47,9 +47,9 @@ const TYPES: Readonly<Record<string, string>> = {
 const COMPRESSIBLE = /charset=utf-8$|wasm$|x-icon$|font\/(otf|ttf)$/;
 /** Smaller responses do not benefit from compression. */
 const COMPRESSED_BYTES_MIN = 1_000;
-/** Files up to this size are cached in memory, up to `KEPT_BYTES_MAX` in total. */
+/** Files up to this size are cached in memory, up to `CACHE_BYTES_MAX` in total. */
 const SMALL_BYTES_MAX = 4 * 1024 * 1024;
-const KEPT_BYTES_MAX = 64 * 1024 * 1024;
+const CACHE_BYTES_MAX = 64 * 1024 * 1024;
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 5 } };
 /** Files that are not served when the site is the application's own directory. */
 const PRIVATE = new Set(["node_modules", "package.json", "package-lock.json", "slipway.json", "Procfile"]);
@@ -84,7 +84,8 @@ const server = createServer((request, response) => {
   respond(request, response).catch((error: unknown) => {
     if (!response.headersSent) sendText(response, 500, "This page could not be read.\n");
     response.destroy();
-    if (error instanceof Error && !/premature|ECONNRESET|EPIPE/i.test(error.message)) console.error(error);
+    const { code = "" } = error as NodeJS.ErrnoException;
+    if (!["ERR_STREAM_PREMATURE_CLOSE", "ECONNRESET", "EPIPE"].includes(code)) console.error(error);
   });
 });
 server.listen(Number(PORT), HOST, () => {
@@ -181,15 +182,15 @@ function readText(path: string): string {
 
 function hasOnePage(site: string): boolean {
   let pages = 0;
-  const look = (directory: string): void => {
+  const check = (directory: string): void => {
     for (const entry of readdirSync(directory, { withFileTypes: true })) {
       if (pages > 1) return;
       if (entry.isDirectory()) {
-        if (isPublic(entry.name, directory === site ? 0 : 1)) look(join(directory, entry.name));
+        if (isPublic(entry.name, directory === site ? 0 : 1)) check(join(directory, entry.name));
       } else if (/\.html?$/.test(entry.name) && !HELPER_PAGE.test(entry.name)) pages += 1;
     }
   };
-  if (existsSync(site)) look(site);
+  if (existsSync(site)) check(site);
   return pages === 1;
 }
 
@@ -271,7 +272,7 @@ async function readCached(path: string): Promise<CachedFile> {
   const identity = await readFile(path);
   const small = { etag: computeHash(identity), identity, compressed: new Map<string, Promise<Uint8Array>>() };
   // A file and its compressed copies together never exceed twice the file's size.
-  if (cachedBytes + 2 * identity.length <= KEPT_BYTES_MAX && !cache.has(path)) {
+  if (cachedBytes + 2 * identity.length <= CACHE_BYTES_MAX && !cache.has(path)) {
     cachedBytes += 2 * identity.length;
     cache.set(path, small);
   }

@@ -1,5 +1,3 @@
-/** Locates the pages of a static site and provides its start command. */
-
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 

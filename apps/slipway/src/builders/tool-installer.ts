@@ -7,59 +7,56 @@ import { detectionError } from "../app-files/package-json.ts";
 import { UV_INSTALLER } from "./python-plan.ts";
 import { quoteArgument } from "./shell-quoting.ts";
 
-/** Runs a command line in a directory. Rejects if the command fails. */
-export type RunCommand = (command: string, directory: string) => Promise<void>;
+interface InstallOptions {
+  readonly directory: string;
+  /** Installations are staged here. The directory is cleared at startup, so a crash leaves nothing behind. */
+  readonly workDirectory: string;
+  /** Runs a command line in a directory. Rejects if the command fails. */
+  readonly run: (command: string, directory: string) => Promise<void>;
+}
 
 /**
- * Installs package managers that the machine lacks. Each version has its own directory under the data directory, and is
- * added to the `PATH` of the builds that need it.
+ * Installs the package managers that the machine lacks, each version in its own subdirectory. Returns the directories to add
+ * to `PATH`. `path` is the machine's own `PATH`.
  */
-export class ToolInstaller {
-  readonly #directory: string;
-  readonly #workDirectory: string;
-
-  /** Installations are staged in `workDirectory`, which is cleared at startup, so a crash leaves nothing behind. */
-  constructor(directory: string, workDirectory: string) {
-    this.#directory = directory;
-    this.#workDirectory = workDirectory;
+export async function installTools(
+  tools: readonly string[],
+  path: string,
+  options: InstallOptions,
+): Promise<readonly string[]> {
+  const folders: string[] = [];
+  for (const tool of tools) {
+    if (tool === UV_INSTALLER && process.platform === "win32")
+      throw detectionError(
+        "Slipway cannot build Python applications on Windows. Run Slipway in WSL instead.",
+      );
+    if (tool === UV_INSTALLER && isOnPath(UV_INSTALLER, path)) continue;
+    folders.push(await install(tool, options));
   }
+  return folders;
+}
 
-  /** Installs the tools and returns the directories to add to `PATH`. `path` is the machine's own `PATH`. */
-  async prepare(tools: readonly string[], path: string, run: RunCommand): Promise<readonly string[]> {
-    const folders: string[] = [];
-    for (const tool of tools) {
-      if (tool === UV_INSTALLER && process.platform === "win32")
-        throw detectionError(
-          "Slipway cannot build Python applications on Windows. Run Slipway in WSL instead.",
-        );
-      if (tool === UV_INSTALLER && isOnPath(UV_INSTALLER, path)) continue;
-      folders.push(await this.#install(tool, run));
-    }
-    return folders;
+async function install(tool: string, { directory, workDirectory, run }: InstallOptions): Promise<string> {
+  const home = join(directory, tool.replaceAll("/", "+"));
+  const programs = tool === UV_INSTALLER ? join(home, "bin") : join(home, "node_modules", ".bin");
+  if (existsSync(home)) return programs;
+  // Install into a temporary directory and then rename it, so that a directory with the final name is always complete.
+  const aside = join(workDirectory, `tool.${randomBytes(4).toString("hex")}`);
+  await mkdir(aside, { recursive: true });
+  await mkdir(directory, { recursive: true });
+  try {
+    const command =
+      tool === UV_INSTALLER
+        ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV_INSTALLER}`
+        : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quoteArgument(tool)}`;
+    await run(command, aside);
+    // Another build might have installed the tool in the meantime. Builds install tools independently, so that one hung
+    // installation cannot block other builds.
+    if (!existsSync(home)) renameSync(aside, home);
+  } finally {
+    await rm(aside, { recursive: true, force: true });
   }
-
-  async #install(tool: string, run: RunCommand): Promise<string> {
-    const home = join(this.#directory, tool.replaceAll("/", "+"));
-    const programs = tool === UV_INSTALLER ? join(home, "bin") : join(home, "node_modules", ".bin");
-    if (existsSync(home)) return programs;
-    // Install into a temporary directory and then rename it, so that a directory with the final name is always complete.
-    const aside = join(this.#workDirectory, `tool.${randomBytes(4).toString("hex")}`);
-    await mkdir(aside, { recursive: true });
-    await mkdir(this.#directory, { recursive: true });
-    try {
-      const command =
-        tool === UV_INSTALLER
-          ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV_INSTALLER}`
-          : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quoteArgument(tool)}`;
-      await run(command, aside);
-      // Another build might have installed the tool in the meantime. Builds install tools independently, so that one hung
-      // installation cannot block other builds.
-      if (!existsSync(home)) renameSync(aside, home);
-    } finally {
-      await rm(aside, { recursive: true, force: true });
-    }
-    return programs;
-  }
+  return programs;
 }
 
 function isOnPath(program: string, path: string): boolean {

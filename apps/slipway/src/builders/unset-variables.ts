@@ -5,13 +5,13 @@ import { RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
 
 /** The files in which an application lists the variables it needs. The first one that exists is used. */
 export const ENV_EXAMPLE_FILES = [".env.example", ".env.sample", ".env.template", ".env.dist"];
-const GIVEN_BY_SLIPWAY = [...RESERVED_VARIABLES, "NODE_ENV", "DATA_DIR"];
+const SET_BY_SLIPWAY = [...RESERVED_VARIABLES, "NODE_ENV", "DATA_DIR"];
 
 /** Returns a warning about variables in the example file that are set neither by Slipway nor by the application's own `.env`. */
 export function unsetVariablesWarning(directory: string, set: readonly string[]): string | undefined {
   const example = ENV_EXAMPLE_FILES.find((name) => readTextLossy(join(directory, name)) !== "");
   if (example === undefined) return undefined;
-  const provided = new Set([...GIVEN_BY_SLIPWAY, ...set, ...variableNames(join(directory, ".env"))]);
+  const provided = new Set([...SET_BY_SLIPWAY, ...set, ...variableNames(join(directory, ".env"))]);
   const unset = [...new Set(variableNames(join(directory, example)))].filter((name) => !provided.has(name));
   if (unset.length === 0) return undefined;
   return `${example} lists variables that are not set: ${unset.join(", ")}. To set one: env set NAME`;

@@ -48,7 +48,6 @@ function isMember(path: string, patterns: readonly string[]): boolean {
   return into.some(matches) && !out.some(matches);
 }
 
-/** A package of the workspace. */
 export interface WorkspacePackage {
   /** The package's directory, relative to the workspace root. */
   readonly folder: string;
@@ -79,7 +78,6 @@ export function workspaceDependencies(root: string, folder: string): readonly Wo
   return [...needed].filter((local) => local.folder !== folder);
 }
 
-/** Returns all packages of the workspace at `root`. */
 export function workspacePackages(root: string): readonly WorkspacePackage[] {
   const patterns = workspaceGlobs(root);
   const manifests = patterns

@@ -1,6 +1,10 @@
+import type { Writable } from "node:stream";
+
+import { workingDirectory, type EnvVars } from "../platform/config.ts";
+import { launchCommand } from "../platform/installation.ts";
+import { printable } from "../text/printable.ts";
 import { formatCommand, type CliInvocation } from "../text/report.ts";
 import type { SlipwayClient } from "../web/api/client.ts";
-import type { CliProcess } from "./cli-process.ts";
 import {
   connectionFlags,
   findSlipway,
@@ -8,8 +12,8 @@ import {
   type ConnectionOptions,
   type ServerConnection,
 } from "./connection.ts";
+import { openTerminal, type Terminal } from "./terminal.ts";
 
-/** Options that every command takes. */
 export interface GlobalCliOptions extends ConnectionOptions {
   readonly config?: string;
   readonly json?: boolean;
@@ -77,3 +81,48 @@ export type CommandHandler<Args extends readonly unknown[]> = (
 export type CommandRunner = <Args extends readonly unknown[]>(
   work: CommandHandler<Args>,
 ) => (...input: unknown[]) => Promise<void>;
+
+/** Exit codes of all commands. Scripts may rely on them; docs/slipway/commands.md lists them. */
+export const ExitCode = {
+  /** Success. For a deployment, this means that it is live. */
+  ok: 0,
+  failed: 1,
+  /** The command line is invalid. Nothing was changed. */
+  usage: 2,
+  /** The deployment, rollback or promotion was cancelled, or a later request has taken effect instead. */
+  overtaken: 3,
+  /** Slipway is not running at the target address or data directory. */
+  notRunning: 4,
+  /** Interrupted with Ctrl-C. A deployment that was being watched continues. */
+  interrupted: 130,
+} as const;
+
+export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
+
+/** The context in which a command was invoked, and the process resources that it may use. */
+export interface CliProcess {
+  readonly environment: EnvVars;
+  /** The working directory of the user's shell. */
+  readonly folder: string;
+  /** The program name as the user typed it, such as "npx slipway". */
+  readonly program: string;
+  readonly terminal: Terminal;
+  readonly input: NodeJS.ReadStream;
+  /** The output streams, for passing bytes through unchanged. */
+  readonly outputs: Readonly<Record<"stdout" | "stderr", Writable>>;
+  readonly printError: (text: string) => void;
+}
+
+export function toCliProcess(process: NodeJS.Process): CliProcess {
+  const { env: environment, stdin: input, stdout: output, stderr } = process;
+  stderr.on("error", () => undefined); // The reader has closed the stream.
+  return {
+    environment,
+    folder: workingDirectory(environment, process.cwd()),
+    program: launchCommand(environment),
+    terminal: openTerminal({ input, output }, environment),
+    input,
+    outputs: { stdout: output, stderr },
+    printError: (text) => void stderr.write(`${printable(text)}\n`),
+  };
+}

@@ -2,7 +2,7 @@ import { it } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { createStyle } from "../text/style.ts";
+import { createStyle } from "../text/printable.ts";
 import { createProgram } from "./program.ts";
 import { commandReference } from "./testing/command-reference.ts";
 

@@ -73,7 +73,7 @@ describe("npm start", () => {
     const { slipway: next, port: samePort } = await startLive(data);
     isOver = true;
     await visiting;
-    assert.deepEqual([samePort, ...new Set(answers)], [port, 200], "no visitor notices");
+    assert.deepEqual([samePort, ...new Set(answers)], [port, 200], "no client notices");
     assert.doesNotMatch(next.output, /deploying|resuming/);
     assert.equal(data.deployments().length, count);
     // Finding processes requires /proc.

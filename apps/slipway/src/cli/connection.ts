@@ -32,13 +32,11 @@ export interface ConnectionOptions {
   readonly data?: string;
   readonly url?: string;
   readonly token?: string;
-  /** The control port that the target Slipway was started with. */
   readonly controlPort?: string;
 }
 
 export interface ServerConnection {
   readonly client: SlipwayClient;
-  readonly url: string;
   /** True if Slipway runs on this machine and sees the same files. */
   readonly isHere: boolean;
 }
@@ -66,11 +64,7 @@ export function findSlipway(
   const atPort = portAddress(options);
   const isItsPort = atPort !== undefined && atPort === control && pid !== undefined && isProcessAlive(pid);
   if (named !== undefined && !isItsPort)
-    return {
-      client: new SlipwayClient({ url: named, retry, ...common }),
-      url: named,
-      isHere: named === atPort,
-    };
+    return { client: new SlipwayClient({ url: named, retry, ...common }), isHere: named === atPort };
   if (waitsFor !== undefined && pid !== undefined && isProcessAlive(pid))
     throw new DatabaseError(
       "database_away",
@@ -79,11 +73,7 @@ export function findSlipway(
     );
   if (control === undefined || pid === undefined)
     throw new NotRunningError(`Slipway is not running on ${dataDirectory}.`);
-  return {
-    client: new SlipwayClient({ url: control, pid, ...(own === undefined ? {} : { token: own }), ...common }),
-    url: control,
-    isHere: true,
-  };
+  return { client: new SlipwayClient({ url: control, pid, token: own, ...common }), isHere: true };
 }
 
 /**
@@ -98,8 +88,8 @@ export function connectionFlags(options: ConnectionOptions, folder: string): str
 
 /** Returns the address that the user specified, or undefined if the data directory determines it. */
 export function explicitServerUrl(options: ConnectionOptions, environment: EnvVars): string | undefined {
-  const usual = options.data === undefined ? environment["SLIPWAY_URL"] : undefined;
-  const url = options.url ?? portAddress(options) ?? usual ?? "";
+  const fallback = options.data === undefined ? environment["SLIPWAY_URL"] : undefined;
+  const url = options.url ?? portAddress(options) ?? fallback ?? "";
   return url === "" ? undefined : toAddress(url);
 }
 

@@ -6,7 +6,7 @@ import { resolveDataDir, UsageError } from "../platform/config.ts";
 import { SecretsKeyError } from "../secrets/key-file.ts";
 import { formatMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
-import type { CommandContext } from "./command-context.ts";
+import { ExitCode, type CommandContext } from "./command-context.ts";
 import {
   isConnectionLost,
   isGatewayError,
@@ -14,19 +14,18 @@ import {
   explicitServerUrl,
   NotRunningError,
 } from "./connection.ts";
-import { ExitCode } from "./exit-code.ts";
 
 /** Prints why a command failed, with suggested fixes. Returns the exit code. */
 export async function explainFailure(error: unknown, context: CommandContext): Promise<ExitCode> {
   const { caller, options } = context;
   const { printError } = caller;
-  const say = (message: string, code: string, more: readonly string[] = []): void =>
+  const print = (message: string, code: string, more: readonly string[] = []): void =>
     options.json === true
       ? printError(JSON.stringify({ error: message, code, ...(more.length > 0 ? { more } : {}) }))
       : printError([formatMessage(message), ...more.map(escapeLine)].join("\n"));
   if (error instanceof UsageError) {
     const [message = "", ...lines] = error.message.split("\n");
-    say(message, "usage", [...lines, `See ${caller.program} --help`]);
+    print(message, "usage", [...lines, `See ${caller.program} --help`]);
     return ExitCode.usage;
   }
   if (isServerDownError(error)) {
@@ -41,7 +40,7 @@ export async function explainFailure(error: unknown, context: CommandContext): P
     const message = error instanceof NotRunningError ? error.message : absent;
     const { program, flags } = context.words;
     const start = flags === "" ? program.replace(/ --$/, "") : `${program}${flags}`;
-    say(
+    print(
       message,
       "not_running",
       where === undefined
@@ -52,25 +51,24 @@ export async function explainFailure(error: unknown, context: CommandContext): P
   }
   if (error instanceof SlipwayError) {
     const lines = error.lines.map((line) => `  | ${line}`);
-    say(error.message, error.code, [...lines, ...(error.hint === undefined ? [] : [error.hint])]);
+    print(error.message, error.code, [...lines, ...(error.hint === undefined ? [] : [error.hint])]);
     const isOvertaken = error.code === "cancelled_by_user" || error.code === "superseded_by_newer";
     return isOvertaken ? ExitCode.overtaken : ExitCode.failed;
   }
   if (error instanceof BackupError || error instanceof DatabaseError || error instanceof SecretsKeyError) {
     const [message = "", ...lines] = error.message.split("\n");
-    say(message, error.code, lines);
+    print(message, error.code, lines);
     return ExitCode.failed;
   }
   // This error comes from reading a local application directory. Match it by name, because most commands do not load the SDK
   // that defines the class.
   if (error instanceof Error && error.name === "TerminalError" && "code" in error) {
-    say(error.message, String(error.code));
+    print(error.message, String(error.code));
     return ExitCode.failed;
   }
   throw error;
 }
 
-/** Returns a notice if applications are still running without Slipway. */
 export async function runningAppsNotice(context: CommandContext): Promise<readonly string[]> {
   const { isEdgeRunning } = await import("../platform/detached-processes.ts");
   const { options, caller } = context;

@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { flushCompileCache } from "node:module";
 
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
@@ -53,7 +54,6 @@ interface ForegroundDeps {
   readonly lock: DataLock;
   readonly platform: Platform;
   readonly api: ApiServer;
-  /** Address of the dashboard and the API. */
   readonly address: string;
 }
 
@@ -67,7 +67,7 @@ export class ForegroundServer {
   readonly #startedAt = Date.now();
   /** The target of the `d` (deploy) and `r` (roll back) keys. */
   #latest: { readonly directory: string | undefined; readonly project: string } | undefined = undefined;
-  readonly #shown = new Map<string, Promise<boolean>>();
+  readonly #displayed = new Map<string, Promise<boolean>>();
   #hasWelcomed = false;
 
   private constructor(parts: ForegroundDeps) {
@@ -130,12 +130,10 @@ export class ForegroundServer {
   async #untilDone(): Promise<number> {
     const { command } = this.#parts;
     const stopWatching = this.#watch();
-    const quit = new Promise<false>((resolve) =>
-      this.#quit.signal.addEventListener("abort", () => resolve(false)),
-    );
+    const quit = once(this.#quit.signal, "abort").then(() => false);
     try {
-      const isFine = await Promise.race([this.#deployAtStartup(), quit]);
-      if (command.once) return isFine ? 0 : 1;
+      const isOk = await Promise.race([this.#deployAtStartup(), quit]);
+      if (command.once) return isOk ? 0 : 1;
       await quit;
       return 0;
     } finally {
@@ -197,16 +195,16 @@ export class ForegroundServer {
   async #deploy(directory: string): Promise<boolean> {
     const { platform } = this.#parts;
     const deployment = await platform.deploy({ directory, trigger: "command", actor: "local" });
-    const shown = this.#shown.get(deployment.id);
+    const displayed = this.#displayed.get(deployment.id);
     await platform.deployments.resume(deployment.id);
-    return (await shown) === true;
+    return (await displayed) === true;
   }
 
   /** Shows a deployment until it finishes. Resolves with true if it is live and no worker keeps failing. */
   #show(deployment: DeploymentSummary, verb: string): Promise<boolean> {
-    const shown = this.#follow(deployment, verb).finally(() => this.#shown.delete(deployment.id));
-    this.#shown.set(deployment.id, shown);
-    return shown;
+    const displayed = this.#follow(deployment, verb).finally(() => this.#displayed.delete(deployment.id));
+    this.#displayed.set(deployment.id, displayed);
+    return displayed;
   }
 
   async #follow(deployment: DeploymentSummary, verb: string): Promise<boolean> {
@@ -214,7 +212,7 @@ export class ForegroundServer {
     const { id, project } = deployment;
     const { signal } = this.#quit;
     view.print(deploymentTitle(deployment, verb, terminal.style));
-    if (this.#shown.size >= FOLLOWED_MAX) return this.#untilEnd(id);
+    if (this.#displayed.size >= FOLLOWED_MAX) return this.#untilEnd(id);
     const ended = await followDeployment({
       read: () => platform.views.deployment(id),
       onChange: (detail) => view.show(detail, this.#startedAt),

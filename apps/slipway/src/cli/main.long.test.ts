@@ -95,8 +95,8 @@ it(
   async () => {
     await using data = new TestData();
     const { slipway, port } = await startLive(data, "--linger", "");
-    const visitor = connect(port, "127.0.0.1").on("error", () => undefined);
-    visitor.write("GET / HTTP/1.1\r\n");
+    const client = connect(port, "127.0.0.1").on("error", () => undefined);
+    client.write("GET / HTTP/1.1\r\n");
     await fetchPage(port, HOST);
     void slipway.terminate();
     await until(() =>
@@ -106,7 +106,7 @@ it(
       ),
     );
     await slipway.kill();
-    visitor.destroy();
+    client.destroy();
     await untilNothingRuns(data);
   },
 );

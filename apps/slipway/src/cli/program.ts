@@ -3,29 +3,27 @@ import { Command, CommanderError, Option } from "commander";
 import { CONFIG_FILE, withConfigFile } from "../platform/config-file.ts";
 import { SERVER_SETTINGS } from "../platform/config.ts";
 import { installedVersion } from "../platform/installation.ts";
-import type { CliProcess } from "./cli-process.ts";
 import {
   CommandContext,
+  ExitCode,
+  type CliProcess,
   type CommandHandler,
   type CommandRunner,
   type GlobalCliOptions,
 } from "./command-context.ts";
-import { addBackupCommand } from "./commands/backup.ts";
+import { addBackupCommand, addMoveRowsCommand } from "./commands/backup.ts";
 import { addCanaryCommands } from "./commands/canary.ts";
 import { addDemoCommand } from "./commands/demo.ts";
 import { addDeployCommand } from "./commands/deploy.ts";
 import { addDoctorCommand } from "./commands/doctor.ts";
 import { addEdgeCommand } from "./commands/edge.ts";
 import { addLogCommands } from "./commands/logs.ts";
-import { addMoveRowsCommand } from "./commands/move-rows.ts";
 import { addProjectCommands } from "./commands/project.ts";
 import { addRunCommand } from "./commands/run.ts";
-import { addSettingsCommands } from "./commands/settings.ts";
+import { addSettingsCommands, addTokenCommands } from "./commands/settings.ts";
 import { addStartCommands } from "./commands/start.ts";
 import { addStatusCommands } from "./commands/status.ts";
-import { addTokenCommands } from "./commands/tokens.ts";
 import { addSwitchCommands } from "./commands/traffic-switches.ts";
-import { ExitCode } from "./exit-code.ts";
 import { explainFailure } from "./failure.ts";
 
 const KEY_AS_OPTION =
@@ -69,7 +67,7 @@ export async function runCommandLine(args: readonly string[], own: CliProcess): 
 
 /** Redacts passwords, because an error may quote a misplaced argument such as a database URL. */
 function withoutPasswords(text: string, args: readonly string[]): string {
-  const passwords = args.flatMap((word) => /:\/\/[^:/]*(:.+@)/s.exec(word)?.[1] ?? []);
+  const passwords = args.flatMap((arg) => /:\/\/[^:/]*(:.+@)/s.exec(arg)?.[1] ?? []);
   return passwords.reduce((rest, password) => rest.replaceAll(password, ":…@"), text);
 }
 
@@ -132,7 +130,7 @@ function addSharedOptions(program: Command): void {
     );
   for (const { flag, variable, help, standard } of Object.values(SERVER_SETTINGS)) {
     const [name, value] = flag.split(" ");
-    const usual = standard === undefined ? "" : `; default: ${String(standard)}`;
-    program.addOption(new Option(`${name} <${value}>`, `${help} (${variable}${usual})`));
+    const fallback = standard === undefined ? "" : `; default: ${String(standard)}`;
+    program.addOption(new Option(`${name} <${value}>`, `${help} (${variable}${fallback})`));
   }
 }

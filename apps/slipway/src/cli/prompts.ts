@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { decodeText, normalizeNewlines } from "../model/text-decoding.ts";
 import { UsageError } from "../platform/config.ts";
 import { printable } from "../text/printable.ts";
-import type { CliProcess } from "./cli-process.ts";
+import type { CliProcess } from "./command-context.ts";
 
 /** Asks a yes/no question. Without a terminal, throws an error that tells the user to pass --yes. */
 export async function confirm(caller: CliProcess, question: string): Promise<boolean> {

@@ -4,8 +4,7 @@ import { escapeLine } from "@holdfast/ui/text";
 
 import { dryRunStartup, type StartupDryRun } from "../platform/backup/startup-dry-run.ts";
 import type { Config } from "../platform/config.ts";
-import type { CommandContext } from "./command-context.ts";
-import { ExitCode } from "./exit-code.ts";
+import { ExitCode, type CommandContext } from "./command-context.ts";
 
 export async function reportRehearsal(context: CommandContext, config: Config): Promise<ExitCode> {
   const report = await dryRunStartup(config);

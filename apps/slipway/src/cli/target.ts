@@ -22,13 +22,12 @@ export type CommandTarget =
 /** Resolves an argument that names a project or a deployment. Without an argument, selects the only project. */
 export async function findTarget(
   context: CommandContext,
-  word: string | undefined,
+  arg: string | undefined,
   environment = PRODUCTION,
 ): Promise<CommandTarget> {
   const projects = await context.client.projects();
-  const project =
-    word === undefined ? requireOneProject(projects) : projects.find(({ name }) => name === word);
-  if (project === undefined) return { kind: "deployment", id: word ?? "" };
+  const project = arg === undefined ? requireOneProject(projects) : projects.find(({ name }) => name === arg);
+  if (project === undefined) return { kind: "deployment", id: arg ?? "" };
   const found = project.environments.find(({ name }) => name === environment);
   if (found === undefined) {
     const names = project.environments.map(({ name }) => name).join(", ");
@@ -49,14 +48,14 @@ export async function findTarget(
 
 export async function resolveEnvironment(
   context: CommandContext,
-  word: string | undefined,
+  arg: string | undefined,
   environment?: string,
 ): Promise<Extract<CommandTarget, { readonly kind: "environment" }>> {
-  const target = await findTarget(context, word, environment);
+  const target = await findTarget(context, arg, environment);
   if (target.kind === "environment") return target;
   const projects = await context.client.projects();
   throw new UsageError(
-    `There is no project "${word}". Available projects: ${projects.map(({ name }) => name).join(", ")}.`,
+    `There is no project "${arg}". Available projects: ${projects.map(({ name }) => name).join(", ")}.`,
   );
 }
 
@@ -68,10 +67,10 @@ export async function resolveEnvironment(
 export async function printBlocker(context: CommandContext, target: CommandTarget): Promise<void> {
   const { client, caller, options } = context;
   if (options.json === true) return;
-  const place =
+  const ref =
     target.kind === "environment" ? target.place : await client.deployment(target.id).catch(() => undefined); // The command itself reports a missing deployment.
-  const project = (await client.projects()).find(({ name }) => name === place?.project);
-  const awaited = project?.environments.find(({ name }) => name === place?.environment)?.awaited;
+  const project = (await client.projects()).find(({ name }) => name === ref?.project);
+  const awaited = project?.environments.find(({ name }) => name === ref?.environment)?.awaited;
   if (awaited === undefined) return;
   caller.printError(
     `Waiting for ${awaited} to go live or stop. To cancel it: ${context.command(`cancel ${awaited}`)}`,
@@ -84,11 +83,11 @@ export async function runAndReadPlan(
   target: CommandTarget,
   command: () => Promise<void>,
 ): Promise<EnvironmentPlan | undefined> {
-  const place =
+  const ref =
     target.kind === "environment" ? target.place : await client.deployment(target.id).catch(() => undefined); // The command itself reports a missing deployment.
   const read = async (): Promise<EnvironmentPlan | undefined> => {
-    const project = (await client.projects()).find(({ name }) => name === place?.project);
-    return project?.environments.find(({ name }) => name === place?.environment)?.plan;
+    const project = (await client.projects()).find(({ name }) => name === ref?.project);
+    return project?.environments.find(({ name }) => name === ref?.environment)?.plan;
   };
   const before = await read();
   await command();
@@ -106,7 +105,6 @@ export function requireOneProject(projects: readonly ProjectView[]): ProjectView
   );
 }
 
-/** Returns the public URL of a deployment's environment. */
 export async function environmentUrl(
   { client }: CommandContext,
   { project, environment }: Pick<DeploymentView, "project" | "environment">,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { it } from "node:test";
 
-import { toCliProcess } from "./cli-process.ts";
+import { toCliProcess } from "./command-context.ts";
 
 it("prints its own colors, and escapes all other control sequences on both outputs", () => {
   const stdout = Object.assign(new PassThrough({ encoding: "utf8" }), { isTTY: true });

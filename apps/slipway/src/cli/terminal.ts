@@ -1,9 +1,8 @@
 import { ReadStream } from "node:tty";
 
 import type { EnvVars } from "../platform/config.ts";
-import { printable } from "../text/printable.ts";
+import { printable, createStyle, type TextStyle } from "../text/printable.ts";
 import type { Screen } from "../text/progress-view.ts";
-import { createStyle, type TextStyle } from "../text/style.ts";
 
 const COLUMNS = 100;
 

@@ -8,9 +8,8 @@ import { deployImpactLines } from "../text/plan-report.ts";
 import { ProgressView } from "../text/progress-view.ts";
 import { deploymentTitle, renameWarning, outcomeReport, formatMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
-import type { CommandContext } from "./command-context.ts";
+import { ExitCode, type CommandContext } from "./command-context.ts";
 import { isServerDownError, NotRunningError, REMOTE_RESTART_MS } from "./connection.ts";
-import { ExitCode } from "./exit-code.ts";
 import { environmentUrl } from "./target.ts";
 
 const RECONNECT_MS = 500;
@@ -22,7 +21,6 @@ const LOCAL_RESTART_MS = 30_000;
  */
 const BUILD_LINES = 500;
 
-/** Prints how to check on a deployment that continues in the background. */
 export function printStarted(context: CommandContext, started: WithPlan<DeploymentDetail>): void {
   context.result(started, () =>
     [
@@ -48,21 +46,21 @@ export async function watchDeployment(
   timeoutMs = context.slipway.isHere ? LOCAL_RESTART_MS : REMOTE_RESTART_MS,
 ): Promise<ExitCode> {
   const { terminal } = context.caller;
-  const isShown = context.options.json !== true;
+  const isPrinted = context.options.json !== true;
   const view = new ProgressView({ ...terminal, words: context.words, now: () => Date.now() });
   const stop = new AbortController();
   const { signal } = stop;
-  if (isShown)
+  if (isPrinted)
     view.print(
       [deploymentTitle(started, "deploying", terminal.style), ...deployImpactLines(started.plan)].join("\n"),
     );
   const stopOutput = new AbortController();
-  const output = isShown ? showBuild(context, started.id, view, stopOutput.signal) : undefined;
+  const output = isPrinted ? showBuild(context, started.id, view, stopOutput.signal) : undefined;
   const interrupts = promptOnInterrupt({ context, view, deployment: started.id, leave: () => stop.abort() });
   try {
     const ended = await followDeployment({
       read: () => readWithRetry(context, started.id, { view, signal, timeoutMs }),
-      onChange: (detail) => isShown && view.show(detail),
+      onChange: (detail) => isPrinted && view.show(detail),
       signal,
     });
     view.close();
@@ -141,28 +139,28 @@ async function readWithRetry(
   let stoppedAt: number | undefined = undefined;
   let reason: string | undefined = undefined;
   let isSlow = false;
-  const say = (text: string): void => void (context.options.json !== true && view.print(`  ${text}`));
+  const print = (text: string): void => void (context.options.json !== true && view.print(`  ${text}`));
   for (;;) {
     try {
       const detail = await context.client.withoutRetries().deployment(id);
-      if (stoppedAt !== undefined) say("Reconnected to Slipway.");
-      if (reason !== undefined) say("The database is available again.");
+      if (stoppedAt !== undefined) print("Reconnected to Slipway.");
+      if (reason !== undefined) print("The database is available again.");
       return detail;
     } catch (error) {
       if (error instanceof SlipwayError && error.code === "not_found") return undefined;
       // The deployment continues on a slow server, so a timeout must not report it as failed.
       if (isTimeout(error)) {
         if (signal.aborted) return undefined;
-        if (!isSlow) say("Slipway is not responding. Waiting for it.");
+        if (!isSlow) print("Slipway is not responding. Waiting for it.");
         isSlow = true;
         continue;
       }
       const outage = outageReason(error);
       if (outage === undefined && !isServerDownError(error) && !isUnrouted(error)) throw error;
       if (signal.aborted) return undefined;
-      if (outage !== undefined && outage !== reason) say(`${outage} ${id} is waiting for the database.`);
+      if (outage !== undefined && outage !== reason) print(`${outage} ${id} is waiting for the database.`);
       if (outage === undefined && stoppedAt === undefined)
-        say("Slipway has stopped. Waiting for it to restart.");
+        print("Slipway has stopped. Waiting for it to restart.");
       reason = outage;
       stoppedAt = outage === undefined ? (stoppedAt ?? Date.now()) : undefined;
     }
@@ -183,7 +181,6 @@ function isTimeout(error: unknown): boolean {
   return error instanceof SlipwayError && error.code === "no_response";
 }
 
-/** Returns the reason if the error reports a database outage. */
 function outageReason(error: unknown): string | undefined {
   if (error instanceof DatabaseError) return error.reason;
   return error instanceof SlipwayError && error.code === "database_away" ? error.message : undefined;
@@ -205,7 +202,7 @@ function promptOnInterrupt({ context, view, deployment, leave }: InterruptOption
   const { input, terminal } = context.caller;
   const asking = new AbortController();
   let isAsking = false;
-  const ask = async (): Promise<void> => {
+  const prompt = async (): Promise<void> => {
     const lines = createInterface({ input, output: process.stdout });
     lines.once("SIGINT", leave);
     view.hold();
@@ -216,7 +213,7 @@ function promptOnInterrupt({ context, view, deployment, leave }: InterruptOption
       else if (reply.startsWith("n")) leave();
     } finally {
       lines.close();
-      view.goOn();
+      view.resume();
     }
   };
   const onInterrupt = (): void => {
@@ -225,7 +222,7 @@ function promptOnInterrupt({ context, view, deployment, leave }: InterruptOption
       return;
     }
     isAsking = true;
-    ask()
+    prompt()
       // If the deployment finishes first, the prompt is aborted and there is nothing to report here. Any other error means
       // that Slipway has stopped.
       .catch((error: unknown) => asking.signal.aborted || view.print(`  Failed to cancel: ${String(error)}`))

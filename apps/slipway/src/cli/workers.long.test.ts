@@ -92,7 +92,7 @@ describe("workers and one-off commands", { concurrency: 2 }, () => {
     await until(async () => (await served()) === second);
     await slipway.kill();
     const again = await open(data);
-    assert.equal(again.first, second, "visitors do not wait for the old worker");
+    assert.equal(again.first, second, "requests do not wait for the old worker");
     rmSync(app.busy);
     await app.untilNoted(`clock ${second} begins`);
     await again.slipway.terminate();

@@ -8,7 +8,7 @@ import { recordAudit } from "./audit.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
 import { dispatchEvent, lockEnvironment } from "./environment-state.ts";
 import { appendEvent } from "./event-log.ts";
-import { updateRow } from "./queries.ts";
+import { updateRow, insertRow } from "./queries.ts";
 import { transitionStatus } from "./status-transition.ts";
 
 export interface ActivationResult {
@@ -133,21 +133,18 @@ async function record(
   at: number,
 ): Promise<void> {
   await updateRow(change, "deployment", to, { liveAt: at, removeAt: null });
-  await change
-    .insertInto("activation")
-    .values({
-      id,
-      environmentId,
-      routeVersion: routeVersion + 1,
-      kind,
-      outcome,
-      fromId: from ?? null,
-      toId: to,
-      actor,
-      reason: reason ?? null,
-      at,
-    })
-    .execute();
+  await insertRow(change, "activation", {
+    id,
+    environmentId,
+    routeVersion: routeVersion + 1,
+    kind,
+    outcome,
+    fromId: from ?? null,
+    toId: to,
+    actor,
+    reason: reason ?? null,
+    at,
+  });
 }
 
 function findEnvironment(reader: DbReader, id: string) {

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 
 import type { DbTransaction, DbReader } from "./database.ts";
-import { environmentsWithProject } from "./queries.ts";
+import { environmentsWithProject, insertRow } from "./queries.ts";
 
 const ID_BYTES = 9;
 
@@ -24,10 +24,7 @@ export async function recordAudit(
   { detail = {}, ...entry }: AuditEntry,
 ): Promise<void> {
   const id = `audit_${randomBytes(ID_BYTES).toString("hex")}`;
-  await change
-    .insertInto("audit")
-    .values({ id, ...entry, detail: JSON.stringify(detail) })
-    .execute();
+  await insertRow(change, "audit", { id, ...entry, detail: JSON.stringify(detail) });
 }
 
 /** Returns an environment's display name, such as "shop/production". */

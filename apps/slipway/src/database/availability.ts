@@ -14,7 +14,7 @@ export class DbAvailability {
   readonly #listeners = new Set<(error?: DatabaseError) => void>();
   #reason: string | undefined = undefined;
   #timer: NodeJS.Timeout | undefined = undefined;
-  #isLasting = false;
+  #isPersistent = false;
 
   constructor(graceMs = GRACE_MS) {
     this.#graceMs = graceMs;
@@ -28,7 +28,7 @@ export class DbAvailability {
   lost(reason: string): void {
     this.#reason = reason;
     this.#timer ??= setTimeout(() => {
-      this.#isLasting = true;
+      this.#isPersistent = true;
       for (const listener of this.#listeners) listener(this.#error());
     }, this.#graceMs);
   }
@@ -38,7 +38,7 @@ export class DbAvailability {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#reason = undefined;
-    this.#isLasting = false;
+    this.#isPersistent = false;
     for (const listener of this.#listeners) listener();
   }
 
@@ -58,7 +58,7 @@ export class DbAvailability {
   failOnOutage<Result>(work: Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       const listener = (error?: DatabaseError): void => void (error !== undefined && reject(error));
-      if (this.#isLasting) listener(this.#error());
+      if (this.#isPersistent) listener(this.#error());
       else this.#listeners.add(listener);
       work.finally(() => this.#listeners.delete(listener)).then(resolve, reject);
     });

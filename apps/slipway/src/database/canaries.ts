@@ -1,5 +1,3 @@
-/** Reads and writes the state of canary rollouts. */
-
 import { parseCanary, canarySplit, type Canary } from "../model/canary.ts";
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
@@ -51,7 +49,6 @@ export async function canarySplits(reader: DbReader): Promise<ReadonlyMap<string
   );
 }
 
-/** Returns the state of a deployment's rollout if the rollout is running. */
 export async function runningCanary(reader: DbReader, deployment: string): Promise<Canary | undefined> {
   const row = await reader
     .selectFrom("deployment")

@@ -93,7 +93,6 @@ class AtomicMigrations extends SqliteDialect {
   }
 }
 
-/** Adapts Node's SQLite to the interface that Kysely expects. */
 function adaptForKysely(file: DatabaseSync): SqliteDatabase {
   return {
     close: () => file.close(),

@@ -1,5 +1,7 @@
 /** Runs an environment's state machine on the database: derives the state from the rows, and stores the state's changes. */
 
+import type { Selectable } from "kysely";
+
 import { endCanary, parseCanary } from "../model/canary.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
@@ -12,6 +14,7 @@ import {
 import {
   getDeployment,
   getRequest,
+  isInFlight,
   type DeploymentState,
   type EnvironmentState,
   type RequestState,
@@ -19,10 +22,10 @@ import {
 } from "../model/environment-state.ts";
 import { readCanary, writeCanary } from "./canaries.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
-import { readRequests, type RequestRow } from "./environment-requests.ts";
 import { appendEvent } from "./event-log.ts";
-import { findRow, updateRow } from "./queries.ts";
+import { findRow, updateRow, insertRow, deploymentsOf } from "./queries.ts";
 import { transitionStatus } from "./status-transition.ts";
+import type { RequestTable } from "./tables.ts";
 
 /**
  * Locks the environment's row. This must be the first statement of any transaction whose decision depends on the live
@@ -74,8 +77,7 @@ export async function readEnvState(
     .where("id", "=", environment)
     .executeTakeFirst();
   const ids = [row?.liveId ?? "", named ?? "", ...requests.flatMap(({ deploymentId }) => deploymentId ?? [])];
-  const deployments = await reader
-    .selectFrom("deployment")
+  const deployments = await deploymentsOf(reader, environment)
     .select([
       "id",
       "number",
@@ -87,7 +89,6 @@ export async function readEnvState(
       "supersededBy",
       "canary",
     ])
-    .where("environmentId", "=", environment)
     .where((where) => where("status", "in", IN_FLIGHT_STATUSES).or("id", "in", ids))
     .orderBy("number")
     .execute();
@@ -197,10 +198,7 @@ async function storeRequests(
     const columns = columnsOf(request);
     if (stored === undefined) {
       added.push(request);
-      await change
-        .insertInto("request")
-        .values({ ...request, ...columns, environmentId })
-        .execute();
+      await insertRow(change, "request", { ...request, ...columns, environmentId });
     } else if (!isSame(columnsOf(stored), columns)) await updateRow(change, "request", request.id, columns);
   }
   return [...added, ...removed].some(({ kind }) => kind !== "deploy");
@@ -219,4 +217,36 @@ async function announce(change: DbTransaction, environmentId: string, at: number
 
 export async function readEnvPlan(reader: DbReader, environment: string): Promise<EnvironmentPlan> {
   return environmentPlan(await readEnvState(reader, environment));
+}
+
+export type RequestRow = Selectable<RequestTable>;
+
+/** Returns an environment's requests, oldest first. Includes ended requests whose workflows are still cleaning up. */
+export function readRequests(reader: DbReader, environment: string): Promise<readonly RequestRow[]> {
+  return reader
+    .selectFrom("request")
+    .selectAll()
+    .where("environmentId", "=", environment)
+    .orderBy("afterNumber")
+    .orderBy("sequence")
+    .execute();
+}
+
+export async function pendingRequests(reader: DbReader, environment: string): Promise<readonly RequestRow[]> {
+  return (await readRequests(reader, environment)).filter(({ endedAs }) => endedAs === null);
+}
+
+export function findRequest(reader: DbReader, id: string): Promise<RequestRow | undefined> {
+  return reader.selectFrom("request").selectAll().where("id", "=", id).executeTakeFirst();
+}
+
+/** The promotions, rollbacks and restarts in flight that would start the deployment. */
+export async function requestsToStart(reader: DbReader, deployment: string): Promise<readonly RequestRow[]> {
+  const rows = await reader
+    .selectFrom("request")
+    .selectAll()
+    .where("deploymentId", "=", deployment)
+    .where("kind", "!=", "deploy")
+    .execute();
+  return rows.filter(isInFlight);
 }

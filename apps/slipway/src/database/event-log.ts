@@ -1,4 +1,5 @@
 import type { DbTransaction } from "./database.ts";
+import { insertRow } from "./queries.ts";
 
 export interface NewEvent {
   readonly at: number;
@@ -25,10 +26,15 @@ export interface NewEvent {
 export async function appendEvent(change: DbTransaction, event: NewEvent): Promise<void> {
   const { at, projectId, environmentId = null, deploymentId = null, kind, detail } = event;
   const seq = await nextNumber(change, "event");
-  await change
-    .insertInto("event")
-    .values({ seq, at, projectId, environmentId, deploymentId, kind, detail: JSON.stringify(detail) })
-    .execute();
+  await insertRow(change, "event", {
+    seq,
+    at,
+    projectId,
+    environmentId,
+    deploymentId,
+    kind,
+    detail: JSON.stringify(detail),
+  });
 }
 
 async function nextNumber(change: DbTransaction, name: string): Promise<number> {
@@ -38,7 +44,7 @@ async function nextNumber(change: DbTransaction, name: string): Promise<number> 
     .where("name", "=", name)
     .executeTakeFirst();
   if (grown.numUpdatedRows === 0n) {
-    await change.insertInto("counter").values({ name, value: 1 }).execute();
+    await insertRow(change, "counter", { name, value: 1 });
     return 1;
   }
   const { value } = await change

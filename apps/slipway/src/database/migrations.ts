@@ -8,7 +8,7 @@
  * (`mysql/connection.ts`). A migration's row changes must be idempotent.
  */
 
-import { sql, type ColumnDefinitionBuilder, type Kysely } from "kysely";
+import { sql, type AlterTableBuilder, type ColumnDefinitionBuilder, type Kysely } from "kysely";
 import type { Migration } from "kysely/migration";
 
 const ID = "varchar(80)";
@@ -24,6 +24,7 @@ const FLAG = "integer";
 const LONG_TEXT = sql`mediumtext`;
 
 type Column = ColumnDefinitionBuilder;
+type ColumnType = Parameters<AlterTableBuilder["addColumn"]>[1];
 
 const required = (column: Column): Column => column.notNull();
 const key = (column: Column): Column => column.notNull().primaryKey();
@@ -33,183 +34,138 @@ const refersTo =
   (column: Column): Column =>
     column.notNull().references(target);
 
-const first: Migration = {
-  async up(db: Kysely<unknown>): Promise<void> {
-    await createProjects(db);
-    await createParts(db);
-    await createDeployments(db);
-    await createHistory(db);
-    await createRecords(db);
-  },
-};
+async function first(db: Kysely<unknown>): Promise<void> {
+  await createProjects(db);
+  await createParts(db);
+  await createDeployments(db);
+  await createHistory(db);
+  await createRecords(db);
+}
 
-const plannedRemoval: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema.alterTable("deployment").addColumn("remove_at", TIME).execute();
-  },
-};
+async function tokens({ schema }: Kysely<unknown>): Promise<void> {
+  await schema
+    .createTable("token")
+    .addColumn("id", ID, key)
+    .addColumn("name", NAME, (column) => column.notNull().unique())
+    .addColumn("hash", ID, (column) => column.notNull().unique())
+    .addColumn("role", "varchar(20)", required)
+    .addColumn("created_at", TIME, required)
+    .addColumn("used_at", TIME)
+    .execute();
+}
 
-const linkPort: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema.alterTable("environment").addColumn("port", "integer").execute();
-  },
-};
-
-const tokens: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema
-      .createTable("token")
-      .addColumn("id", ID, key)
-      .addColumn("name", NAME, (column) => column.notNull().unique())
-      .addColumn("hash", ID, (column) => column.notNull().unique())
-      .addColumn("role", "varchar(20)", required)
-      .addColumn("created_at", TIME, required)
-      .addColumn("used_at", TIME)
-      .execute();
-  },
-};
-
-const uploads: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema
-      .createTable("upload")
-      .addColumn("id", ID, key)
-      .addColumn("bytes", "bigint", required)
-      .addColumn("sha256", ID, required)
-      .addColumn("created_at", TIME, required)
-      .addColumn("expires_at", TIME, required)
-      .execute();
-  },
-};
-
-const earlierProject: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema.alterTable("project").addColumn("earlier_id", ID).execute();
-  },
-};
-
-const branch: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema.alterTable("environment").addColumn("branch", LONG_TEXT).execute();
-  },
-};
+async function uploads({ schema }: Kysely<unknown>): Promise<void> {
+  await schema
+    .createTable("upload")
+    .addColumn("id", ID, key)
+    .addColumn("bytes", "bigint", required)
+    .addColumn("sha256", ID, required)
+    .addColumn("created_at", TIME, required)
+    .addColumn("expires_at", TIME, required)
+    .execute();
+}
 
 /**
  * Sets each environment's branch to the branch that was most recently deployed to it. Once "main" has been deployed to an
  * environment, it remains the branch, even if "master" was pushed later.
  */
-const earlierBranches: Migration = {
-  async up(db: Kysely<unknown>): Promise<void> {
-    const { rows } = await sql<{ id: string; source: string }>`
+async function earlierBranches(db: Kysely<unknown>): Promise<void> {
+  const { rows } = await sql<{ id: string; source: string }>`
       select environment_id as id, source from deployment order by number`.execute(db);
-    const owners = new Map<string, string>();
-    for (const { id, source } of rows) {
-      const pushed = (JSON.parse(source) as { branch?: string }).branch;
-      if (pushed !== undefined && owners.get(id) !== "main") owners.set(id, pushed);
-    }
-    for (const [id, name] of owners)
-      await sql`update environment set branch = ${name} where id = ${id}`.execute(db);
-  },
-};
+  const owners = new Map<string, string>();
+  for (const { id, source } of rows) {
+    const pushed = (JSON.parse(source) as { branch?: string }).branch;
+    if (pushed !== undefined && owners.get(id) !== "main") owners.set(id, pushed);
+  }
+  for (const [id, name] of owners)
+    await sql`update environment set branch = ${name} where id = ${id}`.execute(db);
+}
 
-const previewVariables: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema
-      .createTable("preview_variable")
-      .addColumn("environment_id", ID, refersTo("environment.id"))
-      .addColumn("name", NAME, required)
-      .addColumn("value", LONG_TEXT, required)
-      .addColumn("is_secret", FLAG, required)
-      .addColumn("changed_at", TIME, required)
-      .addPrimaryKeyConstraint("preview_variable_key", ["environment_id", "name"])
-      .execute();
-  },
-};
+async function previewVariables({ schema }: Kysely<unknown>): Promise<void> {
+  await schema
+    .createTable("preview_variable")
+    .addColumn("environment_id", ID, refersTo("environment.id"))
+    .addColumn("name", NAME, required)
+    .addColumn("value", LONG_TEXT, required)
+    .addColumn("is_secret", FLAG, required)
+    .addColumn("changed_at", TIME, required)
+    .addPrimaryKeyConstraint("preview_variable_key", ["environment_id", "name"])
+    .execute();
+}
 
-const handingOver: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema.alterTable("environment").addColumn("is_handing_over", FLAG, zero).execute();
-  },
-};
-
-const requests: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema.alterTable("environment").addColumn("overruled_up_to", "integer", zero).execute();
-    await schema
-      .createTable("request")
-      .addColumn("id", ID, key)
-      .addColumn("environment_id", ID, required)
-      .addColumn("kind", "varchar(20)", required)
-      .addColumn("deployment_id", ID)
-      .addColumn("after_number", "integer", required)
-      .addColumn("sequence", "integer", required)
-      .addColumn("actor", NAME, required)
-      .addColumn("reason", LONG_TEXT)
-      .addColumn("accepted_at", TIME, required)
-      .addColumn("claims_at", TIME)
-      .addColumn("is_queued", FLAG, zero)
-      .addColumn("wants_release", FLAG, zero)
-      .addColumn("releasing_since", TIME)
-      .addColumn("ended_as", "varchar(20)")
-      .addColumn("invocation_id", ID)
-      .execute();
-  },
-};
+async function requests({ schema }: Kysely<unknown>): Promise<void> {
+  await schema.alterTable("environment").addColumn("overruled_up_to", "integer", zero).execute();
+  await schema
+    .createTable("request")
+    .addColumn("id", ID, key)
+    .addColumn("environment_id", ID, required)
+    .addColumn("kind", "varchar(20)", required)
+    .addColumn("deployment_id", ID)
+    .addColumn("after_number", "integer", required)
+    .addColumn("sequence", "integer", required)
+    .addColumn("actor", NAME, required)
+    .addColumn("reason", LONG_TEXT)
+    .addColumn("accepted_at", TIME, required)
+    .addColumn("claims_at", TIME)
+    .addColumn("is_queued", FLAG, zero)
+    .addColumn("wants_release", FLAG, zero)
+    .addColumn("releasing_since", TIME)
+    .addColumn("ended_as", "varchar(20)")
+    .addColumn("invocation_id", ID)
+    .execute();
+}
 
 /**
  * Adds token scopes. A null scope means unrestricted. Older Slipway versions reject a database that has this migration, so
  * they cannot mistake a project-scoped token for an unrestricted one.
  */
-const tokenScopes: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema.alterTable("token").addColumn("scope", LONG_TEXT).execute();
-    await schema.alterTable("deployment").addColumn("scope", LONG_TEXT).execute();
-    await schema.alterTable("upload").addColumn("token_id", ID).execute();
-  },
-};
+async function tokenScopes({ schema }: Kysely<unknown>): Promise<void> {
+  await schema.alterTable("token").addColumn("scope", LONG_TEXT).execute();
+  await schema.alterTable("deployment").addColumn("scope", LONG_TEXT).execute();
+  await schema.alterTable("upload").addColumn("token_id", ID).execute();
+}
 
-const givenName: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema.alterTable("environment").addColumn("given_name", NAME).execute();
-  },
-};
+async function storedTags({ schema }: Kysely<unknown>): Promise<void> {
+  await schema
+    .createTable("stored_tag")
+    .addColumn("project_id", ID, refersTo("project.id"))
+    .addColumn("tag", NAME, required)
+    .addColumn("digest", ID, required)
+    .addColumn("pushed_at", TIME, required)
+    .addPrimaryKeyConstraint("stored_tag_key", ["project_id", "tag"])
+    .execute();
+}
 
-const storedTags: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema
-      .createTable("stored_tag")
-      .addColumn("project_id", ID, refersTo("project.id"))
-      .addColumn("tag", NAME, required)
-      .addColumn("digest", ID, required)
-      .addColumn("pushed_at", TIME, required)
-      .addPrimaryKeyConstraint("stored_tag_key", ["project_id", "tag"])
-      .execute();
-  },
-};
+async function canaries({ schema }: Kysely<unknown>): Promise<void> {
+  await schema.alterTable("deployment").addColumn("canary", LONG_TEXT).execute();
+  await schema.alterTable("deployment").addColumn("skips_canary", FLAG, zero).execute();
+}
 
-const canaries: Migration = {
-  async up({ schema }: Kysely<unknown>): Promise<void> {
-    await schema.alterTable("deployment").addColumn("canary", LONG_TEXT).execute();
-    await schema.alterTable("deployment").addColumn("skips_canary", FLAG, zero).execute();
-  },
-};
+function addColumn(
+  table: string,
+  name: string,
+  type: ColumnType,
+  build?: (column: Column) => Column,
+): Migration {
+  return { up: ({ schema }) => schema.alterTable(table).addColumn(name, type, build).execute() };
+}
 
 export const migrations: Readonly<Record<string, Migration>> = {
-  "0001-first": first,
-  "0002-planned-removal": plannedRemoval,
-  "0003-link-port": linkPort,
-  "0004-tokens": tokens,
-  "0005-uploads": uploads,
-  "0006-earlier-project": earlierProject,
-  "0007-branch": branch,
-  "0008-earlier-branches": earlierBranches,
-  "0009-preview-variables": previewVariables,
-  "0010-handing-over": handingOver,
-  "0011-requests": requests,
-  "0012-token-scopes": tokenScopes,
-  "0013-given-name": givenName,
-  "0014-stored-tags": storedTags,
-  "0015-canaries": canaries,
+  "0001-first": { up: first },
+  "0002-planned-removal": addColumn("deployment", "remove_at", TIME),
+  "0003-link-port": addColumn("environment", "port", "integer"),
+  "0004-tokens": { up: tokens },
+  "0005-uploads": { up: uploads },
+  "0006-earlier-project": addColumn("project", "earlier_id", ID),
+  "0007-branch": addColumn("environment", "branch", LONG_TEXT),
+  "0008-earlier-branches": { up: earlierBranches },
+  "0009-preview-variables": { up: previewVariables },
+  "0010-handing-over": addColumn("environment", "is_handing_over", FLAG, zero),
+  "0011-requests": { up: requests },
+  "0012-token-scopes": { up: tokenScopes },
+  "0013-given-name": addColumn("environment", "given_name", NAME),
+  "0014-stored-tags": { up: storedTags },
+  "0015-canaries": { up: canaries },
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

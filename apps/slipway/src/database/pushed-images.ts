@@ -4,10 +4,11 @@
  */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
+import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { DIGEST_PATTERN, storedImageName } from "../model/image-name.ts";
 import { parsePlan } from "../model/run-plan.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
-import { deploymentsWithProject } from "./queries.ts";
+import { deploymentsWithProject, insertRow, deploymentsWithEnvironment } from "./queries.ts";
 import type { Tables } from "./tables.ts";
 
 /** The maximum number of undeployed tags that are stored per project. Such tags expire only when this limit is exceeded. */
@@ -24,7 +25,7 @@ export async function storeImageTag(change: DbTransaction, row: Tables["storedTa
     .orderBy("pushedAt", "desc")
     .execute();
   for (const { tag } of others.slice(STORED_TAGS_MAX - 1)) await deleteImageTag(change, projectId, tag);
-  await change.insertInto("storedTag").values(row).execute();
+  await insertRow(change, "storedTag", row);
 }
 
 export async function deleteImageTag(change: DbTransaction, projectId: string, tag: string): Promise<void> {
@@ -77,4 +78,41 @@ export async function imagesInUse(reader: DbReader, project?: string): Promise<R
       .filter(({ registry, reference }) => registry === undefined && DIGEST_PATTERN.test(reference))
       .map(({ reference }) => reference),
   ]);
+}
+
+/**
+ * The number of earlier versions per environment whose images are kept locally, so that a rollback to them does not need a
+ * registry.
+ */
+const EARLIER_VERSIONS = 2;
+
+/**
+ * Returns the images that a container engine must keep. An image is kept if its deployment is running, in flight, live, or
+ * among the most recent versions that were live.
+ */
+export async function imagesToKeep(reader: DbReader): Promise<ReadonlySet<string>> {
+  const rows = await deploymentsWithEnvironment(reader)
+    .select([
+      "deployment.id",
+      "deployment.status",
+      "deployment.liveAt",
+      "environmentId",
+      "environment.liveId",
+    ])
+    .orderBy("deployment.liveAt", "desc")
+    .execute();
+  const earlier = new Map<string, number>();
+  const ids = rows
+    .filter(({ id, status, liveAt, environmentId, liveId }) => {
+      if (id === liveId) return true;
+      const rank = liveAt === null ? Number.POSITIVE_INFINITY : (earlier.get(environmentId) ?? 0) + 1;
+      if (liveAt !== null) earlier.set(environmentId, rank);
+      return (
+        rank <= EARLIER_VERSIONS || RUNNING_STATUSES.includes(status) || IN_FLIGHT_STATUSES.includes(status)
+      );
+    })
+    .map(({ id }) => id);
+  if (ids.length === 0) return new Set();
+  const plans = await reader.selectFrom("deployment").select("plan").where("id", "in", ids).execute();
+  return new Set(plans.flatMap(({ plan }) => parsePlan(plan)?.image ?? []));
 }

@@ -1,6 +1,6 @@
 /** The common queries: rows by ID, and the joins from deployments to environments to projects. */
 
-import type { Kysely, Selectable, Updateable } from "kysely";
+import type { Insertable, Kysely, Selectable, Updateable } from "kysely";
 
 import type { DbReader, DbTransaction } from "./database.ts";
 import type { Tables } from "./tables.ts";
@@ -36,6 +36,14 @@ function selectRow(reader: DbReader, table: string, id: string, columns: readonl
   return untyped(reader).selectFrom(table).select(columns).where("id", "=", id);
 }
 
+export async function insertRow<Table extends keyof Tables>(
+  change: DbTransaction,
+  table: Table,
+  row: Insertable<Tables[Table]>,
+): Promise<void> {
+  await untyped(change).insertInto<string>(table).values(row).execute();
+}
+
 export async function updateRow<Table extends TableWithId>(
   change: DbTransaction,
   table: Table,
@@ -62,7 +70,14 @@ export async function updateRoute(
     .execute();
 }
 
-/** Selects from one deployment and its environment. */
+export function findProject(reader: DbReader, name: string) {
+  return reader.selectFrom("project").selectAll().where("name", "=", name).executeTakeFirst();
+}
+
+export function deploymentsOf(reader: DbReader, environment: string) {
+  return reader.selectFrom("deployment").where("environmentId", "=", environment);
+}
+
 export function selectDeployment(reader: DbReader, id: string) {
   return deploymentsWithEnvironment(reader).where("deployment.id", "=", id);
 }

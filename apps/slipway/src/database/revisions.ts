@@ -6,7 +6,7 @@ import type { Selectable } from "kysely";
 
 import { isInFlight } from "../model/environment-state.ts";
 import type { DbReader } from "./database.ts";
-import { readRequests, type RequestRow } from "./environment-requests.ts";
+import { readRequests, type RequestRow } from "./environment-state.ts";
 import type { EnvironmentTable } from "./tables.ts";
 
 const REVISION_CHARACTERS = 16;

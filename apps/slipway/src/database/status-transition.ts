@@ -46,7 +46,12 @@ export async function transitionStatus(change: DbTransaction, requested: StatusT
     // release command has run.
     (RUNNING_STATUSES.includes(row.status) || (await hasRunReleaseCommand(change, deployment)));
   const reason =
-    requested.supersededBy === undefined ? requested.failure : replacedBy(requested.supersededBy);
+    requested.supersededBy === undefined
+      ? requested.failure
+      : ({
+          code: "superseded_by_newer",
+          message: `Replaced by the newer deployment ${requested.supersededBy}.`,
+        } as const);
   const failure = isReleased ? afterRelease(reason) : reason;
   // A held deployment stops without ever having been ready.
   const isEnd = isFinalStatus(to) || to === "ready" || to === "stopped";
@@ -89,7 +94,6 @@ export async function allowWake(change: DbTransaction, deployment: string): Prom
     .execute();
 }
 
-/** Whether the deployment's release command has succeeded. */
 export async function hasRunReleaseCommand(reader: DbReader, deployment: string): Promise<boolean> {
   const step = await reader
     .selectFrom("step")
@@ -115,10 +119,6 @@ export async function newerRelease(reader: DbReader, deployment: string): Promis
     .limit(1)
     .executeTakeFirst();
   return row?.id;
-}
-
-function replacedBy(newer: string): DeploymentFailure {
-  return { code: "superseded_by_newer", message: `Replaced by the newer deployment ${newer}.` };
 }
 
 /** Adds a note that the release command has run, because its effects, such as a migration, cannot be undone. */

@@ -1,13 +1,21 @@
+import { asRecord } from "../model/as-record.ts";
 import { errorReason } from "../model/error-reason.ts";
+import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Clock } from "../model/interfaces/clock.ts";
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
 import type { DbTransaction, Database } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
-import { selectDeployment } from "./queries.ts";
+import { selectDeployment, insertRow } from "./queries.ts";
+import type { StepTable } from "./tables.ts";
 
 export interface DbStepRecorderOptions {
   readonly database: Database;
   readonly clock: Clock;
+}
+
+/** Returns whether an execution failed because the store was unavailable. A failed execution's `result` holds the code. */
+export function isStoreOutage({ status, result }: Pick<StepTable, "status" | "result">): boolean {
+  return status === "failed" && asRecord(JSON.parse(result ?? "null"))["code"] === "store_unavailable";
 }
 
 /**
@@ -35,7 +43,8 @@ export class DbStepRecorder implements StepRecorder {
       await this.#end(step, attempt, "done", describe(result), result);
       return result;
     } catch (error) {
-      await this.#end(step, attempt, "failed", errorReason(error));
+      const failure = error instanceof StoreUnavailableError ? { code: error.code } : undefined;
+      await this.#end(step, attempt, "failed", errorReason(error), failure);
       throw error;
     }
   }
@@ -61,17 +70,14 @@ export class DbStepRecorder implements StepRecorder {
         .where("name", "=", name)
         .executeTakeFirst();
       const next = (earlier?.latest ?? 0) + 1;
-      await change
-        .insertInto("step")
-        .values({
-          deploymentId: deployment,
-          name,
-          attempt: next,
-          stepKey: key,
-          status: "begun",
-          begunAt: clock.now(),
-        })
-        .execute();
+      await insertRow(change, "step", {
+        deploymentId: deployment,
+        name,
+        attempt: next,
+        stepKey: key,
+        status: "begun",
+        begunAt: clock.now(),
+      });
       await this.#appendEvent(change, step, "begun");
       return next;
     });
@@ -103,12 +109,12 @@ export class DbStepRecorder implements StepRecorder {
     { deployment, name }: StepExecution,
     status: string,
   ): Promise<void> {
-    const place = await selectDeployment(change, deployment)
+    const target = await selectDeployment(change, deployment)
       .select(["deployment.environmentId", "environment.projectId"])
       .executeTakeFirst();
-    if (place === undefined) return; // The deployment has been deleted.
+    if (target === undefined) return; // The deployment has been deleted.
     const at = this.#options.clock.now();
     const detail = { name, status };
-    await appendEvent(change, { at, ...place, deploymentId: deployment, kind: "step", detail });
+    await appendEvent(change, { at, ...target, deploymentId: deployment, kind: "step", detail });
   }
 }

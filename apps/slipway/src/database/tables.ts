@@ -5,7 +5,7 @@ import type { Generated } from "kysely";
 import type { ActivationKind } from "../model/activation.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import type { FailureCode } from "../model/failure-codes.ts";
-import type { Role } from "../model/roles.ts";
+import type { Role } from "../model/token-scope.ts";
 
 /** Milliseconds since the Unix epoch. */
 export type EpochMs = number;
@@ -71,12 +71,10 @@ export interface EnvironmentTable {
   readonly label: string;
   /** The local port at which other applications reach the environment. */
   port: Generated<number | null>;
-  /** The Git branch whose pushes are deployed to this environment. */
   branch: Generated<string | null>;
   liveId: string | null;
   /** Incremented on every routing change, so that late messages about an older route can be recognized. */
   routeVersion: Generated<number>;
-  /** Number of the newest deployment. */
   latestNumber: Generated<number>;
   /** Set if a user stopped the environment. Incoming traffic then does not restart it. */
   isStopped: Generated<SqlBoolean>;
@@ -109,7 +107,6 @@ export interface VariableTable {
   changedAt: EpochMs;
 }
 
-/** A custom domain. */
 export interface DomainTable {
   readonly host: string;
   readonly environmentId: string;
@@ -265,7 +262,6 @@ export interface TokenTable {
   usedAt: EpochMs | null;
 }
 
-/** The audit log of user actions. */
 export interface AuditTable {
   readonly id: string;
   readonly at: EpochMs;

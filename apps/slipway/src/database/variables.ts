@@ -1,5 +1,7 @@
 import { PRODUCTION } from "../model/environment-names.ts";
+import { toServiceName } from "../model/service-discovery.ts";
 import type { DbReader } from "./database.ts";
+import { environmentsWithProject } from "./queries.ts";
 
 /**
  * Returns the variable rows that a deployment of the environment receives, sorted by name. Each value is encrypted for the
@@ -21,4 +23,42 @@ export async function readVariableRows(reader: DbReader, environmentId: string) 
     .execute();
   const byName = new Map([...inherited, ...own].map((row) => [row.name, row]));
   return [...byName.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** Returns the variables that give an application the URLs of other projects, such as SHOP_API_URL for the project shop-api. */
+export async function projectUrlVariables(
+  reader: DbReader,
+  environmentId: string,
+): Promise<readonly (readonly [name: string, url: string])[]> {
+  return (await linkedEnvironments(reader, environmentId)).map(({ name, port }) => [
+    projectUrlVariable(name),
+    linkUrl(port),
+  ]);
+}
+
+/** Returns the Service name for the URL of each link. See `Discovery.links`. */
+export async function linkedServices(
+  reader: DbReader,
+  environmentId: string,
+): Promise<Readonly<Record<string, string>>> {
+  const rows = await linkedEnvironments(reader, environmentId);
+  return Object.fromEntries(rows.map(({ port, label }) => [linkUrl(port), toServiceName(label)]));
+}
+
+function linkUrl(port: number | null): string {
+  return `http://127.0.0.1:${port}`;
+}
+
+function linkedEnvironments(reader: DbReader, environmentId: string) {
+  return environmentsWithProject(reader)
+    .select(["project.name", "environment.port", "environment.label"])
+    .where("environment.id", "!=", environmentId)
+    .where("environment.port", "is not", null)
+    .where("project.deletionId", "is", null)
+    .orderBy("project.name")
+    .execute();
+}
+
+export function projectUrlVariable(project: string): string {
+  return `${project.toUpperCase().replaceAll("-", "_")}_URL`;
 }

@@ -45,7 +45,6 @@ export const imageConfigSchema = z.object({
 type Config = z.infer<typeof imageConfigSchema>;
 
 export interface ImageRunOptions {
-  /** The command lines of the web process, the release command and the workers. */
   readonly commandLines: readonly string[];
   /** The "entrypoint" setting. */
   readonly entrypoint: boolean | undefined;

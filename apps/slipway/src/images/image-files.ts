@@ -83,8 +83,8 @@ export class ImageFiles {
       for await (const entry of tarEntries(chunks, { isEndOptional: true })) {
         if ((this.#entriesLeft -= 1) < 0) throw new UnreadableLayer();
         const path = posix.resolve("/", entry.path);
-        const isWanted = requested.has(path) && entry.type === "file";
-        yield { path, text: isWanted ? (await readTarContent(entry, FILE_BYTES_MAX)).toString() : undefined };
+        const isNeeded = requested.has(path) && entry.type === "file";
+        yield { path, text: isNeeded ? (await readTarContent(entry, FILE_BYTES_MAX)).toString() : undefined };
       }
     } finally {
       await chunks.return(undefined);
@@ -98,7 +98,7 @@ export class ImageFiles {
       const first = await source.next();
       if (first.done === true) return;
       const head: Uint8Array = first.value;
-      const whole = (async function* () {
+      const complete = (async function* () {
         yield head;
         yield* { [Symbol.asyncIterator]: () => source };
       })();
@@ -106,7 +106,8 @@ export class ImageFiles {
       const create = magic === "1f8b" ? createGunzip : magic === "28b5" ? createZstdDecompress : undefined;
       // On an error, `pipeline` destroys its last stream with that error. The loop below then throws it, so the callback can
       // be empty.
-      const plain = create === undefined ? whole : pipeline(Readable.from(whole), create(), () => undefined);
+      const plain =
+        create === undefined ? complete : pipeline(Readable.from(complete), create(), () => undefined);
       for await (const chunk of plain as AsyncIterable<Uint8Array>) {
         if ((this.#bytesLeft -= chunk.length) < 0) throw new UnreadableLayer();
         yield chunk;

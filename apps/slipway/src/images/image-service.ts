@@ -102,7 +102,6 @@ export class ImageService implements PullResolver, ImageSources {
     return readImageTags(this.#options.database.read, project);
   }
 
-  /** Returns a manifest from Slipway's own registry. */
   async findManifest(project: string, reference: string): Promise<ImageManifest | undefined> {
     const digest = DIGEST_PATTERN.test(reference) ? reference : (await this.listTags(project)).get(reference);
     return digest !== undefined && (await this.imageStore.has(digest))

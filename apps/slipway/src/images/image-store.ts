@@ -35,7 +35,7 @@ export class ImageStore implements ImageReader, ImageWriter {
   readonly #blobs: BlobStore;
   readonly #now: () => number;
   readonly #openedAt: number;
-  readonly #wantedAt = new Map<string, number>();
+  readonly #requestedAt = new Map<string, number>();
   readonly #deleting = new Map<string, Promise<unknown>>();
 
   constructor(blobs: BlobStore, now: () => number = Date.now) {
@@ -131,20 +131,20 @@ export class ImageStore implements ImageReader, ImageWriter {
     // cutoff.
     const since = this.#now() - PUSH_GRACE_MS;
     if (this.#openedAt > since) return;
-    const kept = await this.blobKeys(await used());
+    const retained = await this.blobKeys(await used());
     for (const key of await this.#blobs.list(FOLDER)) {
-      if (kept.has(key) || (this.#wantedAt.get(key) ?? since) > since) continue;
+      if (retained.has(key) || (this.#requestedAt.get(key) ?? since) > since) continue;
       const deleted = this.#blobs.delete(key);
       this.#deleting.set(key, Promise.allSettled([deleted]));
       await deleted.finally(() => this.#deleting.delete(key));
     }
-    for (const [key, at] of this.#wantedAt) if (at <= since) this.#wantedAt.delete(key);
+    for (const [key, at] of this.#requestedAt) if (at <= since) this.#requestedAt.delete(key);
   }
 
   /** Protects a blob from collection and waits for any deletion in flight. Resolves with the blob's key. */
   async #protect(digest: string): Promise<string> {
     const key = blobKey(digest);
-    this.#wantedAt.set(key, this.#now());
+    this.#requestedAt.set(key, this.#now());
     await this.#deleting.get(key);
     return key;
   }

@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 
 import { makeCertificate, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { baseImageLogins } from "../builders/dockerfile/base-image-credentials.ts";
+import { baseImageLogins } from "../builders/dockerfile/image-build.ts";
 import { pullSecretLogin, pullSecretWarnings } from "../model/registry-credentials.ts";
 import { listenDuringTest, startProxy } from "../network/testing/proxies.ts";
 import { openImages } from "../testing/image-harness.ts";

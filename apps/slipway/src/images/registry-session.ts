@@ -1,3 +1,7 @@
+import { readdir, readFile } from "node:fs/promises";
+import { homedir } from "node:os";
+import { join } from "node:path";
+
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
@@ -5,13 +9,14 @@ import { errorReason } from "../model/error-reason.ts";
 import { DOCKER_HUB, isLocalRegistry, canonicalRegistry } from "../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
 import { encodedLogin } from "../model/registry-credentials.ts";
+import type { TlsSettings } from "../network/outbound-request.ts";
+import type { ProxyEnv } from "../network/proxy-choice.ts";
 import { imageDenied, tryParseJson, readOciDocument } from "./manifests.ts";
-import { readRegistryCerts } from "./registry-certificates.ts";
 import type { LoginLookup, RegistryLogins } from "./registry-logins.ts";
 import { registryTransport, type RegistryTransport } from "./registry-transport.ts";
 
-const SILENCE_MS = 60_000;
-const SHOWN_CHARACTERS = 200;
+const IDLE_MS = 60_000;
+const MESSAGE_LENGTH_MAX = 200;
 const NO_TLS = /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
 /** Permanent errors, for which a retry would fail the same way. */
 const PERMANENT = /CERT|UNABLE_TO_VERIFY|^ERR_SSL_|^ENOTFOUND$/;
@@ -26,7 +31,7 @@ export interface RegistrySessionOptions {
   readonly logins: RegistryLogins;
   readonly signal: AbortSignal;
   /** A request is aborted after this time without progress. */
-  readonly silenceMs?: number;
+  readonly idleMs?: number;
   readonly fetch?: RegistryTransport;
 }
 
@@ -111,8 +116,8 @@ export class RegistrySession {
       await readRegistryCerts(registry, environment),
       environment,
     ));
-    const silence = new AbortController();
-    const timer = this.#abortWhenIdle(silence);
+    const idle = new AbortController();
+    const timer = this.#abortWhenIdle(idle);
     async function* watched(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const chunk of content) {
         timer.refresh();
@@ -124,12 +129,12 @@ export class RegistrySession {
       const response = await fetch(url, {
         method,
         headers: { ...headers, ...(authorization === undefined ? {} : { authorization }) },
-        signal: AbortSignal.any([this.#options.signal, silence.signal]),
+        signal: AbortSignal.any([this.#options.signal, idle.signal]),
         body: isStream ? watched(body) : body,
       });
       const head = { status: response.status, headers: response.headers, url: new URL(response.url || url) };
       if (isStreamed === true && response.ok && response.body !== null)
-        return { ...head, bytes: new Uint8Array(), content: this.#stream(url, response.body, silence) };
+        return { ...head, bytes: new Uint8Array(), content: this.#stream(url, response.body, idle) };
       return { ...head, bytes: (await readOciDocument(response.body ?? [])) ?? new Uint8Array() };
     } finally {
       clearTimeout(timer);
@@ -212,16 +217,17 @@ export class RegistrySession {
   #toError({ status, bytes, url }: RegistryResponse): Error {
     const { registry, repository, logins } = this.#options;
     const message = errorBody.safeParse(tryParseJson(bytes)).data?.errors[0]?.message;
-    const said =
-      message === undefined ? "" : ` (${message.replaceAll(/\p{Cc}/gu, " ").slice(0, SHOWN_CHARACTERS)})`;
-    const answers = `${url.host} responded with ${status}${said}`;
-    if (status >= 500 || status === 408 || status === 429) return new RegistryUnavailableError(`${answers}.`);
-    if (status !== 401 && status !== 403) return imageDenied(`${answers} for ${repository}.`);
+    const reported =
+      message === undefined ? "" : ` (${message.replaceAll(/\p{Cc}/gu, " ").slice(0, MESSAGE_LENGTH_MAX)})`;
+    const responses = `${url.host} responded with ${status}${reported}`;
+    if (status >= 500 || status === 408 || status === 429)
+      return new RegistryUnavailableError(`${responses}.`);
+    if (status !== 401 && status !== 403) return imageDenied(`${responses} for ${repository}.`);
     if (this.#lookup.storeFailure !== undefined) return this.#lookup.storeFailure;
     const why = this.#lookup.credentials
       ? `using the login in ${logins.file}`
       : `and ${logins.file} has no login for ${registry}`;
-    return imageDenied(`${answers} for ${repository}, ${why}.`);
+    return imageDenied(`${responses} for ${repository}, ${why}.`);
   }
 
   #unreachable({ host }: URL, error: unknown): unknown {
@@ -239,8 +245,8 @@ export class RegistrySession {
   }
 
   #abortWhenIdle(request: AbortController): NodeJS.Timeout {
-    const { silenceMs = SILENCE_MS } = this.#options;
-    return setTimeout(() => request.abort(new Error(`no response for ${silenceMs / 1_000} s`)), silenceMs);
+    const { idleMs = IDLE_MS } = this.#options;
+    return setTimeout(() => request.abort(new Error(`no response for ${idleMs / 1_000} s`)), idleMs);
   }
 }
 
@@ -256,4 +262,36 @@ function basic(login: RegistryCredentials | undefined): string | undefined {
 function errorCode(error: unknown): string {
   const code = (error as { readonly code?: unknown } | undefined)?.code;
   return typeof code === "string" ? code : "";
+}
+
+/**
+ * Reads the registry's folders in the `certs.d` of Docker and podman. `*.crt` files are certificate authorities. The first `*.cert`
+ * file is the client certificate, and its key is the `*.key` file of the same name.
+ *
+ * @throws TerminalError "registry_denied" if a file cannot be read.
+ */
+async function readRegistryCerts(registry: string, environment: ProxyEnv): Promise<TlsSettings> {
+  const home = environment["HOME"] || homedir();
+  const roots = [".config/containers", ".config/docker", ".docker"].map((folder) => join(home, folder));
+  const files: string[] = [];
+  for (const root of [...roots, "/etc/containers", "/etc/docker"])
+    for (const name of new Set([registry, registry.replace(/:443$/, "")])) {
+      const folder = join(root, "certs.d", name);
+      // Skip unreadable directories, because /etc/docker is often readable only by root. If a required certificate is
+      // missing as a result, the TLS handshake fails.
+      const names = await readdir(folder).catch((): string[] => []);
+      for (const file of names.toSorted()) files.push(join(folder, file));
+    }
+  const authorities = await Promise.all(files.filter((file) => file.endsWith(".crt")).map(read));
+  const client = files.find((file) => file.endsWith(".cert"));
+  return {
+    extraCa: authorities.join("\n"),
+    ...(client && { cert: await read(client), key: await read(client.replace(/\.cert$/, ".key")) }),
+  };
+}
+
+function read(file: string): Promise<string> {
+  return readFile(file, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
+    throw imageDenied(`${file} cannot be read (${code}). Make it readable by the user that runs Slipway.`);
+  });
 }

@@ -20,7 +20,7 @@ function loginsOf(file) {
 }
 
 /** No request leaves the process: `response` stands in for the network. */
-function repositoryOf(name, response, file = {}, silenceMs = 60_000) {
+function repositoryOf(name, response, file = {}, idleMs = 60_000) {
   const { signal } = new AbortController();
   const fetch = async (url, init) => response(String(url), init.headers.authorization, init);
   return new RemoteRepository({
@@ -29,7 +29,7 @@ function repositoryOf(name, response, file = {}, silenceMs = 60_000) {
     ...loginsOf(file),
     signal,
     fetch,
-    silenceMs,
+    idleMs,
   });
 }
 

@@ -79,17 +79,19 @@ export function rollbackChain(
   history: readonly SwitchRecord[],
   startable: readonly string[],
 ): readonly string[] {
-  const way: string[] = [];
+  const chain: string[] = [];
   const wereLive = new Set<string>();
   for (const { kind, toId } of history.toReversed()) {
     // If the user explicitly rolls back to a version that an earlier rollback replaced, treat that as a promotion. If the
     // target is older than the history, undo only the last switch.
-    const isForward = wereLive.has(toId) && !way.includes(toId);
-    if (kind === "rollback" && !isForward) way.splice(way.lastIndexOf(toId));
-    way.push(toId);
+    const isForward = wereLive.has(toId) && !chain.includes(toId);
+    if (kind === "rollback" && !isForward) chain.splice(chain.lastIndexOf(toId));
+    chain.push(toId);
     wereLive.add(toId);
   }
   const older = startable.filter((id) => !wereLive.has(id));
   const live = history[0]?.toId;
-  return [...new Set([...way.toReversed(), ...older])].filter((id) => id !== live && startable.includes(id));
+  return [...new Set([...chain.toReversed(), ...older])].filter(
+    (id) => id !== live && startable.includes(id),
+  );
 }

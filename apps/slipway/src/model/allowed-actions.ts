@@ -9,7 +9,6 @@ export type DeploymentAction = (typeof DEPLOYMENT_ACTIONS)[number];
 
 export interface DeploymentActionInfo {
   readonly status: DeploymentStatus;
-  /** True if the deployment is or has been live. */
   readonly wasLive: boolean;
   readonly isLive: boolean;
   /**
@@ -48,6 +47,13 @@ export function actionBlocker(action: DeploymentAction, info: DeploymentActionIn
     case "redeploy":
       return status === "awaiting_upload" ? "its source has not been uploaded" : undefined;
   }
+}
+
+/** Returns whether the deployment is already in the state that the action leads to. Repeating the action is then harmless. */
+export function isActionDone(action: DeploymentAction, info: DeploymentActionInfo): boolean {
+  if (info.isProjectDeleted) return false;
+  if (action === "promote") return info.isLive && !info.isHeld;
+  return action === "stop" ? info.status === "stopped" : action === "wake" && info.status === "ready";
 }
 
 export const DEPLOYMENT_ACTIONS = ["cancel", "promote", "rollback", "stop", "wake", "redeploy"] as const;

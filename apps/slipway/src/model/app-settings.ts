@@ -17,7 +17,6 @@ export const SETTINGS_FILE = "slipway.json";
 export interface AppSettings {
   /** The regions that the application runs in. If undefined, the first region. */
   readonly regions: readonly string[] | undefined;
-  /** Number of instances in each region. */
   readonly instances: number;
   /** How many regions must be healthy before a version goes live. */
   readonly ready: "all" | "all but one";
@@ -102,8 +101,8 @@ const CPUS_MAX = 1_024;
 /** Linux's limit for one argument of a program. */
 const COMMAND_BYTES_MAX = 128 * 1024;
 const MESSAGE_CHARACTERS_MAX = 1_000;
-const DUPLICATES_SHOWN = 5;
-const KEY_CHARACTERS_SHOWN = 60;
+const DUPLICATES_MAX = 5;
+const KEY_CHARACTERS_MAX = 60;
 
 export const DEFAULT_SETTINGS: AppSettings = {
   regions: undefined,
@@ -295,9 +294,9 @@ export function duplicateKeyWarnings(content = ""): readonly string[] {
     onObjectBegin: () => void objects.push(new Set()),
     onObjectEnd: () => void objects.pop(),
     onObjectProperty(key, _offset, _length, line) {
-      if (objects.at(-1)?.has(key) === true && warnings.length < DUPLICATES_SHOWN)
+      if (objects.at(-1)?.has(key) === true && warnings.length < DUPLICATES_MAX)
         warnings.push(
-          `${SETTINGS_FILE}, line ${line + 1}: the duplicate key ${JSON.stringify(key.slice(0, KEY_CHARACTERS_SHOWN))} replaces its earlier value. Remove one of them.`,
+          `${SETTINGS_FILE}, line ${line + 1}: the duplicate key ${JSON.stringify(key.slice(0, KEY_CHARACTERS_MAX))} replaces its earlier value. Remove one of them.`,
         );
       objects.at(-1)?.add(key);
     },
@@ -307,11 +306,11 @@ export function duplicateKeyWarnings(content = ""): readonly string[] {
 
 /** Parses a process setting: a command line, an instance count, or an object with either or both. */
 function readProcess(name: string, value: unknown, fault: ErrorFactory): WorkerSettings {
-  const refuse = (reason: string): TerminalError => fault(`the process "${name}" ${reason}.`, name);
-  if (name === "web") throw refuse('is configured with the top-level settings "start" and "instances"');
-  if (name === "release") throw refuse('is configured with the top-level setting "release"');
+  const reject = (reason: string): TerminalError => fault(`the process "${name}" ${reason}.`, name);
+  if (name === "web") throw reject('is configured with the top-level settings "start" and "instances"');
+  if (name === "release") throw reject('is configured with the top-level setting "release"');
   if (!WORKER_NAME_PATTERN.test(name))
-    throw refuse('must have a name of at most 40 lowercase letters, digits, "-" and "_"');
+    throw reject('must have a name of at most 40 lowercase letters, digits, "-" and "_"');
   const input = isJsonObject(value)
     ? value
     : typeof value === "number"
@@ -320,11 +319,11 @@ function readProcess(name: string, value: unknown, fault: ErrorFactory): WorkerS
   const { start, instances: count, ...others }: Readonly<Record<string, unknown>> = input;
   const [other] = Object.keys(others);
   if (other !== undefined)
-    throw refuse(`has an unknown setting "${other}". Valid settings: start, instances`);
+    throw reject(`has an unknown setting "${other}". Valid settings: start, instances`);
   if (start !== undefined && (typeof start !== "string" || start.trim() === ""))
-    throw refuse('must have a command line, such as "node worker.js"');
+    throw reject('must have a command line, such as "node worker.js"');
   if (count !== undefined && !isCount(count))
-    throw refuse(`must have a whole number of instances from 0 to ${INSTANCES_MAX}`);
+    throw reject(`must have a whole number of instances from 0 to ${INSTANCES_MAX}`);
   return { name, start: start && checkedCommand(start, (reason) => fault(reason, name)), count };
 }
 
@@ -393,9 +392,9 @@ function isNames(value: unknown): value is readonly string[] {
  */
 function invalid(reason: string): TerminalError {
   const half = MESSAGE_CHARACTERS_MAX / 2;
-  const shown =
+  const displayed =
     reason.length > MESSAGE_CHARACTERS_MAX ? `${reason.slice(0, half)}…${reason.slice(-half)}` : reason;
-  return new TerminalError(`${SETTINGS_FILE}: ${shown}`, { code: "settings_invalid", status: 400 });
+  return new TerminalError(`${SETTINGS_FILE}: ${displayed}`, { code: "settings_invalid", status: 400 });
 }
 
 function durationUpTo(maxMs: number, expected: string): Setting<number> {

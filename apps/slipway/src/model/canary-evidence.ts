@@ -1,5 +1,3 @@
-/** Summarizes the request counts of one version for users. */
-
 import { sharePercent } from "./proportion-statistics.ts";
 import { percentile, timedCounts, type TrafficCounts } from "./traffic-counts.ts";
 
@@ -30,7 +28,6 @@ export function toVersionStats(counts: TrafficCounts): VersionStats {
   };
 }
 
-/** Summarizes only the counts that the traffic history has. */
 export function toHistoryStats(counts: TrafficCounts): VersionStats {
   const { requests, serverErrors, clientErrors } = counts;
   const measured = timedCounts(counts);

@@ -1,5 +1,3 @@
-/** Reads the "canary" setting of `slipway.json`. */
-
 import { formatDuration, parseDuration } from "@holdfast/sdk";
 
 import { isJsonObject } from "./as-record.ts";

@@ -32,7 +32,6 @@ export interface Canary {
   readonly run: number;
   /** True if the rollout has passed or was promoted, but the deployment had to yield before it went live. */
   readonly isWithdrawn?: true;
-  /** The user who has paused the rollout. */
   pausedBy?: string | undefined;
   /** Why the canary's instances currently prevent the rollout from advancing. */
   problem?: string | undefined;
@@ -206,21 +205,20 @@ function compareRegion(canary: Canary, step: CanaryStep, counts: RegionTraffic):
   const release = before ? { before, after: totalCounts(step.counts ?? []) } : undefined;
   // A region that has completed its steps makes progress even while the step's own region has no traffic.
   const progress = Math.max(step.measuredMs, counts.measuredMs) / step.durationMs;
-  const whole = {
+  const complete = {
     region,
     ...compareCanary(counts.live, counts.canary, limits, progress, { percent, release }),
   };
-  if (recent === undefined || whole.verdict === "unhealthy") return whole;
+  if (recent === undefined || complete.verdict === "unhealthy") return complete;
   const late = compareCanary(recent.live, recent.canary, limits, recent.measuredMs / recentWindowMs(step));
   const reason = `This comparison covers the most recent requests. ${late.reason}`;
-  return late.verdict === "unhealthy" ? { ...whole, ...late, reason } : whole;
+  return late.verdict === "unhealthy" ? { ...complete, ...late, reason } : complete;
 }
 
 function recentWindowMs({ durationMs }: CanaryStep): number {
   return Math.max(durationMs, RECENT_MS_MIN);
 }
 
-/** Returns the canary's percentage in a region during a step. */
 function regionPercent({ steps }: Canary, step: CanaryStep, region: string): number {
   return steps.slice(0, steps.indexOf(step) + 1).findLast((each) => each.region === region)?.percent ?? 0;
 }
@@ -337,7 +335,6 @@ export function nextCanaryCheckAt(canary: Canary, step: CanaryStep): number | un
   return step.waitingSince === undefined ? undefined : stepDeadline(canary, step);
 }
 
-/** Describes a step that has passed, in one line. */
 export function passedStepText(step: CanaryStep): string {
   const result = step.isInconclusive === true ? "no verdict at the deadline" : "healthy";
   const { canary, live } = stepComparison(step) ?? {};

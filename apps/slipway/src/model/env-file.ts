@@ -15,7 +15,6 @@ export class EnvFileError extends Error {
   override readonly name = "EnvFileError";
 }
 
-/** A parsed value and the offset just after it. */
 interface ParsedValue {
   readonly value: string;
   readonly end: number;

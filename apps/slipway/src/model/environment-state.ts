@@ -10,11 +10,9 @@ import type { FailureCode } from "./failure-codes.ts";
 
 export interface EnvironmentState {
   live: string | undefined;
-  /** True if a user has stopped the environment. */
   isStopped: boolean;
   /** The deployment for which the live version is being stopped, because both use the same files. */
   readonly replacing: string | undefined;
-  /** The number of the newest deployment. */
   readonly latestNumber: number;
   /** Set after a rollback. */
   hold: RollbackHold | undefined;
@@ -55,7 +53,6 @@ export interface DeploymentState {
 export interface DeploymentFailure {
   readonly code: FailureCode;
   readonly message: string;
-  /** The log lines that explain the failure. */
   readonly lines?: readonly string[];
 }
 

@@ -6,10 +6,9 @@ import { errorMessage } from "./error-reason.ts";
 export interface FailureKind {
   /** A one-sentence explanation for the user. */
   readonly meaning: string;
-  /** The suggested fix. */
   readonly hint: string;
-  /** Whether retrying the same deployment later may succeed. */
-  readonly isRetryable: boolean;
+  /** Whether retrying the same deployment later may succeed. Default: false. */
+  readonly isRetryable?: boolean;
 }
 
 export const FAILURE_KINDS = {
@@ -26,17 +25,14 @@ export const FAILURE_KINDS = {
   upload_too_large: {
     meaning: "The source exceeds the size limit.",
     hint: "Use a .slipwayignore file to exclude files that the build does not need.",
-    isRetryable: false,
   },
   source_not_found: {
     meaning: "The source was not found.",
     hint: "Check the path or branch that you deployed.",
-    isRetryable: false,
   },
   source_invalid: {
     meaning: "The source contains a file that cannot be stored.",
     hint: "Fix or remove the file named in the error message.",
-    isRetryable: false,
   },
   store_unavailable: {
     meaning: "The object store (--store) did not respond or rejected the request.",
@@ -46,37 +42,30 @@ export const FAILURE_KINDS = {
   not_stored: {
     meaning: "The deployment's files are not in the store.",
     hint: "If it was deployed with --store, restart Slipway with the same --store. Otherwise, deploy its source again.",
-    isRetryable: false,
   },
   settings_invalid: {
     meaning: "slipway.json has an invalid setting.",
     hint: "Fix the setting named in the error message.",
-    isRetryable: false,
   },
   build_detect_failed: {
     meaning: "The source is missing something required to build or start the application.",
     hint: "See the error message for details. If Slipway does not detect a command automatically, set it in slipway.json.",
-    isRetryable: false,
   },
   build_command_failed: {
     meaning: "The application's build failed.",
     hint: "Check the build log. If a variable is missing, add it with: slipway env set",
-    isRetryable: false,
   },
   build_oom: {
     meaning: "The build ran out of memory.",
     hint: "Reduce the build's parallelism, or build on a larger machine.",
-    isRetryable: false,
   },
   build_timeout: {
     meaning: "The build timed out or was waiting for interactive input.",
     hint: "Check the last lines of the build log. A build must not prompt for input.",
-    isRetryable: false,
   },
   build_too_large: {
     meaning: "The build output exceeds the size limit.",
     hint: "Remove files that the application does not need at runtime.",
-    isRetryable: false,
   },
   image_not_found: {
     meaning: "The image was not found in the registry.",
@@ -86,12 +75,10 @@ export const FAILURE_KINDS = {
   image_invalid: {
     meaning: "The image cannot run on this machine.",
     hint: "Fix the problem in the error message, then deploy again.",
-    isRetryable: false,
   },
   image_denied: {
     meaning: "The image belongs to a project that the deployment's token cannot access.",
     hint: "Use an image of one of the token's projects, or deploy with a token that includes the other project.",
-    isRetryable: false,
   },
   registry_denied: {
     meaning: "A registry rejected Slipway's request.",
@@ -121,7 +108,6 @@ export const FAILURE_KINDS = {
   image_required: {
     meaning: "The deployment has no image, but one of its regions is in a cluster.",
     hint: 'Add a Dockerfile, deploy an image with --image, or set "regions" to a region on this machine.',
-    isRetryable: false,
   },
   no_node: {
     meaning: "The cluster could not schedule the pods on any node.",
@@ -136,12 +122,10 @@ export const FAILURE_KINDS = {
   files_left_behind: {
     meaning: "The live version stores files in a location that the new version cannot access.",
     hint: 'For a VOLUME, declare it in the new image too. For a working directory, first deploy a version without an image ("dockerfile": false in slipway.json) that moves the files to DATA_DIR. For a cluster, copy the files to a volume claim. "keepsFiles": false skips this check: the new version then starts without these files, while the live version is still running.',
-    isRetryable: false,
   },
   files_conflict: {
     meaning: "The canary and the live version wrote files with the same path to their working directories.",
     hint: "Copy any data that you need from the canary's files. Then deploy with --skip-canary, which gives the new version the live version's files.",
-    isRetryable: false,
   },
   files_in_use: {
     meaning:
@@ -158,7 +142,6 @@ export const FAILURE_KINDS = {
   release_failed: {
     meaning: "The release command, such as a migration, failed. The previous version keeps running.",
     hint: "Check the log. Changes that the command already made are not reverted, and must be compatible with the previous version.",
-    isRetryable: false,
   },
   quota_exceeded: {
     meaning: "The deployment would exceed this machine's instance limit.",
@@ -168,22 +151,18 @@ export const FAILURE_KINDS = {
   no_region: {
     meaning: "The deployment uses a region that is not configured.",
     hint: "Use one of the regions listed in the error message, or restore the region.",
-    isRetryable: false,
   },
   region_unhealthy: {
     meaning: "The application did not become healthy.",
     hint: "Check the error message and the application's log.",
-    isRetryable: false,
   },
   smoke_failed: {
     meaning: "A test request to the application failed, so Slipway did not switch traffic to it.",
     hint: 'Check the deployment\'s log. If the application has no page at /, set "health" in slipway.json to a path that returns a status below 400.',
-    isRetryable: false,
   },
   secret_decrypt_failed: {
     meaning: "The environment's variables cannot be decrypted.",
     hint: "Restore secrets.key in the data directory, or set the variables again.",
-    isRetryable: false,
   },
   cancelled_by_user: {
     meaning: "A user cancelled the deployment, rollback, promotion or restart.",
@@ -193,22 +172,18 @@ export const FAILURE_KINDS = {
   canary_failed: {
     meaning: "The canary was less healthy than the live version, so Slipway rolled it back.",
     hint: "The live version has all traffic. Check the comparison and the logs, fix the release, then deploy again.",
-    isRetryable: false,
   },
   canary_inconclusive: {
     meaning: "A canary step had no verdict at its deadline, so Slipway rolled the canary back.",
     hint: 'The live version has all traffic. Deploy again when there is more traffic, raise "percent" or "maxWait", or set "onInconclusive" to "continue".',
-    isRetryable: false,
   },
   canary_unavailable: {
     meaning: "The new version cannot be compared with the live version.",
     hint: 'Deploy with --skip-canary, or remove "canary" from slipway.json. Both keep all persistent files. Set "keepsFiles" to false only if all data is in DATA_DIR and two versions can write to it concurrently, because the new version then starts without the files in the working directory.',
-    isRetryable: false,
   },
   superseded_by_newer: {
     meaning: "A newer deployment superseded this one.",
     hint: "If the newer deployment lacks changes that you need, deploy them again.",
-    isRetryable: false,
   },
   project_deleted: {
     meaning: "The project is scheduled for deletion.",
@@ -235,11 +210,9 @@ export function isFailureCode(code: unknown): code is FailureCode {
 
 export interface FailureDetails {
   readonly message: string;
-  /** The last log lines, which contain the details. */
   readonly lines: readonly string[];
 }
 
-/** Describes a failed deployment or command. */
 export function describeFailure(error: unknown): FailureDetails {
   const { lastLines } = asRecord(asRecord(error)["data"]);
   const lines = Array.isArray(lastLines) ? lastLines.filter((line) => typeof line === "string") : [];

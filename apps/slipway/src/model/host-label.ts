@@ -14,6 +14,6 @@ export function hostLabel(name: string, charactersMax = LABEL_CHARACTERS_MAX): s
     .replaceAll(/^-+|-+$/g, "");
   if (label.length > 0 && label.length <= charactersMax) return label;
   const hash = createHash("sha256").update(name).digest("hex").slice(0, HASH_CHARACTERS);
-  const kept = label.slice(0, charactersMax - HASH_CHARACTERS - 1).replaceAll(/-+$/g, "");
-  return kept === "" ? `app-${hash}` : `${kept}-${hash}`;
+  const retained = label.slice(0, charactersMax - HASH_CHARACTERS - 1).replaceAll(/-+$/g, "");
+  return retained === "" ? `app-${hash}` : `${retained}-${hash}`;
 }

@@ -11,7 +11,7 @@ const PART = /^[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*$/;
 const HOST = /^([a-z0-9]([a-z0-9.-]*[a-z0-9])?|\[[0-9a-f:]+\])(:\d{1,5})?$/i;
 const HUB_NAMES = new Set([DOCKER_HUB, "index.docker.io", "registry-1.docker.io"]);
 const NAME_CHARACTERS_MAX = 255;
-const SHOWN_DIGEST = "sha256:".length + 12;
+const SHORT_DIGEST_LENGTH = "sha256:".length + 12;
 
 export interface ImageName {
   /** The host and port. Undefined for Slipway's own registry. */
@@ -65,10 +65,9 @@ export function formatImageName({ registry, repository, reference }: ImageName):
   return `${host}${repository}${DIGEST_PATTERN.test(reference) ? "@" : ":"}${reference}`;
 }
 
-/** Abbreviates the digest in an image name. */
 export function shortImageName(image: string): string {
   const at = image.indexOf("@");
-  return at === -1 ? image : image.slice(0, at + 1 + SHOWN_DIGEST);
+  return at === -1 ? image : image.slice(0, at + 1 + SHORT_DIGEST_LENGTH);
 }
 
 /** Returns a registry's canonical name. Docker Hub has three names. */

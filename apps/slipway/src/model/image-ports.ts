@@ -7,7 +7,6 @@ export const NON_HTTP_PORTS: readonly number[] = [21, 22, 25, 53, 3306, 5432, 63
 const TLS_PORTS: readonly number[] = [443, 8443];
 
 export interface PortGuess {
-  /** The port that gets the traffic. */
   readonly port: number;
   /** Other ports that may serve HTTP. Never empty. */
   readonly others: readonly number[];

@@ -7,7 +7,6 @@ const ID_MAX = 2 ** 31 - 1;
 export interface ImageUser {
   readonly uid: number;
   readonly gid: number;
-  /** Supplementary groups. */
   readonly groups: readonly number[];
   readonly home: string;
   /** How the account differs from the one that Docker would use. */

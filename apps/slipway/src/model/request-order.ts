@@ -31,7 +31,6 @@ export interface Precedence {
   readonly recheckAt?: number;
 }
 
-/** Returns the request with which a new deployment goes live. */
 export function deployRequest(deployment: string): ActivationRequest {
   return { id: deployment, kind: "deploy", deployment, actor: "deployment", isRecorded: true };
 }

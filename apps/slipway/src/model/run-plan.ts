@@ -1,36 +1,26 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
+import { DEFAULT_SETTINGS } from "./app-settings.ts";
 import type { PortGuess } from "./image-ports.ts";
-import type { BuildResult, ImageConfig } from "./interfaces/builder.ts";
+import type { BuildResult } from "./interfaces/builder.ts";
 import type { InstanceSpec, Region, ResourceRequests } from "./interfaces/region.ts";
 import { resolvePatch } from "./patch-resolution/resolve-patch.ts";
 import type { ServiceDiscovery } from "./service-discovery.ts";
 import { workerLabels, type Worker } from "./workers.ts";
 
 /** The result of building a source. Contains everything needed to run it, now or at any later time. */
-export interface RunPlan {
+export interface RunPlan extends Omit<BuildResult, "artifact" | "warnings" | "isCached"> {
   /** Digest of the artifact. */
   readonly artifact: string;
-  /** See `BuildResult`. */
-  readonly image?: string;
-  readonly imageConfig?: ImageConfig;
   /** Set if Slipway had to choose among several ports. */
   readonly portGuess?: PortGuess;
-  readonly externalSettings?: BuildResult["externalSettings"];
-  readonly start: string;
-  readonly folder?: string;
-  /** The release command, which runs once before the deployment first starts. */
-  readonly release?: string;
   /** The workers. They run in the deployment's first region while it is live. */
   readonly workers?: readonly Worker[];
-  readonly settings: AppSettings;
   /**
    * The warnings from `resolvePatch`. Always set, possibly to an empty list, if `settings.kubernetes` has been resolved.
    * Plans from earlier Slipway releases do not have this field.
    */
   readonly patchWarnings?: readonly string[];
-  /** The names of the regions that the deployment runs in. */
   readonly regions: readonly string[];
   /** Set if one of the regions had edge replicas when the deployment was planned. */
   readonly discovery?: ServiceDiscovery;

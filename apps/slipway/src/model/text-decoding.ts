@@ -36,8 +36,8 @@ export function decodeText(bytes: Uint8Array): DecodedText {
 }
 
 function decodeNarrow(bytes: Uint8Array): DecodedText {
-  const whole = asUtf8(bytes);
-  if (whole !== undefined) return { text: whole };
+  const complete = asUtf8(bytes);
+  if (complete !== undefined) return { text: complete };
   // Decode line by line, because another editor may have appended to the file.
   const lines: string[] = [];
   let guessedLine = 0;
@@ -45,7 +45,9 @@ function decodeNarrow(bytes: Uint8Array): DecodedText {
     const end = bytes.indexOf(LINE_FEED, start) + 1 || bytes.length;
     const line = bytes.subarray(start, end);
     const text = asUtf8(line);
-    lines.push(text ?? Array.from(line, windowsCharacter).join(""));
+    lines.push(
+      text ?? Array.from(line, (byte) => WINDOWS_1252[byte - 0x80] ?? String.fromCodePoint(byte)).join(""),
+    );
     if (text === undefined) guessedLine ||= lines.length;
     start = end;
   }
@@ -106,8 +108,4 @@ function withAddedLinesInUtf8(bytes: Uint8Array): Uint8Array {
 
 function asUtf8(bytes: Uint8Array): string | undefined {
   return isUtf8(bytes) ? UTF_8.decode(bytes) : undefined;
-}
-
-function windowsCharacter(byte: number): string {
-  return WINDOWS_1252[byte - 0x80] ?? String.fromCodePoint(byte);
 }

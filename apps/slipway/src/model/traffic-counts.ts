@@ -7,8 +7,6 @@ export const SAMPLE_INTERVAL_MS = 10_000;
 const FIRST_MS = 0.1;
 const GROWTH = 1.09;
 const BUCKETS = 169;
-const STATUS_CLIENT_ERROR = 400;
-const STATUS_SERVER_ERROR = 500;
 const CANARY_COUNTS = [
   "inFlight",
   "abandoned",
@@ -54,7 +52,6 @@ export interface TrafficCounts {
 
 /** Requests to one environment in the interval that starts at `at`. Several samples of the same interval add up. */
 export interface TrafficSample extends TrafficCounts {
-  /** The environment ID. */
   readonly environment: string;
   /** A multiple of the interval's length, in epoch milliseconds. */
   readonly at: number;
@@ -82,7 +79,6 @@ export function emptyCounts(): TrafficCounts {
   return { requests: 0, clientErrors: 0, serverErrors: 0, latency: [] };
 }
 
-/** Returns the bucket that holds a latency. */
 export function latencyBucket(ms: number): number {
   return Math.min(Math.max(0, Math.ceil(Math.log(ms / FIRST_MS) / Math.log(GROWTH))), BUCKETS - 1);
 }
@@ -95,8 +91,8 @@ export function bucketUpperMs(bucket: number): number {
 /** Counts one request with its HTTP status and its latency in milliseconds. */
 export function countRequest(counts: TrafficCounts, status: number, ms: number): void {
   counts.requests += 1;
-  if (status >= STATUS_SERVER_ERROR) counts.serverErrors += 1;
-  else if (status >= STATUS_CLIENT_ERROR) counts.clientErrors += 1;
+  if (status >= 500) counts.serverErrors += 1;
+  else if (status >= 400) counts.clientErrors += 1;
   const { latency } = counts;
   const bucket = latencyBucket(ms);
   while (latency.length <= bucket) latency.push(0);
@@ -123,7 +119,6 @@ export function failingClientCount({ failingClients = "0" }: TrafficCounts): num
   return BigInt(`0x${failingClients}`).toString(2).replaceAll("0", "").length;
 }
 
-/** Returns the counts that the canary comparison uses. */
 export function comparedCounts({ excluded, ...all }: TrafficCounts): TrafficCounts {
   if (excluded === undefined) return all;
   const latency = all.latency.map((count, bucket) => count - (excluded.latency[bucket] ?? 0));

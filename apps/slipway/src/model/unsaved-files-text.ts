@@ -1,4 +1,4 @@
-const SHOWN_MAX = 3;
+const LISTED_MAX = 3;
 
 /** Describes files that a container will lose. The result is the predicate of a sentence, starting with "wrote". */
 export function unsavedFilesText(paths: readonly string[]): string {
@@ -7,6 +7,6 @@ export function unsavedFilesText(paths: readonly string[]): string {
 
 /** Quotes the first few paths for a message. */
 export function listPaths(paths: readonly string[]): string {
-  const formatted = paths.slice(0, SHOWN_MAX).map((path) => JSON.stringify(path));
-  return `${formatted.join(", ")}${paths.length > SHOWN_MAX ? " and more" : ""}`;
+  const formatted = paths.slice(0, LISTED_MAX).map((path) => JSON.stringify(path));
+  return `${formatted.join(", ")}${paths.length > LISTED_MAX ? " and more" : ""}`;
 }

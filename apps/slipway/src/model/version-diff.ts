@@ -1,5 +1,3 @@
-/** Describes how two versions differ, to help a user decide whether one should go live. */
-
 import { hash } from "node:crypto";
 
 import { formatCanarySteps } from "./canary-settings.ts";

@@ -19,7 +19,6 @@ export function workerLogName(label: string): string {
   return `worker.${label}`;
 }
 
-/** Returns the labels of all worker instances that should run. */
 export function workerLabels(workers: readonly Pick<Worker, "name" | "count">[] = []): readonly string[] {
   return workers.flatMap(({ name, count }) =>
     Array.from({ length: count }, (_, index) => workerLabel(name, index)),

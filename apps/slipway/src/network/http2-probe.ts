@@ -5,19 +5,16 @@ import { connect as connectSocket } from "node:net";
 
 import type { Address } from "../model/interfaces/region.ts";
 
-const STATUS_OK = 200;
-const STATUS_UNAVAILABLE = 503;
 /** An empty gRPC message, which requests the health of the whole server. */
 const EMPTY_MESSAGE = new Uint8Array(5);
 /** The SERVING response: an uncompressed two-byte message whose field 1 is 1. */
 const SERVING = "00000000020801";
 /** The gRPC statuses that indicate an unhealthy server: UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS. */
-const TROUBLES = new Set(["2", "4", "13", "14", "15"]);
+const UNHEALTHY_CODES = new Set(["2", "4", "13", "14", "15"]);
 const BODY_BYTES_MAX = 64;
 
 export interface Http2Request {
   readonly address: Address;
-  /** The request headers, including `:authority`. */
   readonly headers: OutgoingHttpHeaders;
   readonly signal: AbortSignal;
 }
@@ -49,8 +46,8 @@ export async function checkGrpcHealth(probe: Http2Request): Promise<GrpcHealth |
   const { headers, body } = await sendRequest(probe, call, EMPTY_MESSAGE);
   const code = headers["grpc-status"];
   if (typeof code !== "string") return undefined;
-  const isWell = code === "0" ? body.toString("hex") === SERVING : !TROUBLES.has(code);
-  return { status: isWell ? STATUS_OK : STATUS_UNAVAILABLE, headers, isKnown: code === "0" || !isWell };
+  const isWell = code === "0" ? body.toString("hex") === SERVING : !UNHEALTHY_CODES.has(code);
+  return { status: isWell ? 200 : 503, headers, isKnown: code === "0" || !isWell };
 }
 
 /** Sends a request on a new connection. If `message` is given and the response is gRPC, waits for the whole response. */

@@ -12,11 +12,13 @@ export const LISTEN_BACKLOG = 65_535;
 /** Listens on the requested port, or on the next free one. Returns the port. */
 export async function listenOnFreePort(
   server: Server,
-  wantedPort: number,
+  requestedPort: number,
   host = "127.0.0.1",
 ): Promise<number> {
   const ports =
-    wantedPort === 0 ? [0] : [...Array.from({ length: NEXT_PORTS_MAX }, (_, step) => wantedPort + step), 0];
+    requestedPort === 0
+      ? [0]
+      : [...Array.from({ length: NEXT_PORTS_MAX }, (_, step) => requestedPort + step), 0];
   for (const port of ports) {
     const listening = await listen(server, port, host);
     if (listening !== undefined) return listening;

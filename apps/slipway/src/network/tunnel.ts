@@ -1,5 +1,3 @@
-/** TCP connections through an HTTP, HTTPS or SOCKS5 proxy. */
-
 import { once } from "node:events";
 import { request as plainRequest, type IncomingMessage } from "node:http";
 import { request as secureRequest } from "node:https";

@@ -8,7 +8,6 @@ import type { OperationDeps } from "./dependencies.ts";
 
 export type AuditQuery = { readonly before?: number; readonly limit?: number; readonly scope?: TokenScope };
 
-/** An audit log entry for a user's action. */
 export interface AuditEntryView extends Required<AuditEntry> {
   readonly id: string;
 }

@@ -4,7 +4,7 @@
  */
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { environmentsWithProject, updateRow } from "../database/queries.ts";
+import { environmentsWithProject, updateRow, deploymentsOf } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinalStatus } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
@@ -37,10 +37,8 @@ export async function readBranches(reader: DbReader, project: string): Promise<R
   const branches = new Map<string, Branch>();
   for (const { id: environmentId, name: environment, branch } of environments) {
     if (branch === null) continue;
-    const rows = await reader
-      .selectFrom("deployment")
+    const rows = await deploymentsOf(reader, environmentId)
       .select(["id", "number", "source", "status"])
-      .where("environmentId", "=", environmentId)
       .orderBy("number", "desc")
       .execute();
     const pushes = rows.flatMap((row) => {

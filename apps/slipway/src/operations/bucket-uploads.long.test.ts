@@ -4,8 +4,7 @@ import { afterEach, describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
-import { BucketBlobs } from "../storage/bucket-blobs.ts";
-import { BucketUploadStore } from "../storage/bucket-upload-store.ts";
+import { BucketBlobs, BucketUploadStore } from "../storage/bucket-blobs.ts";
 import { FolderBlobs } from "../storage/folder-blobs.ts";
 import { FolderUploadStore } from "../storage/folder-upload-store.ts";
 import { BucketHarness } from "../testing/bucket-harness.ts";
@@ -14,14 +13,14 @@ import { openWorld, testUploads } from "./uploads.contract.ts";
 describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
   const bucket = new BucketHarness();
   const open = (directory, { secrets, clock }) => {
-    const [place, now] = [bucket.place(), () => clock.now()];
+    const [location, now] = [bucket.place(), () => clock.now()];
     return {
       objects: new BucketUploadStore(
-        place,
+        location,
         new FolderUploadStore(directory.file("uploads"), secrets, now),
         now,
       ),
-      blobs: new BucketBlobs(place, new FolderBlobs(directory.file("store"))),
+      blobs: new BucketBlobs(location, new FolderBlobs(directory.file("store"))),
       put: async (url, body) => assert.ok((await fetch(url, { method: "PUT", body })).ok),
     };
   };

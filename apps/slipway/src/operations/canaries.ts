@@ -1,17 +1,15 @@
 import { recordAudit } from "../database/audit.ts";
 import { runningCanary, writeCanary } from "../database/canaries.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { findRequest } from "../database/environment-requests.ts";
-import { dispatchEvent, readEnvState } from "../database/environment-state.ts";
+import { findRequest, dispatchEvent, readEnvState } from "../database/environment-state.ts";
 import { selectDeployment } from "../database/queries.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { canCompareCanary } from "../model/request-order.ts";
 import { instanceProblem } from "../workflows/canary-health.ts";
 import { waitUntil } from "../workflows/request-precedence.ts";
 import { canaryView, type CanaryAction, type CanaryView } from "./canary-view.ts";
-import { type OperationDeps, RefusedError, unknownDeployment } from "./dependencies.ts";
+import { RefusedError, unknownDeployment, requireRevision, type OperationDeps } from "./dependencies.ts";
 import type { ActionRequest } from "./environments.ts";
-import { requireRevision } from "./revision-guard.ts";
 
 export interface CanaryResult {
   /** "unchanged" means that the rollout was already in the requested state. */

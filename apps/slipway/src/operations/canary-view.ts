@@ -1,7 +1,7 @@
-/** A canary rollout, as the API reports it. */
-
 import { formatDuration } from "@holdfast/sdk";
+import type { Selectable } from "kysely";
 
+import type { DeploymentTable } from "../database/tables.ts";
 import { toHistoryStats, type VersionStats } from "../model/canary-evidence.ts";
 import { SAMPLE_GAP_MS_MAX } from "../model/canary-measurements.ts";
 import { minCanaryRequests } from "../model/canary-verdict.ts";
@@ -16,7 +16,7 @@ import {
   type CanaryStep,
   type RegionComparison,
 } from "../model/canary.ts";
-import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
+import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
 
 const MINUTE_MS = 60_000;
@@ -42,7 +42,6 @@ export interface CanaryView {
   readonly deadline?: { readonly at: number; readonly result: "rollback" | "continue" };
   /** The environment's requests in the ten minutes before the release command. Absent without such a command. */
   readonly beforeRelease?: VersionStats;
-  /** The actions that are currently possible. */
   readonly actions: readonly CanaryAction[];
 }
 
@@ -61,11 +60,7 @@ export interface CanaryStepView {
   readonly evidence: readonly RegionComparison[];
 }
 
-interface Row {
-  readonly id: string;
-  readonly status: DeploymentStatus;
-  readonly canary: string | null;
-}
+type Row = Pick<Selectable<DeploymentTable>, "id" | "status" | "canary">;
 
 export function canaryView(
   { id, status, canary: text }: Row,

@@ -1,6 +1,6 @@
-import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { findProject } from "../database/queries.ts";
+import { RefusedError, type OperationDeps, type RevisionGuard } from "./dependencies.ts";
 import { newId } from "./deploy-destinations.ts";
-import type { RevisionGuard } from "./revision-guard.ts";
 
 /** The default time during which a project's deletion can be undone. */
 export const DELETION_DELAY_MS = 3 * 24 * 3_600_000;
@@ -12,7 +12,6 @@ export interface PlannedDeletion {
   readonly isOld: boolean;
 }
 
-/** Schedules delayed project deletions. */
 export class ProjectDeletions {
   readonly #deps: OperationDeps;
 
@@ -52,11 +51,7 @@ export class ProjectDeletions {
   }
 
   async #findId(project: string): Promise<string> {
-    const row = await this.#deps.database.read
-      .selectFrom("project")
-      .select("id")
-      .where("name", "=", project)
-      .executeTakeFirst();
+    const row = await findProject(this.#deps.database.read, project);
     if (row !== undefined) return row.id;
     throw new RefusedError("not_found", `There is no project "${project}".`);
   }

@@ -1,7 +1,7 @@
 import { randomBytes, randomInt } from "node:crypto";
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { environmentsWithProject, updateRow } from "../database/queries.ts";
+import { environmentsWithProject, updateRow, insertRow, findProject } from "../database/queries.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { hostLabel } from "../model/host-label.ts";
 import { resolveEnvName, envNameWarning, previewName, type NamedEnvironment } from "../model/preview-name.ts";
@@ -94,11 +94,7 @@ async function projectWarnings(
 ): Promise<readonly string[]> {
   if (project === undefined || origin === undefined || hostLabel(project) === project) return [];
   const name = hostLabel(project);
-  const row = await reader
-    .selectFrom("project")
-    .select("origins")
-    .where("name", "=", name)
-    .executeTakeFirst();
+  const row = await findProject(reader, name);
   const origins = JSON.parse(row?.origins ?? "[]") as readonly string[];
   if (origins.length === 0 || origins.includes(origin)) return [];
   return [`"${project}" is treated as the existing project "${name}".`];
@@ -116,19 +112,16 @@ async function ensureEnvironment(
     return known;
   }
   const id = newId("env");
-  await change
-    .insertInto("environment")
-    .values({
-      id,
-      projectId: project.id,
-      name: environment,
-      label: await freeLabel(
-        change,
-        environment === PRODUCTION ? project.name : `${project.name}-${environment}`,
-      ),
-      createdAt: at,
-    })
-    .execute();
+  await insertRow(change, "environment", {
+    id,
+    projectId: project.id,
+    name: environment,
+    label: await freeLabel(
+      change,
+      environment === PRODUCTION ? project.name : `${project.name}-${environment}`,
+    ),
+    createdAt: at,
+  });
   const made = await findEnvironment(change, project.id, environment);
   if (made === undefined) throw new Error(`The environment ${id} was not found after it was created.`);
   await assignPort(change, made);
@@ -175,11 +168,7 @@ async function ensureProject(change: DbTransaction, to: DestinationInput, at: nu
   const { origin } = to;
   const name = hostLabel(to.project ?? to.name);
   requireInScope(to.scope, name);
-  const known = await change
-    .selectFrom("project")
-    .select(["id", "name", "origins", "deletionId"])
-    .where("name", "=", name)
-    .executeTakeFirst();
+  const known = await findProject(change, name);
   if (known === undefined) {
     const id = newId("project");
     // Look for an earlier project from the same origin, because the application may have been renamed by accident. Skip this
@@ -188,7 +177,7 @@ async function ensureProject(change: DbTransaction, to: DestinationInput, at: nu
       to.project === undefined && origin !== undefined ? await findByOrigin(change, origin) : null;
     const origins = JSON.stringify(origin === undefined ? [] : [origin]);
     const row = { id, name, origins, createdAt: at, deletionId: null, earlierId };
-    await change.insertInto("project").values(row).execute();
+    await insertRow(change, "project", row);
     return { id, name };
   }
   if (known.deletionId !== null) {

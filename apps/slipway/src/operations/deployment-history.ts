@@ -1,6 +1,5 @@
 import type { DbReader } from "../database/database.ts";
-import { requestsToStart } from "../database/environment-requests.ts";
-import { readEnvState } from "../database/environment-state.ts";
+import { requestsToStart, readEnvState } from "../database/environment-state.ts";
 import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
 import { rollbackChain } from "../model/activation.ts";
 import type { DeploymentActionInfo } from "../model/allowed-actions.ts";

@@ -2,10 +2,16 @@ import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction } from "../database/database.ts";
 import { dispatchEvent, readEnvPlan } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { projectUrlVariables } from "../database/project-url-variables.ts";
 import { deleteImageTag, storeImageTag } from "../database/pushed-images.ts";
-import { deploymentsWithProject, findRow, readRow, updateRow } from "../database/queries.ts";
-import { readVariableRows } from "../database/variables.ts";
+import {
+  deploymentsWithProject,
+  findRow,
+  readRow,
+  updateRow,
+  insertRow,
+  deploymentsOf,
+} from "../database/queries.ts";
+import { projectUrlVariables, readVariableRows } from "../database/variables.ts";
 import { newDeploymentId } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinalStatus } from "../model/deployment-status.ts";
@@ -21,9 +27,14 @@ import { parseScope, serializeScope, type TokenScope } from "../model/token-scop
 import { toDeploymentFailure, failDeployment } from "../workflows/deployment-rows.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
 import { ensureBranch } from "./branches.ts";
-import { type OperationDeps, RefusedError, unknownDeployment } from "./dependencies.ts";
+import {
+  RefusedError,
+  unknownDeployment,
+  requireRevision,
+  type OperationDeps,
+  type RevisionGuard,
+} from "./dependencies.ts";
 import { ensureDestination, type DeployDestination, type EnvironmentRef } from "./deploy-destinations.ts";
-import { requireRevision, type RevisionGuard } from "./revision-guard.ts";
 
 export interface NewDeployment extends DeployDestination, RevisionGuard {
   readonly source: DeploymentSource;
@@ -33,7 +44,6 @@ export interface NewDeployment extends DeployDestination, RevisionGuard {
   readonly actor: string;
   /** The idempotency key. Requests with the same key return the same deployment. */
   readonly clientKey?: string;
-  /** If true, the deployment ignores its "canary" setting. */
   readonly skipCanary?: boolean;
 }
 
@@ -60,11 +70,11 @@ interface StartedWorkflow {
  */
 export class Deployments {
   readonly #deps: OperationDeps;
-  readonly #onBegun: (deployment: StartedDeployment) => void;
+  readonly #onStarted: (deployment: StartedDeployment) => void;
 
-  constructor(deps: OperationDeps, onBegun: (deployment: StartedDeployment) => void = () => undefined) {
+  constructor(deps: OperationDeps, onStarted: (deployment: StartedDeployment) => void = () => undefined) {
     this.#deps = deps;
-    this.#onBegun = onBegun;
+    this.#onStarted = onStarted;
   }
 
   /** Records a deployment and starts it. Once recorded, the deployment proceeds even after a crash. */
@@ -78,31 +88,31 @@ export class Deployments {
     const { begun, replaced } = await database.change(async (change) => {
       const at = clock.now();
       const { source } = requested;
-      const { warnings, ...place } = await (source.kind === "git"
+      const { warnings, ...target } = await (source.kind === "git"
         ? ensureBranch(change, requested, source.branch, at)
         : ensureDestination(change, requested, at));
       if (source.kind === "image" && source.tag !== undefined)
-        await deleteImageTag(change, place.projectId, source.tag);
+        await deleteImageTag(change, target.projectId, source.tag);
       const known =
-        (await findByKey(change, place, requested)) ?? (await findSamePush(change, place, source));
+        (await findByKey(change, target, requested)) ?? (await findSamePush(change, target, source));
       if (known !== undefined) return { begun: known, replaced: [] };
-      await requireRevision(change, place.environmentId, requested);
-      const before = await readEnvPlan(change, place.environmentId);
-      const made = await this.#insert(change, place, requested, at);
+      await requireRevision(change, target.environmentId, requested);
+      const before = await readEnvPlan(change, target.environmentId);
+      const made = await this.#insert(change, target, requested, at);
       await recordDestination(change, made, warnings, at);
       const superseded = await dispatchEvent(
         change,
-        place.environmentId,
+        target.environmentId,
         "deploy",
         { deployment: made.id },
         at,
       );
-      const plan = planAfterCommand(before, await readEnvPlan(change, place.environmentId));
+      const plan = planAfterCommand(before, await readEnvPlan(change, target.environmentId));
       return { begun: { ...made, plan }, replaced: superseded };
     });
     if (replaced.length > 0) await desired.apply();
     if (begun.isOld) return begun;
-    this.#onBegun(begun);
+    this.#onStarted(begun);
     await this.begin(begun.id);
     return begun;
   }
@@ -244,34 +254,31 @@ export class Deployments {
 
   async #insert(
     change: DbTransaction,
-    place: EnvironmentRef,
+    target: EnvironmentRef,
     { source, tree, trigger, actor, clientKey, scope, skipCanary = false }: NewDeployment,
     at: number,
   ): Promise<StartedDeployment> {
-    const { environmentId, projectId, project } = place;
+    const { environmentId, projectId, project } = target;
     const { latestNumber } = await readRow(change, "environment", environmentId, ["latestNumber"]);
     const number = latestNumber + 1;
     const status = tree === undefined && source.kind !== "image" ? "awaiting_upload" : "queued";
     await updateRow(change, "environment", environmentId, { latestNumber: number });
     const id = newDeploymentId(project);
-    await change
-      .insertInto("deployment")
-      .values({
-        id,
-        environmentId,
-        number,
-        status,
-        source: JSON.stringify(source),
-        sourceDigest: tree?.digest ?? null,
-        skipsCanary: Number(skipCanary),
-        variables: await this.#sealVariables(change, environmentId),
-        trigger,
-        actor,
-        scope: serializeScope(scope),
-        clientKey: clientKey ?? null,
-        createdAt: at,
-      })
-      .execute();
+    await insertRow(change, "deployment", {
+      id,
+      environmentId,
+      number,
+      status,
+      source: JSON.stringify(source),
+      sourceDigest: tree?.digest ?? null,
+      skipsCanary: Number(skipCanary),
+      variables: await this.#sealVariables(change, environmentId),
+      trigger,
+      actor,
+      scope: serializeScope(scope),
+      clientKey: clientKey ?? null,
+      createdAt: at,
+    });
     await appendEvent(change, {
       at,
       projectId,
@@ -280,9 +287,9 @@ export class Deployments {
       kind: "status",
       detail: { from: null, to: status, number, trigger, actor },
     });
-    const detail = { trigger, number, environment: place.environment, ...(skipCanary && { skipCanary }) };
+    const detail = { trigger, number, environment: target.environment, ...(skipCanary && { skipCanary }) };
     await recordAudit(change, { at, actor, action: "deploy", target: id, detail });
-    return { ...place, id, number, source, isOld: false };
+    return { ...target, id, number, source, isOld: false };
   }
 
   /** Encrypts a snapshot of the current variables. Later changes apply only to the next deployment. */
@@ -320,10 +327,13 @@ async function recordDestination(
     stepKey: "once:environment",
     status: "done",
   } as const;
-  await change
-    .insertInto("step")
-    .values({ ...step, begunAt: at, endedAt: at, note: withWarnings(text, warnings), result: null })
-    .execute();
+  await insertRow(change, "step", {
+    ...step,
+    begunAt: at,
+    endedAt: at,
+    note: withWarnings(text, warnings),
+    result: null,
+  });
 }
 
 /** @throws RefusedError with a suggested fix, unless images can run. */
@@ -370,31 +380,27 @@ function sameSource(
  */
 async function findSamePush(
   change: DbTransaction,
-  place: EnvironmentRef,
+  target: EnvironmentRef,
   source: DeploymentSource,
 ): Promise<StartedDeployment | undefined> {
   if (source.kind !== "image" || source.tag === undefined) return undefined;
-  const newest = await change
-    .selectFrom("deployment")
+  const newest = await deploymentsOf(change, target.environmentId)
     .select(["id", "number", "source", "status"])
-    .where("environmentId", "=", place.environmentId)
     .orderBy("number", "desc")
     .limit(1)
     .executeTakeFirst();
   if (newest?.source !== JSON.stringify(source) || isFinalStatus(newest.status)) return undefined;
-  return { ...place, id: newest.id, number: newest.number, source, isOld: true };
+  return { ...target, id: newest.id, number: newest.number, source, isOld: true };
 }
 
 async function findByKey(
   change: DbTransaction,
-  place: EnvironmentRef,
+  target: EnvironmentRef,
   { clientKey, source }: NewDeployment,
 ): Promise<StartedDeployment | undefined> {
   if (clientKey === undefined) return undefined;
-  const row = await change
-    .selectFrom("deployment")
+  const row = await deploymentsOf(change, target.environmentId)
     .select(["id", "number", "source"])
-    .where("environmentId", "=", place.environmentId)
     .where("clientKey", "=", clientKey)
     .executeTakeFirst();
   if (row === undefined) return undefined;
@@ -404,5 +410,5 @@ async function findByKey(
       `The key "${clientKey}" was already used for ${row.id}, which has a different source.`,
     );
   }
-  return { ...place, id: row.id, number: row.number, source, isOld: true };
+  return { ...target, id: row.id, number: row.number, source, isOld: true };
 }

@@ -4,7 +4,7 @@ import { domainToASCII } from "node:url";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import type { DbTransaction } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { readRow } from "../database/queries.ts";
+import { readRow, insertRow } from "../database/queries.ts";
 import type { CertificateState } from "../model/interfaces/certificates.ts";
 import { isHostName, publicHost } from "../model/public-hosts.ts";
 import { isInScope, type TokenScope } from "../model/token-scope.ts";
@@ -64,7 +64,7 @@ export class Domains {
       }
       await requireUnreserved(change, host, environmentId, publicDomains);
       const createdAt = clock.now();
-      await change.insertInto("domain").values({ host, environmentId, createdAt }).execute();
+      await insertRow(change, "domain", { host, environmentId, createdAt });
       await this.#record(change, environmentId, { action: "domain add", host, actor });
       return { host, createdAt };
     });
@@ -127,9 +127,9 @@ export class Domains {
         .select(["domain.host", "domain.environmentId", "environment.projectId"])
         .where("domain.host", "in", hosts)
         .execute();
-      for (const { host, ...place } of rows) {
+      for (const { host, ...target } of rows) {
         const detail = { host, action: "certificate" };
-        await appendEvent(change, { at: clock.now(), ...place, kind: "domain", detail });
+        await appendEvent(change, { at: clock.now(), ...target, kind: "domain", detail });
       }
     });
   }

@@ -7,15 +7,20 @@ import type { DbTransaction, DbReader } from "../database/database.ts";
 import { dispatchEvent, readEnvPlan, readEnvState } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { findRow, readRow, updateRow } from "../database/queries.ts";
-import { actionBlocker, type DeploymentAction } from "../model/allowed-actions.ts";
+import { actionBlocker, isActionDone } from "../model/allowed-actions.ts";
 import type { AcceptedCommand } from "../model/command-transitions.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { planAfterCommand, plannedCanary, type WithPlan } from "../model/environment-plan.ts";
-import { type OperationDeps, RefusedError, unknownDeployment } from "./dependencies.ts";
+import {
+  RefusedError,
+  unknownDeployment,
+  requireRevision,
+  type OperationDeps,
+  type RevisionGuard,
+} from "./dependencies.ts";
 import { readActionContext, findRollbackTarget } from "./deployment-history.ts";
 import { reconcileAbandoned } from "./maintenance-loop.ts";
 import { submitRequest, wakeLiveDeployment } from "./request-submission.ts";
-import { requireRevision, type RevisionGuard } from "./revision-guard.ts";
 
 export interface ActionRequest extends RevisionGuard {
   readonly actor: string;
@@ -65,7 +70,7 @@ export class Environments {
       const message = `${deployment} is in a canary rollout. To skip its remaining steps, run: slipway canary promote ${deployment}`;
       throw new RefusedError("conflict", message);
     }
-    const { environmentId } = await this.#require("promote", deployment, ["it is already live"]);
+    const { environmentId } = await this.#require("promote", deployment);
     return this.#activate(environmentId, "promote", deployment, intent);
   }
 
@@ -83,7 +88,7 @@ export class Environments {
     // `seen` promises that a repetition is harmless, but ending a canary does not change the live version.
     const reliesOnSeen = intent.seen !== undefined && intent.seenCanary === undefined && to === undefined;
     if (intent.to !== undefined) {
-      const info = await this.#require("promote", intent.to, ["it is already live"]);
+      const info = await this.#require("promote", intent.to);
       if (info.environmentId !== environmentId)
         throw new RefusedError("invalid", `${intent.to} belongs to another environment.`);
     }
@@ -174,9 +179,7 @@ export class Environments {
   /** Stops a deployment. If it is live, requests then get an offline page. */
   async stopDeployment(deployment: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
     const { database, clock, desired } = this.#deps;
-    const { environmentId, isLive, status } = await this.#require("stop", deployment, [
-      "it is not running (status: stopped)",
-    ]);
+    const { environmentId, isLive, status } = await this.#require("stop", deployment);
     if (isLive) return this.stop(environmentId, actor, guard);
     await database.change(async (change) => {
       await requireRevision(change, environmentId, guard);
@@ -192,7 +195,7 @@ export class Environments {
 
   /** Restarts a live deployment that has stopped. */
   async wakeDeployment(deployment: string, intent: ActionRequest): Promise<ActivationResult> {
-    const { environmentId } = await this.#require("wake", deployment, ["it is already running"]);
+    const { environmentId } = await this.#require("wake", deployment);
     return this.wake(environmentId, intent);
   }
 
@@ -208,17 +211,12 @@ export class Environments {
     return wakeLiveDeployment(this.#deps, deployment, "visitor");
   }
 
-  async #require(action: DeploymentAction, deployment: string, allowed: readonly string[]) {
+  async #require(action: "promote" | "stop" | "wake", deployment: string) {
     const info = await readActionContext(this.#deps.database.read, deployment);
     if (info === undefined) throw unknownDeployment(deployment);
     const why = actionBlocker(action, info);
-    // The obstacles in `allowed` mean that the deployment is already in the requested state, which is not an error.
-    if (why !== undefined && !allowed.includes(why)) {
-      throw new RefusedError(
-        "conflict",
-        `Cannot ${action === "rollback" ? "roll back" : action} ${deployment}: ${why}.`,
-      );
-    }
+    if (why !== undefined && !isActionDone(action, info))
+      throw new RefusedError("conflict", `Cannot ${action} ${deployment}: ${why}.`);
     return info;
   }
 

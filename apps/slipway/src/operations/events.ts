@@ -4,7 +4,6 @@ import type { NewEvent } from "../database/event-log.ts";
 import { isInScope, type TokenScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
-/** An entry of the event log. */
 export interface EventView extends Omit<NewEvent, "kind"> {
   /** The sequence number, which increases without gaps. */
   readonly seq: number;
@@ -13,7 +12,6 @@ export interface EventView extends Omit<NewEvent, "kind"> {
 
 const PAGE = 100;
 
-/** Reads the ordered event log. */
 export class EventLog {
   readonly #deps: Pick<OperationDeps, "database">;
 
@@ -21,7 +19,6 @@ export class EventLog {
     this.#deps = deps;
   }
 
-  /** Returns the sequence number of the newest event. */
   async latest(): Promise<number> {
     const row = await this.#deps.database.read
       .selectFrom("counter")

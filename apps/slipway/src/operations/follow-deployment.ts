@@ -33,7 +33,7 @@ export async function followDeployment({
     const detail = await read();
     if (detail === undefined) return undefined;
     onChange(detail);
-    if (isDeployFinished(detail) && pendingWorkers(detail).length === 0) {
+    if (!IN_FLIGHT_STATUSES.includes(detail.status) && pendingWorkers(detail).length === 0) {
       endedAt ??= Date.now();
       const open = runningSteps(detail.steps);
       // The deployment is live before the edge replicas have confirmed the switch. A region that lags adds a note.
@@ -87,14 +87,6 @@ export function failingWorkers({
       reason: `${problem.kind === "start" ? "fails to start" : "keeps crashing"}: ${problem.reason}`,
     };
   });
-}
-
-/**
- * Returns whether the deployment has finished. A finished deployment has gone live, has been held back by a rollback, or
- * will never go live.
- */
-export function isDeployFinished({ status }: Pick<DeploymentDetail, "status">): boolean {
-  return !IN_FLIGHT_STATUSES.includes(status);
 }
 
 export function pause(ms: number, signal: AbortSignal): Promise<void> {

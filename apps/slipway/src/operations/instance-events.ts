@@ -11,7 +11,7 @@ export class InstanceEvents {
   readonly #onWarning: (message: string) => void;
   readonly #leave: ReadonlyArray<() => void>;
   /** The last recorded instance state of each deployment. */
-  #noted: ReadonlyMap<string, string>;
+  #recorded: ReadonlyMap<string, string>;
   #timer: NodeJS.Timeout | undefined;
   #lock: Promise<void> = Promise.resolve();
 
@@ -21,7 +21,7 @@ export class InstanceEvents {
   ) {
     this.#deps = deps;
     this.#onWarning = onWarning;
-    this.#noted = this.#snapshot();
+    this.#recorded = this.#snapshot();
     this.#leave = deps.regions.map((region) =>
       region.onChange(() => {
         this.#timer ??= setTimeout(() => this.#recordChanges(), BATCH_MS).unref();
@@ -53,9 +53,9 @@ export class InstanceEvents {
 
   #recordChanges(): void {
     this.#timer = undefined;
-    const before = this.#noted;
+    const before = this.#recorded;
     const now = this.#snapshot();
-    this.#noted = now;
+    this.#recorded = now;
     const changed = [...new Set([...before.keys(), ...now.keys()])].filter(
       (deployment) => before.get(deployment) !== now.get(deployment),
     );

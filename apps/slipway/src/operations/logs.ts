@@ -45,7 +45,6 @@ export interface LogSelection {
   readonly signal: AbortSignal;
 }
 
-/** Reads the logs of builds and instances. */
 export class Logs {
   readonly #directory: string;
   readonly #regions: readonly string[];

@@ -17,7 +17,6 @@ export interface MachineView {
     readonly name: string;
     readonly instances: number;
     readonly healthy: number;
-    /** Set if the region has edge replicas. */
     readonly edge?: RegionEdgeStatus;
   }>;
   /** The total instances of all running or starting deployments, and the maximum allowed. */

@@ -1,19 +1,25 @@
-import { pendingRequests, requestsToStart } from "../database/environment-requests.ts";
-import { dispatchEvent } from "../database/environment-state.ts";
-import { imagesToKeep } from "../database/images-to-keep.ts";
+import type { InvocationSummary } from "@holdfast/server";
+
+import { pendingRequests, requestsToStart, dispatchEvent } from "../database/environment-state.ts";
+import { imagesToKeep } from "../database/pushed-images.ts";
 import { updateRow } from "../database/queries.ts";
 import { isFinalStatus, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { parsePlan } from "../model/run-plan.ts";
+import { shouldRun } from "../model/unexpected-stop.ts";
 import { failDeployment } from "../workflows/deployment-rows.ts";
 import { commandExits } from "../workflows/regions.ts";
 import type { OperationDeps } from "./dependencies.ts";
 import { Deployments } from "./deployments.ts";
-import { restartIncompatible } from "./incompatible-workflows.ts";
-import { ProductionRestarter } from "./production-restarter.ts";
-import { recoverRequests } from "./request-submission.ts";
+import { recoverRequests, wakeLiveDeployment } from "./request-submission.ts";
 import { pruneDeployments } from "./retention.ts";
 
+const FIRST_DELAY_MS = 60_000;
+const DELAY_MS_MAX = 3_600_000;
+/** The error code of an attempt whose handler diverges from its journal. */
+const JOURNAL_MISMATCH = "journal-mismatch";
+/** The statuses of an in-flight invocation that has been attempted at least once. */
+const STARTED = ["ready", "running", "backing-off", "suspended", "paused"] as const;
 const INTERVAL_MS = 10_000;
 /**
  * The delay before the first check. The delay must be long enough for the engine to replay the in-flight journals. It is
@@ -33,7 +39,6 @@ export class MaintenanceLoop {
   readonly #timers: readonly NodeJS.Timeout[];
   readonly #stopped: ProductionRestarter;
   #lock: Promise<void> = Promise.resolve();
-  /** The time of the next check for old deployments. */
   #nextRetention = 0;
 
   constructor(deps: OperationDeps, onWarning: (message: string) => void) {
@@ -203,5 +208,83 @@ export async function reconcileAbandoned(deps: OperationDeps): Promise<void> {
       await updateRow(change, "deployment", id, { invocationId: null });
       await dispatchEvent(change, environmentId, "finish", { id }, deps.clock.now());
     });
+  }
+}
+
+/**
+ * Finds the workflows whose journals became incompatible with the code after a Slipway upgrade, and restarts them from the
+ * beginning with their original input. The engine does not retry such invocations itself.
+ *
+ * A restart repeats no side effects: finished builds are recorded in the database, and every other step first checks whether
+ * it has already been done. This function must not be called concurrently.
+ */
+async function restartIncompatible(deps: OperationDeps): Promise<void> {
+  const ids: string[] = [];
+  for await (const { id, lastFailure } of deps.engine.list({ status: STARTED }))
+    if (lastFailure?.errorCode === JOURNAL_MISMATCH) ids.push(id);
+  for (const id of ids) await restart(deps, id);
+}
+
+async function restart(deps: OperationDeps, invocationId: string): Promise<void> {
+  const failed = deps.engine.describe(invocationId);
+  if (failed === undefined || failed.result !== undefined) return; // An earlier restart killed it along with its caller.
+  // Killing only this invocation would make its caller fail. Instead, kill and restart the outermost caller, which also
+  // restarts everything that it called.
+  const { id } = outermost(deps, failed);
+  const handle = deps.engine.handle(id);
+  await handle.act("kill");
+  const { newInvocationId: newId } = await handle.act("restart");
+  if (newId === undefined) throw new Error(`Restarting ${id} did not create a new invocation`);
+  await deps.database.change(async (change) => {
+    for (const table of ["deployment", "request"] as const)
+      await change.updateTable(table).set({ invocationId: newId }).where("invocationId", "=", id).execute();
+  });
+}
+
+function outermost(deps: OperationDeps, invocation: InvocationSummary): InvocationSummary {
+  const { invokedBy } = invocation;
+  const caller = invokedBy?.kind === "invocation" ? deps.engine.describe(invokedBy.id) : undefined;
+  return caller === undefined || caller.result !== undefined ? invocation : outermost(deps, caller);
+}
+
+/**
+ * Restarts live production deployments that are stopped although they should be running, such as after a failed restart. A
+ * client's request also restarts them, but an application that only runs workers gets no requests. The delay doubles with
+ * each attempt, because every attempt adds steps to the deployment. It is kept in memory and starts over with Slipway.
+ */
+export class ProductionRestarter {
+  readonly #deps: OperationDeps;
+  readonly #retries = new Map<string, { readonly dueAt: number; readonly delayMs: number }>();
+
+  constructor(deps: OperationDeps) {
+    this.#deps = deps;
+  }
+
+  async restart(): Promise<void> {
+    const { database, clock } = this.#deps;
+    const rows = await database.read
+      .selectFrom("environment")
+      .innerJoin("deployment", "deployment.id", "environment.liveId")
+      .innerJoin("project", "project.id", "environment.projectId")
+      .select(["deployment.id", "deployment.status", "environment.name as environment", "project.deletionId"])
+      .select([
+        "environment.liveId",
+        "environment.replacingId",
+        "environment.isStopped",
+        "environment.isHandingOver",
+      ])
+      .where("environment.name", "=", PRODUCTION)
+      // Include the deployments that are starting, so that an attempt in progress does not reset the delay.
+      .where("deployment.status", "!=", "ready")
+      .execute();
+    const down = rows.filter(shouldRun);
+    for (const id of this.#retries.keys()) if (down.every((row) => row.id !== id)) this.#retries.delete(id);
+    for (const { id, status } of down) {
+      const retry = this.#retries.get(id);
+      if (status !== "stopped" || (retry !== undefined && clock.now() < retry.dueAt)) continue;
+      const delayMs = retry === undefined ? FIRST_DELAY_MS : Math.min(2 * retry.delayMs, DELAY_MS_MAX);
+      this.#retries.set(id, { dueAt: clock.now() + delayMs, delayMs });
+      if (retry !== undefined) await wakeLiveDeployment(this.#deps, id, "slipway");
+    }
   }
 }

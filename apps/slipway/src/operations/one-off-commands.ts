@@ -44,13 +44,13 @@ export class OneOffCommands {
   }
 
   /**
-   * Starts a command. `words` holds the program and its arguments, which are not subject to shell expansion. An idle
+   * Starts a command. `args` holds the program and its arguments, which are not subject to shell expansion. An idle
    * deployment is woken first, as it would be for an HTTP request. `requireHostAccess` is called if the command would run
    * outside a container. It should throw to deny access.
    */
   async begin(
     environmentId: string,
-    words: readonly string[],
+    args: readonly string[],
     actor: string,
     requireHostAccess?: () => void,
   ): Promise<StartedCommand> {
@@ -59,7 +59,7 @@ export class OneOffCommands {
     if (sleeping.status !== "ready") await new Environments(this.#deps).wake(environmentId, { actor });
     const { deployment, plan } = await this.#live(environmentId);
     if (plan.image === undefined) requireHostAccess?.();
-    const text = words.map(quotePosix).join(" ");
+    const text = args.map(quotePosix).join(" ");
     await database.change(async (change) => {
       const target = await environmentTitle(change, environmentId);
       const detail = { command: text.slice(0, RECORDED_LETTERS), deployment };
@@ -118,15 +118,15 @@ export class OneOffCommands {
       .where("environment.id", "=", environmentId)
       .executeTakeFirst();
     const name = await environmentTitle(read, environmentId);
-    const refuse = (why: string): RefusedError =>
+    const reject = (why: string): RefusedError =>
       new RefusedError("conflict", `Cannot run a command in ${name}: ${why}.`);
     const plan = parsePlan(row?.plan ?? null);
-    if (row === undefined || plan === undefined) throw refuse("it has no live deployment. Deploy first");
+    if (row === undefined || plan === undefined) throw reject("it has no live deployment. Deploy first");
     if (row.deletionId !== null)
-      throw refuse("its project is scheduled for deletion. Restore the project first");
-    if (row.isStopped === 1) throw refuse('it is stopped. Start it with "wake" first');
+      throw reject("its project is scheduled for deletion. Restore the project first");
+    if (row.isStopped === 1) throw reject('it is stopped. Start it with "wake" first');
     if (row.replacingId !== null || row.isHandingOver === 1)
-      throw refuse("its files are being handed over to another version. Retry when that version is live");
+      throw reject("its files are being handed over to another version. Retry when that version is live");
     return { deployment: row.id, status: row.status, plan };
   }
 }

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { transitionStatus } from "../database/status-transition.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { ProductionRestarter } from "./production-restarter.ts";
+import { ProductionRestarter } from "./maintenance-loop.ts";
 
 it("production that stopped unexpectedly is restarted with growing delays, unless a user stopped it", async () => {
   await using world = await TestSlipway.open();

@@ -1,10 +1,7 @@
-/** Requests in flight, as the API reports them. */
-
 import type { Selectable } from "kysely";
 
 import type { DbReader } from "../database/database.ts";
-import type { RequestRow } from "../database/environment-requests.ts";
-import { readEnvState } from "../database/environment-state.ts";
+import { readEnvState, type RequestRow } from "../database/environment-state.ts";
 import type { DeploymentTable, EnvironmentTable } from "../database/tables.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import { competingDeployment, environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";

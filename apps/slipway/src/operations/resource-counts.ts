@@ -5,7 +5,6 @@ import {
 } from "../model/deployment-status.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
-/** Counts of the rows of all projects. */
 export interface ResourceCounts {
   readonly projects: number;
   readonly environments: number;

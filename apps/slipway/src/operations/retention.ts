@@ -5,10 +5,10 @@ import type { OperationDeps } from "./dependencies.ts";
 
 const DAY_MS = 86_400_000;
 /** Every deployment is kept for this long. */
-const KEPT_MS = 14 * DAY_MS;
-/** After `KEPT_MS`, each environment keeps this many previously live deployments as rollback targets. */
-const KEPT_LIVE = 10;
-const EVENTS_KEPT_MS = 30 * DAY_MS;
+const RETENTION_MS = 14 * DAY_MS;
+/** After `RETENTION_MS`, each environment keeps this many previously live deployments as rollback targets. */
+const RETAINED_LIVE = 10;
+const EVENT_RETENTION_MS = 30 * DAY_MS;
 
 /**
  * Deletes old deployments with their sources, artifacts and logs. Safe to interrupt and repeat, because the rows are deleted
@@ -22,14 +22,16 @@ export async function pruneDeployments(deps: OperationDeps): Promise<readonly st
     .select(["deployment.status", "deployment.removeAt", "environment.liveId"])
     .orderBy("deployment.number", "desc")
     .execute();
-  const kept = new Map<string, number>();
+  const retained = new Map<string, number>();
   const old = rows.filter(({ id, environmentId, liveAt, createdAt, removeAt, status, liveId }) => {
     if (id === liveId || RUNNING_STATUSES.includes(status) || IN_FLIGHT_STATUSES.includes(status))
       return false;
-    const count = (kept.get(environmentId) ?? 0) + (liveAt === null ? 0 : 1);
-    kept.set(environmentId, count);
+    const count = (retained.get(environmentId) ?? 0) + (liveAt === null ? 0 : 1);
+    retained.set(environmentId, count);
     if (removeAt !== null && removeAt <= now) return true;
-    return Math.max(createdAt, liveAt ?? 0) < now - KEPT_MS && (liveAt === null || count > KEPT_LIVE);
+    return (
+      Math.max(createdAt, liveAt ?? 0) < now - RETENTION_MS && (liveAt === null || count > RETAINED_LIVE)
+    );
   });
   for (const { id } of old) {
     await store.release(id);
@@ -42,7 +44,7 @@ export async function pruneDeployments(deps: OperationDeps): Promise<readonly st
   await database.change((change) =>
     change
       .deleteFrom("event")
-      .where("at", "<", now - EVENTS_KEPT_MS)
+      .where("at", "<", now - EVENT_RETENTION_MS)
       .execute(),
   );
   await deleteUploads(deps).catch((error: unknown) => {

@@ -1,11 +1,10 @@
 import { createHash, randomBytes } from "node:crypto";
 
 import { recordAudit } from "../database/audit.ts";
-import { findRow, updateRow } from "../database/queries.ts";
+import { findRow, updateRow, insertRow } from "../database/queries.ts";
 import type { TokenTable } from "../database/tables.ts";
 import { hostLabel } from "../model/host-label.ts";
-import type { Role } from "../model/roles.ts";
-import { parseScope, serializeScope, type TokenScope } from "../model/token-scope.ts";
+import { parseScope, serializeScope, type Role, type TokenScope } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import { newId } from "./deploy-destinations.ts";
 
@@ -28,7 +27,7 @@ export interface NewToken extends TokenView {
 const SECRET_BYTES = 24;
 const PREFIX = "slipway_";
 /** The minimum interval between updates of `usedAt`, so that most requests do not wait for a write. */
-const USE_NOTED_MS = 60_000;
+const USE_RECORDED_MS = 60_000;
 
 /** Manages the access tokens of remote users and programs. */
 export class Tokens {
@@ -48,16 +47,12 @@ export class Tokens {
     return rows.map(toView);
   }
 
-  create(name: string, role: Role, actor: string, projects?: TokenScope): Promise<NewToken> {
-    return this.#store(newSecret(), name, role, actor, projects);
-  }
-
-  async #store(
-    token: string,
+  async create(
     name: string,
     role: Role,
     actor: string,
     projects?: TokenScope,
+    token = newSecret(),
   ): Promise<NewToken> {
     const scope = projects && checkedScope(projects);
     const { database, clock } = this.#deps;
@@ -73,10 +68,7 @@ export class Tokens {
       const taken = await change.selectFrom("token").select("id").where("name", "=", name).executeTakeFirst();
       if (taken !== undefined)
         throw new RefusedError("name_taken", `A token named "${name}" already exists.`);
-      await change
-        .insertInto("token")
-        .values({ ...row, hash: hashToken(token) })
-        .execute();
+      await insertRow(change, "token", { ...row, hash: hashToken(token) });
       const detail = { role, ...(scope && { projects: scope }) };
       await recordAudit(change, { at: row.createdAt, actor, action: "token create", target: name, detail });
     });
@@ -85,7 +77,9 @@ export class Tokens {
 
   /** Creates an initial admin token if there are no tokens. */
   async createFirst(token = newSecret()): Promise<NewToken | undefined> {
-    return (await this.list()).length === 0 ? this.#store(token, "first", "admin", "slipway") : undefined;
+    return (await this.list()).length === 0
+      ? this.create("first", "admin", "slipway", undefined, token)
+      : undefined;
   }
 
   /** Returns true if a token is valid. Unlike `find`, does not record a use. */
@@ -123,7 +117,7 @@ export class Tokens {
     ).executeTakeFirst();
     if (row === undefined) return undefined;
     const usedAt = clock.now();
-    if (usedAt - (row.usedAt ?? 0) >= USE_NOTED_MS) {
+    if (usedAt - (row.usedAt ?? 0) >= USE_RECORDED_MS) {
       await database.change((change) => updateRow(change, "token", row.id, { usedAt }));
     }
     return toView(row);

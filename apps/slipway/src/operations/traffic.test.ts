@@ -4,8 +4,7 @@ import { it } from "node:test";
 import { TrafficHistory } from "../database/traffic-history.ts";
 import { countRequest, emptyCounts } from "../model/traffic-counts.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { toTrafficRange } from "./traffic-range.ts";
-import { TrafficStats } from "./traffic.ts";
+import { toTrafficRange, TrafficStats } from "./traffic.ts";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

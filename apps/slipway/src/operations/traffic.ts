@@ -13,9 +13,20 @@ import {
   type TrafficSample,
 } from "../model/traffic-counts.ts";
 import { CanarySamples } from "./canary-samples.ts";
-import type { OperationDeps } from "./dependencies.ts";
-import { toTrafficRange, chooseResolution, type TrafficRange, type RequestedRange } from "./traffic-range.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
 
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
+const RANGE_MS_MAX = 30 * DAY_MS;
+
+/** The interval lengths that a response can have. The longest one covers any range with two intervals. */
+const STEPS_MS: readonly number[] = [
+  ...[10, 20, 30].map((seconds) => seconds * 1_000),
+  ...[1, 2, 3, 5, 10, 15, 20, 30].map((minutes) => minutes * MINUTE_MS),
+  ...[1, 2, 3, 6, 12].map((hours) => hours * HOUR_MS),
+  ...[1, 2, 7, 30].map((days) => days * DAY_MS),
+];
 /** Canary rollouts get the samples more often than the history, so that a rollback is fast. */
 const TAKE_MS = 1_000;
 const COLLECT_MS = 5_000;
@@ -29,7 +40,6 @@ const BEFORE_RELEASE_MS = 600_000;
 
 /** An interval with at least one request. */
 export interface TrafficPoint {
-  /** The start of the interval. */
   readonly at: number;
   readonly requests: number;
   readonly clientErrors: number;
@@ -85,7 +95,6 @@ export class TrafficStats {
     this.#canaries = new CanarySamples(deps, (environment, at) => this.#before(environment, at));
   }
 
-  /** Starts collecting and pruning in the background. */
   start(onWarning: (message: string) => void): void {
     const prune = (): void =>
       void this.prune().catch((error: unknown) => {
@@ -144,8 +153,8 @@ export class TrafficStats {
       .orderBy("environment.createdAt")
       .execute();
     const environments: TrafficOverview["environments"][number][] = [];
-    for (const { id, ...place } of rows.filter(({ project }) => isInScope(scope, project))) {
-      environments.push({ ...place, points: this.#sums(id, range).map(toPoint) });
+    for (const { id, ...target } of rows.filter(({ project }) => isInScope(scope, project))) {
+      environments.push({ ...target, points: this.#sums(id, range).map(toPoint) });
       await nextTick();
     }
     return { ...range, environments };
@@ -233,4 +242,50 @@ function toPercentiles(counts: TrafficCounts): Pick<TrafficPoint, "p50" | "p99">
 function toPoint(sample: TrafficSample): TrafficPoint {
   const { at, requests, clientErrors, serverErrors } = sample;
   return { at, requests, clientErrors, serverErrors, ...toPercentiles(sample) };
+}
+
+interface RequestedRange {
+  /** The length of a range that ends now, in milliseconds. Default: one hour. */
+  readonly last?: number;
+  readonly from?: number;
+  /** Default: now. */
+  readonly to?: number;
+  /** The maximum number of intervals. At least 2. */
+  readonly points: number;
+}
+
+/** Intervals start at `from + i * stepMs`. All times are in epoch milliseconds. */
+interface TrafficRange {
+  readonly from: number;
+  /** The end of the data. It equals `now` if the last interval is unfinished. */
+  readonly to: number;
+  readonly now: number;
+  readonly stepMs: number;
+}
+
+/** Widens the range to whole intervals of the shortest possible length, and limits it to the last 30 days. */
+export function toTrafficRange({ last, points, ...input }: RequestedRange, now: number): TrafficRange {
+  if (last !== undefined && (input.from !== undefined || input.to !== undefined))
+    throw new RefusedError("invalid", 'Specify either "last", or "from" and "to".');
+  if (input.to !== undefined && (input.from === undefined || input.from >= input.to))
+    throw new RefusedError("invalid", '"to" requires a "from" that is earlier.');
+  const clamped = (time: number): number => Math.min(Math.max(time, now - RANGE_MS_MAX), now);
+  const start = clamped(input.from ?? now - (last ?? HOUR_MS));
+  const end = clamped(input.to ?? now);
+  const rangeWith = (stepMs: number): TrafficRange => ({
+    from: Math.floor(start / stepMs) * stepMs,
+    to: Math.min(Math.ceil(end / stepMs) * stepMs, now),
+    now,
+    stepMs,
+  });
+  const isPossible = ({ from, to, stepMs }: TrafficRange): boolean =>
+    to - from <= points * stepMs && from >= now - chooseResolution(stepMs).keepMs;
+  return STEPS_MS.map(rangeWith).find(isPossible) ?? rangeWith(RANGE_MS_MAX);
+}
+
+/** Returns the longest stored resolution that divides `stepMs`. */
+function chooseResolution(stepMs: number): (typeof TRAFFIC_RESOLUTIONS)[number] {
+  const resolution = TRAFFIC_RESOLUTIONS.findLast((each) => stepMs % each.stepMs === 0);
+  if (resolution === undefined) throw new Error(`No stored resolution divides ${stepMs} ms.`);
+  return resolution;
 }

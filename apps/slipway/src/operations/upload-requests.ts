@@ -1,6 +1,6 @@
-import { findRow } from "../database/queries.ts";
+import { findRow, insertRow } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import type { ObjectInfo } from "../model/interfaces/object-store.ts";
+import type { BlobInfo } from "../model/interfaces/blobs.ts";
 import type { TokenScope } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import { newId } from "./deploy-destinations.ts";
@@ -34,18 +34,14 @@ export class UploadRequests {
   }
 
   /** Creates an upload for a source archive and returns its URL. `api` is the address at which the client reaches Slipway. */
-  async create(
-    { bytes, sha256 }: ObjectInfo,
-    api: string,
-    { tokenId }: UploadOwner = {},
-  ): Promise<NewUpload> {
+  async create({ bytes, sha256 }: BlobInfo, api: string, { tokenId }: UploadOwner = {}): Promise<NewUpload> {
     const { database, clock, objects } = this.#deps;
     const upload = newId("upload");
     const createdAt = clock.now();
     const expiresAt = createdAt + UPLOAD_MS;
     const row = { id: upload, bytes, sha256, tokenId: tokenId ?? null, createdAt, expiresAt };
     const url = await objects.addressFor(upload, { bytes, expiresAt, api });
-    await database.change((change) => change.insertInto("upload").values(row).execute());
+    await database.change((change) => insertRow(change, "upload", row));
     return { upload, url, expiresAt };
   }
 

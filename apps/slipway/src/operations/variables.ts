@@ -2,6 +2,7 @@ import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { readEnvPlan } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { insertRow } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
 import { EnvFileError, VARIABLE_NAME_RULE, RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
 import { ALL_PREVIEWS, PRODUCTION } from "../model/environment-names.ts";
@@ -24,7 +25,6 @@ export interface VariableOwner {
   readonly scope?: TokenScope;
 }
 
-/** The location of an owner's variable rows. */
 interface VariableLocation extends EnvironmentRef {
   readonly table: "variable" | "previewVariable";
 }
@@ -47,7 +47,6 @@ export interface NewVariable {
 
 /** Describes which variables changed and when the change takes effect. */
 export interface VariableChange {
-  /** The names of the variables whose value changed. */
   readonly changed: readonly string[];
   readonly note: string;
 }
@@ -212,10 +211,7 @@ export class Variables {
       changedAt: clock.now(),
     };
     if (row === undefined) {
-      await change
-        .insertInto(table)
-        .values({ environmentId, name, ...values })
-        .execute();
+      await insertRow(change, table, { environmentId, name, ...values });
     } else {
       await change
         .updateTable(table)

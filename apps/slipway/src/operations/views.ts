@@ -1,16 +1,15 @@
-/** The user-facing views of projects, environments and deployments. */
-
 import type { Selectable } from "kysely";
 
-import type { RequestRow } from "../database/environment-requests.ts";
-import { projectUrlVariable, projectUrlVariables } from "../database/project-url-variables.ts";
+import type { RequestRow } from "../database/environment-state.ts";
 import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
 import { projectRevision, environmentRevision } from "../database/revisions.ts";
 import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
+import { projectUrlVariable, projectUrlVariables } from "../database/variables.ts";
 import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/allowed-actions.ts";
 import { isProjectDeployment } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
+import type { DeploymentFailure, RollbackHold } from "../model/environment-state.ts";
 import { FAILURE_KINDS, type FailureCode, type FailureKind } from "../model/failure-codes.ts";
 import type { Instance, InstanceFailure, WorkerReadiness } from "../model/interfaces/region.ts";
 import { readinessFields } from "../model/patch/worker-readiness.ts";
@@ -58,7 +57,6 @@ export interface EnvironmentView extends EnvironmentActivity {
   readonly liveNumber?: number;
   /** The time at which the live deployment started receiving traffic. */
   readonly liveSince?: number;
-  /** The web instances of the live deployment. */
   readonly instances: {
     readonly all: number;
     readonly healthy: number;
@@ -86,12 +84,7 @@ export interface EnvironmentView extends EnvironmentActivity {
   /** The rollout that currently receives a share of the traffic. */
   readonly canary?: CanaryView;
   /** Set after a rollback. Deployments up to this number do not go live automatically. */
-  readonly held?: {
-    readonly upTo: number;
-    readonly actor: string;
-    readonly at: number;
-    readonly reason?: string;
-  };
+  readonly held?: Omit<RollbackHold, "reason"> & { readonly reason?: string };
 }
 
 export interface DeploymentView {
@@ -137,11 +130,7 @@ export interface DeploymentView {
   readonly waitsFor?: RequestView & { readonly for: "result" | "release" };
 }
 
-export interface FailureView extends FailureKind {
-  readonly code: FailureCode;
-  readonly message: string;
-  readonly lines: readonly string[];
-}
+export type FailureView = Required<FailureKind & DeploymentFailure>;
 
 export type RegionInstance = Instance & { readonly region: string };
 
@@ -150,7 +139,6 @@ export interface DeploymentDetail extends DeploymentView {
   readonly steps: readonly StepView[];
   /** The image name with its digest, if the deployment runs as an image. A name without a host is in Slipway's own registry. */
   readonly image?: string;
-  /** The instances of the web process. */
   readonly instances: readonly RegionInstance[];
   /** The workers, if any. They have instances only while the deployment is live. */
   readonly workers?: readonly (Pick<Worker, "name" | "count"> & {
@@ -226,10 +214,14 @@ export class Views {
   /** Returns an environment and its host name. By default, selects the production environment of the only project. */
   async place(project?: string, environment?: string): Promise<EnvironmentRef & { readonly host: string }> {
     const { database, publicDomains } = this.#deps;
-    const place = await findDestination(database.read, project, environment, this.#scope);
+    const target = await findDestination(database.read, project, environment, this.#scope);
     const domains = await database.read.selectFrom("domain").selectAll().execute();
-    const [host] = environmentHosts({ id: place.environmentId, label: place.label }, publicDomains, domains);
-    return { ...place, host };
+    const [host] = environmentHosts(
+      { id: target.environmentId, label: target.label },
+      publicDomains,
+      domains,
+    );
+    return { ...target, host };
   }
 
   branches(project: string): Promise<ReadonlyMap<string, Branch>> {
@@ -369,13 +361,13 @@ export class Views {
     if (row === undefined || info === undefined) return undefined;
     const steps = await database.read
       .selectFrom("step")
-      .select(["name", "attempt", "status", "begunAt", "endedAt", "note"])
+      .select(["name", "attempt", "status", "begunAt", "endedAt", "note", "result"])
       .where("deploymentId", "=", id)
       .orderBy("begunAt")
       .orderBy("name")
       .orderBy("attempt")
       .execute();
-    const problem = workflowProblem(engine.describe(row.invocationId ?? ""));
+    const problem = workflowProblem(engine.describe(row.invocationId ?? ""), steps);
     const againstLive = await this.#diffWithLive(row);
     const earlierProject = await this.#earlierProject(row);
     const plan = parsePlan(row.plan);
@@ -391,7 +383,7 @@ export class Views {
     return {
       ...this.#view(row),
       actions: possibleActions(info),
-      steps: steps.map(({ endedAt, note, ...step }) => ({
+      steps: steps.map(({ endedAt, note, result: _result, ...step }) => ({
         ...step,
         ...optional("endedAt", endedAt),
         ...optional("note", note === "" ? null : note),
@@ -559,7 +551,7 @@ type DeploymentRow = Selectable<DeploymentTable> & {
 
 function failureView(row: DeploymentRow, code: FailureCode): FailureView {
   const lines = row.failureLines === null ? [] : (JSON.parse(row.failureLines) as readonly string[]);
-  return { code, message: row.failureMessage ?? "", lines, ...FAILURE_KINDS[code] };
+  return { code, message: row.failureMessage ?? "", lines, isRetryable: false, ...FAILURE_KINDS[code] };
 }
 
 /** Returns an object with the given property, or an empty object if the value is null. */

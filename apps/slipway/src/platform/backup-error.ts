@@ -1,10 +1,12 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
 /**
  * Thrown when a backup cannot be created or restored. The first line of the message gives the cause, and later lines suggest
  * fixes.
  */
 export class BackupError extends Error {
   override readonly name = "BackupError";
-  /** The machine-readable error code. */
   readonly code:
     | "not_a_backup"
     | "backup_cut_off"
@@ -20,4 +22,17 @@ export class BackupError extends Error {
     super(message);
     this.code = code;
   }
+}
+
+/** Created before the first restored file. Renamed to `RESTORED_MARKER` once the last file is on disk. */
+export const RESTORING_MARKER = "restore-unfinished";
+/** Marks a completed restore. The first start deletes it. */
+export const RESTORED_MARKER = "restored";
+
+export function rejectPartialRestore(directory: string): void {
+  if (!existsSync(join(directory, RESTORING_MARKER))) return;
+  throw new BackupError(
+    "restore_unfinished",
+    `A restore into ${directory} has not finished.\nIf it was interrupted, run it again.`,
+  );
 }

@@ -10,7 +10,7 @@ import { ContainerEngine } from "../runtimes/container-engine/container-engine.t
 import type { Config } from "./config.ts";
 import { createBucketClient } from "./open-store.ts";
 
-const SILENCE_MS = 10_000;
+const IDLE_MS = 10_000;
 /** The name used in probe requests. It need not exist. */
 const NAME = "doctor";
 
@@ -22,7 +22,6 @@ export interface DoctorFinding {
   readonly text: string;
 }
 
-/** Returns one finding per configured connector. */
 export function checkConnectors(config: Config): Promise<readonly DoctorFinding[]> {
   const { store, registry, containers, environment } = config;
   const findings = [
@@ -36,7 +35,7 @@ export function checkConnectors(config: Config): Promise<readonly DoctorFinding[
     containers &&
       runCheck("containers", async () => {
         const engine = new ContainerEngine(containers.socket);
-        const response = await engine.call<{ Version: string }>("GET", "/version", { silenceMs: SILENCE_MS });
+        const response = await engine.call<{ Version: string }>("GET", "/version", { idleMs: IDLE_MS });
         return `${containers.socket} is reachable, version ${response.Version}`;
       }),
     ...config.kubernetes.map((cluster) =>
@@ -57,14 +56,14 @@ async function checkRegistry(name: string, { registryAuth, environment }: Config
     actions: "pull",
     logins: new RegistryLogins(registryAuth, environment),
     signal: new AbortController().signal,
-    silenceMs: SILENCE_MS,
+    idleMs: IDLE_MS,
   });
   await session.ask("manifests/latest");
   return `${name} is readable`;
 }
 
-function runCheck(subject: string, ask: () => Promise<string>): Promise<DoctorFinding> {
-  return ask().then(
+function runCheck(subject: string, query: () => Promise<string>): Promise<DoctorFinding> {
+  return query().then(
     (text) => ({ subject, isFine: true, text }),
     (error: unknown) => ({ subject, isFine: false, text: errorReason(error).replaceAll("\n", " ") }),
   );

@@ -59,17 +59,17 @@ class Project {
     const { state, canary: number, previous } = this.simulation;
     const [live, canary, earlier] = [state.live, number, previous].map((each) => this.#ids[Number(each)]);
     const client = this.#client;
-    const place = { project: this.#name };
+    const target = { project: this.#name };
     const commands = {
       redeploy: async () => this.#ids.push((await client.redeploy(live)).id),
-      rollback: () => client.rollBack(place),
-      "rollback to live": () => client.rollBack(place, { to: live }),
+      rollback: () => client.rollBack(target),
+      "rollback to live": () => client.rollBack(target, { to: live }),
       "promote previous": () => client.promote(earlier),
       abort: () => client.canary(canary, "abort"),
       "promote canary": () => client.canary(canary, "promote"),
       cancel: () => client.cancel(canary),
-      stop: () => client.stop(place),
-      wake: () => client.wake(place),
+      stop: () => client.stop(target),
+      wake: () => client.wake(target),
       "canary fails": async () => writeFileSync(this.#broken.file(canary), ""),
       "live fails": async () => writeFileSync(this.#broken.file(live), ""),
     };

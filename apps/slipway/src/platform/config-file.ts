@@ -41,9 +41,9 @@ export function withConfigFile(
   cwd: string,
 ): EnvVars {
   const named = options.config ?? environment["SLIPWAY_CONFIG"] ?? "";
-  const usual = join(resolveDataDir(options, environment, cwd), CONFIG_FILE);
-  if (named === "" && !existsSync(usual)) return environment;
-  const path = named === "" ? usual : resolve(workingDirectory(environment, cwd), named);
+  const fallback = join(resolveDataDir(options, environment, cwd), CONFIG_FILE);
+  if (named === "" && !existsSync(fallback)) return environment;
+  const path = named === "" ? fallback : resolve(workingDirectory(environment, cwd), named);
   const added = readVariables(path).filter(([variable]) => (environment[variable] ?? "") === "");
   return { ...environment, ...Object.fromEntries(added) };
 }

@@ -16,7 +16,6 @@ import { LISTENER_DEFAULTS } from "../proxy/edge-listener.ts";
 import { parseTrustedHeaders } from "../proxy/forwarded-headers.ts";
 import type { EdgeConfig } from "../proxy/open-edge.ts";
 import { parseTrustedProxies } from "../proxy/request-origin.ts";
-import { containerSocket } from "../runtimes/container-engine/engine-address.ts";
 import type { ContainerSettings } from "../runtimes/containers/containers.ts";
 import { parseClusterSettings, type ClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
 import { DEFAULT_DATA_DIR, SAMPLE_APP_DIR } from "./installation.ts";
@@ -35,7 +34,6 @@ export { readSetting, UsageError, type Setting };
 
 export type EnvVars = Readonly<Record<string, string | undefined>>;
 
-/** Slipway's configuration on this machine. */
 export interface Config extends PublicAddress, SecretFiles {
   readonly dataDirectory: string;
   /** The MySQL address. If undefined, Slipway uses a SQLite file in the data directory. */
@@ -61,7 +59,6 @@ export interface Config extends PublicAddress, SecretFiles {
   readonly registry: string | undefined;
   /** The file with registry credentials. If undefined, Docker's own file is used. */
   readonly registryAuth: string | undefined;
-  /** Patterns of the tags that start previews. */
   readonly previewTags: readonly string[];
   /** The bucket. If undefined, sources, artifacts and images are stored in the data directory. */
   readonly store: BucketConfig | undefined;
@@ -71,7 +68,6 @@ export interface Config extends PublicAddress, SecretFiles {
   readonly containers: ContainerSettings | undefined;
   /** Additional regions, each a namespace in a cluster. */
   readonly kubernetes: readonly ClusterSettings[];
-  /** The command line that runs npm. */
   readonly npm: string;
   /** Environment of this process. `childEnvironment` decides what child processes get. */
   readonly environment: EnvVars;
@@ -256,7 +252,6 @@ export const SERVER_SETTINGS = {
   ),
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
-/** The settings given on the command line, keyed by flag name. */
 export type SettingFlags = { readonly [Name in keyof typeof SERVER_SETTINGS]?: string } & {
   readonly data?: string;
 };
@@ -346,7 +341,6 @@ function parseKind(flag: string, input = "all"): "all" | "images" {
   throw new UsageError(`${flag} is "${input}", but must be "all" or "images".`);
 }
 
-/** Reads the settings of the store and of scheduled backups. */
 function readBuckets(
   input: SettingFlags,
   environment: EnvVars,
@@ -449,14 +443,10 @@ function edgeConfig(input: SettingReader, from: string): EdgeConfig {
     host,
     tlsPort: tlsPort === undefined ? undefined : readSetting(TLS_PORT, tlsPort),
     trustedProxies,
-    trustedHeaders: readTrustedHeaders(input("trustHeaders")),
+    trustedHeaders: checked("--trust-headers:", () => parseTrustedHeaders(input("trustHeaders") ?? "")),
     certificateFolder,
     authority: authorityConfig(input, from),
   };
-}
-
-function readTrustedHeaders(list = ""): readonly string[] {
-  return checked("--trust-headers:", () => parseTrustedHeaders(list));
 }
 
 /** Reports a parser's error as a `UsageError` about `subject`. */
@@ -517,4 +507,20 @@ function npmCommand(environment: EnvVars): string {
   const script = environment["npm_execpath"];
   const isNpm = script !== undefined && /npm-cli\.c?js$/.test(script) && existsSync(script);
   return isNpm ? `"${process.execPath}" "${script}"` : "npm";
+}
+
+/**
+ * Resolves "docker", "podman" or "unix:///…" to a socket path. Remote engines are unsupported because they cannot mount
+ * local files.
+ */
+function containerSocket(
+  address: string,
+  environment: Readonly<Record<string, string | undefined>>,
+): string | undefined {
+  if (address === "docker") return socketPath(environment["DOCKER_HOST"] ?? "") ?? "/var/run/docker.sock";
+  return address === "podman" ? "/run/podman/podman.sock" : socketPath(address);
+}
+
+function socketPath(address: string): string | undefined {
+  return /^unix:\/\/(\/.+)$/.exec(address)?.[1];
 }

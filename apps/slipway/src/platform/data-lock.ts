@@ -61,7 +61,7 @@ export function lockData(directory: string, info: ServerInfo): DataLock {
     database.exec("BEGIN EXCLUSIVE");
   } catch (error) {
     database.close();
-    if (isBusy(error)) throw new DataLockedError(directory, readServerInfo(directory));
+    if (isSqliteBusy(error)) throw new DataLockedError(directory, readServerInfo(directory));
     throw error;
   }
   const describe = (more: ServerInfo): void => {
@@ -108,7 +108,7 @@ export function isProcessAlive(pid: number): boolean {
   }
 }
 
-function isBusy(error: unknown): boolean {
+export function isSqliteBusy(error: unknown): boolean {
   const { errcode } = asRecord(error);
   return typeof errcode === "number" && (errcode & PRIMARY_CODE) === SQLITE_BUSY;
 }

@@ -8,12 +8,11 @@ import { findOwnedProcesses, killOrphans } from "../processes/orphans.ts";
 import { sendMessage } from "../proxy/control-messages.ts";
 import { edgeLifelinePath } from "../proxy/edge-process.ts";
 import { ENGINE_SOCKET_FILE, removeOrphans } from "../runtimes/containers/orphan-containers.ts";
-import { readIfExists } from "../runtimes/files/version-folder.ts";
 import { STOP_GRACE_MS } from "../runtimes/local/open-regions.ts";
 import { SupervisedProcess, LIFELINE_FILE } from "../runtimes/supervisor/supervised-process.ts";
+import { readIfExists } from "../secrets/private-files.ts";
 import { resumeProcesses } from "./backup/pause-processes.ts";
 
-/** Returns whether the data directory's edge proxy is running. */
 export function isEdgeRunning(dataDirectory: string): Promise<boolean> {
   return isDetachedRunning(edgeLifelinePath(dataDirectory));
 }
@@ -45,9 +44,8 @@ export async function stopDetached(
   return { edge: edge !== undefined, instances: instances.length };
 }
 
-/** Removes the containers whose supervisors were killed. */
 async function removeContainers(dataDirectory: string): Promise<void> {
-  const socket = readIfExists(join(dataDirectory, ENGINE_SOCKET_FILE));
+  const socket = readIfExists(join(dataDirectory, ENGINE_SOCKET_FILE))?.toString();
   if (socket === undefined) return;
   const { ContainerEngine } = await import("../runtimes/container-engine/container-engine.ts");
   // If the engine is unavailable, the next Slipway run removes them.

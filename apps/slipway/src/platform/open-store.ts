@@ -7,10 +7,8 @@ import type { BlobStore } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
-import { BucketBlobs } from "../storage/bucket-blobs.ts";
-import type { BucketLocation } from "../storage/bucket-location.ts";
+import { BucketBlobs, BucketUploadStore, type BucketLocation } from "../storage/bucket-blobs.ts";
 import { bucketPrefixes, hasUsedBucket } from "../storage/bucket-prefixes.ts";
-import { BucketUploadStore } from "../storage/bucket-upload-store.ts";
 import { FolderBlobs } from "../storage/folder-blobs.ts";
 import { FolderUploadStore } from "../storage/folder-upload-store.ts";
 import { UsageError, type BucketConfig, type Config } from "./config.ts";
@@ -23,7 +21,6 @@ const TIMEOUTS = { attemptsMax: 5, firstRetryMs: 250, responseMsMax: 15_000 };
 
 type StoreConfig = Pick<Config, "dataDirectory" | "store" | "environment">;
 
-/** The storage for sources, artifacts and images. */
 export interface Stores {
   readonly blobs: BlobStore;
   readonly store: BlobTreeStore;

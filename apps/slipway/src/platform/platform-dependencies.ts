@@ -24,7 +24,6 @@ import { openDatabase, type DbOutageOptions } from "./database/open-database.ts"
 import { openStores, type Stores } from "./open-store.ts";
 import { systemClock } from "./system-clock.ts";
 
-/** Callbacks that report platform events for display. */
 export interface PlatformEvents extends DbOutageOptions {
   /** Called when a deployment starts, however it was triggered. */
   readonly onDeployment: (deployment: StartedDeployment) => void;
@@ -37,7 +36,6 @@ export interface PlatformDeps extends Dependencies, Pick<Stores, "blobs" | "ownU
   readonly folders: AppFolders;
   readonly images: ImageService;
   readonly uploads: LocalSources;
-  /** The repositories that receive Git pushes. */
   readonly repositories: GitRepositories;
   /** The directory with one log subdirectory per deployment. */
   readonly deploymentsDirectory: string;
@@ -95,9 +93,9 @@ export async function openPlatformDeps(config: Config, events: PlatformEvents): 
   const { onWarning } = events;
   const identity = secrets.derive("kubernetes");
   const regions = [...local, ...(await openClusters(config, { identity, images, logPath, onWarning }))];
-  const front = openEdge({ config: config.edge, clock, dataDirectory: owner, lingerMs, regions, onWarning });
+  const proxy = openEdge({ config: config.edge, clock, dataDirectory: owner, lingerMs, regions, onWarning });
   const hostNames = { baseDomain: LOCAL_DOMAIN, publicDomains: config.publicDomains };
-  const { edge } = front;
+  const { edge } = proxy;
   const desired = new DesiredState({ database, secrets, regions, edge, ...hostNames, onWarning });
   const workspace = {
     remove: (deployment: string): Promise<void> =>
@@ -115,7 +113,7 @@ export async function openPlatformDeps(config: Config, events: PlatformEvents): 
     dataDirectory: owner,
     buildsImages: canRun,
   });
-  const own = { database, secrets, store, recorder, regions, builder, ...front, desired, workspace, uploads };
+  const own = { database, secrets, store, recorder, regions, builder, ...proxy, desired, workspace, uploads };
   return {
     ...own,
     ...stores,

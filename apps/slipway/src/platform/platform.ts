@@ -1,5 +1,6 @@
 import { join } from "node:path";
 
+import { TerminalError } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 
 import { findSource, requireBuildPlan } from "../builders/source.ts";
@@ -14,7 +15,7 @@ import { viewMachine, type MachineView } from "../operations/machine-view.ts";
 import { MaintenanceLoop } from "../operations/maintenance-loop.ts";
 import { Operations } from "../operations/operations.ts";
 import { TrafficStats } from "../operations/traffic.ts";
-import { whenServed } from "../operations/when-served.ts";
+import type { Views } from "../operations/views.ts";
 import { killOrphans } from "../processes/orphans.ts";
 import type { GitRepositories } from "../sources/git-repositories.ts";
 import { defineServices, servablesOf } from "../workflows/services.ts";
@@ -48,7 +49,6 @@ export interface FolderDeployment {
 
 /** A running Slipway: the durable workflows on Holdfast, plus the regions, edge proxy and builder on this machine. */
 export class Platform extends Operations {
-  /** The repositories that receive Git pushes. */
   readonly repositories: GitRepositories;
   readonly images: ImageService;
   readonly backups: OnlineBackups;
@@ -59,7 +59,7 @@ export class Platform extends Operations {
   readonly #closing = new AbortController();
   readonly #deps: OperationDeps;
   readonly #engine: Holdfast;
-  readonly #machine: PlatformDeps;
+  readonly #parts: PlatformDeps;
   readonly #program: string;
   readonly #publicProxy: Config["publicProxy"];
   readonly #schedule: BackupSchedule | undefined;
@@ -81,7 +81,7 @@ export class Platform extends Operations {
     super(deps, parts.machine.deploymentsDirectory, onDeployment);
     this.#deps = deps;
     this.#engine = parts.engine;
-    this.#machine = parts.machine;
+    this.#parts = parts.machine;
     this.#program = launchCommand(parts.config.environment);
     this.#publicProxy = parts.config.publicProxy;
     this.#maintenance = new MaintenanceLoop(deps, onWarning);
@@ -169,7 +169,7 @@ export class Platform extends Operations {
   }
 
   machine(scope?: TokenScope): Promise<MachineView> {
-    const { dataDirectory } = this.#machine;
+    const { dataDirectory } = this.#parts;
     return viewMachine(
       this.#deps,
       {
@@ -182,14 +182,12 @@ export class Platform extends Operations {
     );
   }
 
-  /** Directory of a deployment's logs. */
   sourceDirectory(deployment: string): string {
-    return join(this.#machine.deploymentsDirectory, deployment);
+    return join(this.#parts.deploymentsDirectory, deployment);
   }
 
-  /** Returns the digest of a directory's current source. */
   digestOf(directory: string): Promise<string> {
-    return this.#machine.uploads.digestOf(directory);
+    return this.#parts.uploads.digestOf(directory);
   }
 
   /**
@@ -198,15 +196,14 @@ export class Platform extends Operations {
    * @throws TerminalError with the reason if the directory has nothing to deploy.
    */
   async deploy({ directory, ...requested }: FolderDeployment): Promise<StartedDeployment> {
-    const { name, folder } = findSource(directory, this.#machine.dataDirectory);
+    const { name, folder } = findSource(directory, this.#parts.dataDirectory);
     if (!this.images.canRun) requireBuildPlan(directory);
     const source = { kind: "directory", directory, ...(folder === undefined ? {} : { folder }) } as const;
     return this.deployments.create({ ...requested, name, origin: directory, source });
   }
 
-  /** Accepts a source uploaded from another machine. */
   async acceptUpload(upload: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.#machine.ownUploads.accept(upload, pass, content);
+    await this.#parts.ownUploads.accept(upload, pass, content);
   }
 
   /** Resolves when an environment's live deployment is healthy and serves requests. */
@@ -220,15 +217,41 @@ export class Platform extends Operations {
    */
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     this.#closing.abort();
-    if (options.keep !== true) disownProcesses(this.#machine.dataDirectory);
-    this.#machine.closeStore();
+    if (options.keep !== true) disownProcesses(this.#parts.dataDirectory);
+    this.#parts.closeStore();
     await this.presence.ifAvailable(Promise.resolve(this.#schedule?.close()));
     await this.presence.ifAvailable(Promise.all([this.#maintenance.close(), this.#instanceEvents.close()]));
-    await this.#machine.edge.close(options);
+    await this.#parts.edge.close(options);
     await this.traffic.close();
     // Close the engine first. Its steps may wait for regions, which stop responding once they are closed.
     await this.#engine.close();
-    await Promise.all(this.#machine.regions.map((region) => region.close(options)));
+    await Promise.all(this.#parts.regions.map((region) => region.close(options)));
     await this.#deps.database.close();
+  }
+}
+
+/** Resolves when an environment's live deployment is healthy and serves requests. */
+export async function whenServed(
+  { regions, edge }: OperationDeps,
+  views: Views,
+  { host, live }: { readonly host: string; readonly live: string },
+  signal: AbortSignal,
+): Promise<void> {
+  const detail = await views.deployment(live);
+  const where = regions.filter(({ name }) => detail?.regions.includes(name) === true);
+  try {
+    const waits = where.map((region) => region.whenHealthy(live, signal));
+    // A cluster may be unreachable for a long time while the other regions serve traffic.
+    if (where.some(({ takes }) => takes === "images"))
+      await Promise.any(waits).catch(() => Promise.all(waits));
+    else await Promise.all(waits);
+    await edge.visit(host, signal);
+  } catch (error) {
+    // The environment may have stopped the deployment after a failure. Regions do not know the reason, so read it from the
+    // deployment.
+    const { status, failure } = (await views.deployment(live)) ?? {};
+    if (status !== "stopped" || failure === undefined) throw error;
+    const { code, message, lines } = failure;
+    throw new TerminalError(message, { code, data: { lastLines: lines } });
   }
 }

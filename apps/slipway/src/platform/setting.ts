@@ -1,5 +1,3 @@
-/** Defines and parses a single server setting. */
-
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }

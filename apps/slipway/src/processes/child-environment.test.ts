@@ -18,8 +18,8 @@ it("applications inherit the shared variables and none of Slipway's own", () => 
     PATH: ["/repository/node_modules/.bin", "/usr/bin"].join(delimiter),
   };
   const root = join("/data", "app");
-  const place = { owner: "/data", root, directory: join(root, "apps", "web") };
-  const { PATH = "", ...others } = childEnvironment(ours, place, { PORT: "4000" });
+  const location = { owner: "/data", root, directory: join(root, "apps", "web") };
+  const { PATH = "", ...others } = childEnvironment(ours, location, { PORT: "4000" });
   assert.deepEqual(others, {
     HOME: "/home/ann",
     LANG: "de_DE.UTF-8",

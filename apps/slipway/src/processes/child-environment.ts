@@ -23,7 +23,6 @@ const TOOLS_OF_OTHERS = /[\\/]node_modules[\\/](\.bin|.*node-gyp-bin)[\\/]?$/;
 export interface ChildLocation {
   /** The directory that the program belongs to: the data directory or one of its subdirectories. */
   readonly owner: string;
-  /** The program's working directory. */
   readonly directory: string;
   /** The application's root directory, if it is an ancestor of `directory`. Default: `directory`. */
   readonly root?: string;

@@ -2,18 +2,14 @@ import { spawn, type ChildProcess } from "node:child_process";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 
-import { signalGroup } from "./process-group.ts";
+import { signalGroup, type ProgramOptions } from "./process-group.ts";
 
 const WATCHDOG = fileURLToPath(new URL("watchdog.ts", import.meta.url));
 
 /** How long a program has to exit before it is killed. */
 const GRACE_MS = 3_000;
 
-export interface GuardedProcessOptions {
-  /** The command line, which a shell runs. */
-  readonly commandLine: string;
-  readonly directory: string;
-  readonly environment: Readonly<Record<string, string>>;
+export interface GuardedProcessOptions extends Omit<ProgramOptions, "onOutput"> {
   /** The file descriptor for both stdout and stderr, or "pipe". */
   readonly output: number | "pipe";
 }

@@ -48,8 +48,6 @@ const POLL_MS = 500;
 const CONNECT_PAUSE_MS = 10;
 /** The maximum length of the temporary directory's path. Systems allow about 100 bytes for a whole socket path. */
 const FOLDER_BYTES_MAX = 80;
-const PRIVATE_MODE = 0o600;
-const FOLDER_MODE = 0o700;
 /** The error codes that mean that a socket's process has exited. */
 const GONE = new Set(["ENOENT", "ECONNREFUSED"]);
 /** The error codes that mean that a file no longer exists. */
@@ -119,11 +117,11 @@ export class Lifeline {
   }
 
   #wait(until: number): void {
-    const look = (): void => {
+    const check = (): void => {
       if (performance.now() >= until || !this.#canBeFound()) this.#options.onAbandoned();
       else this.#wait(until);
     };
-    this.#alone = setTimeout(look, Math.max(0, Math.min(until - performance.now(), POLL_MS)));
+    this.#alone = setTimeout(check, Math.max(0, Math.min(until - performance.now(), POLL_MS)));
   }
 
   #canBeFound(): boolean {
@@ -132,7 +130,7 @@ export class Lifeline {
       if (process.platform === "win32" || existsSync(this.#socket)) return true;
       // Recreate the socket. Systems delete temporary files after a few days.
       removeSocket(this.#socket);
-      mkdirSync(dirname(this.#socket), { mode: FOLDER_MODE });
+      mkdirSync(dirname(this.#socket), { mode: 0o700 });
       this.#server.close().listen(this.#socket);
     } catch {
       // A transient disk error must not stop an application.
@@ -169,7 +167,7 @@ export async function startDetached(program: DetachedProgram): Promise<Socket> {
   const last = findSocketPath(file);
   if (last !== undefined) removeSocket(last); // The previous process has exited. If it was killed, it could not remove its socket.
   const socket = newSocketPath();
-  writeFileSync(`${file}.new`, socket, { mode: PRIVATE_MODE });
+  writeFileSync(`${file}.new`, socket, { mode: 0o600 });
   appendFileSync(`${file}.new`, `\n${readIdentity(`${file}.new`)}`);
   renameSync(`${file}.new`, file);
   const words = [module, socket, String(lingerMs), file, ...args];

@@ -12,7 +12,6 @@ const RECORD_BYTES = 16;
 const END_AT = 4;
 const TIME_AT = 8;
 const READ_RECORDS = 4_096;
-const PRIVATE_MODE = 0o600;
 
 export function logTimesPath(log: string): string {
   return `${log}.times`;
@@ -51,7 +50,7 @@ export class LogTimesWriter {
   }
 
   #open(): number {
-    const file = (this.#file = openSync(this.#path, "a", PRIVATE_MODE));
+    const file = (this.#file = openSync(this.#path, "a", 0o600));
     this.size = fstatSync(file).size;
     const partial = this.size % RECORD_BYTES;
     if (partial > 0) this.#truncate(this.size - partial);

@@ -7,9 +7,9 @@
  * another process cannot be read, so nothing is found.
  */
 
+import { readdirSync, readFileSync } from "node:fs";
 import { sep } from "node:path";
 
-import { listPids, readProcFile, signalProcess } from "./process-table.ts";
 import { findWithPs } from "./ps-and-lsof.ts";
 
 /** Set in every process that Slipway starts. Holds the data directory, or the subdirectory that the program belongs to. */
@@ -58,4 +58,33 @@ function findByVariable(matches: (variable: string) => boolean): readonly number
     .filter((name) => name !== String(process.pid))
     .filter((pid) => readProcFile(pid, "environ").split("\0").some(matches))
     .map(Number);
+}
+
+/** Inspects and signals processes that may exit at any time. */
+export function signalProcess(pid: number, signal: number | NodeJS.Signals): boolean {
+  try {
+    return process.kill(pid, signal);
+  } catch {
+    return false; // The process has exited, or belongs to another user.
+  }
+}
+
+/** Reads a file under /proc. Returns an empty string if the process has exited or belongs to another user. */
+export function readProcFile(pid: number | string, file: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${file}`, "utf8");
+  } catch {
+    return "";
+  }
+}
+
+/** Returns the process group: the third field after the program name, which may itself contain spaces and parentheses. */
+export function processGroup(pid: string): number {
+  const stat = readProcFile(pid, "stat");
+  return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2]);
+}
+
+/** Lists the IDs of all processes. Requires Linux. */
+export function listPids(): readonly string[] {
+  return readdirSync("/proc").filter((name) => /^\d+$/.test(name));
 }

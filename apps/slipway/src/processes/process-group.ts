@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 
 import { killWindowsTree } from "./kill-windows-tree.ts";
-import { signalProcess } from "./process-table.ts";
+import { signalProcess } from "./orphans.ts";
 
 /** How long to wait for remaining output after a program exits. Its child processes may keep the output streams open forever. */
 const FINAL_OUTPUT_MS = 1_000;

@@ -22,7 +22,6 @@ const LOG_BYTES_MAX = 10 * 1024 * 1024;
 export const SLIPWAY_LOG_PREFIX = "[slipway] ";
 
 const LINE_END = 10;
-const PRIVATE_MODE = 0o600;
 
 /**
  * A log file with a size limit. A full file is rotated to `NAME.1`, replacing any existing file of that name. The new file
@@ -48,12 +47,12 @@ export class RotatingLog {
 
   /** `at` is the time at which the program wrote the data, in epoch milliseconds, if it is known. */
   write(data: Uint8Array, at?: number): void {
-    const room = this.#times.size < LOG_BYTES_MAX ? this.#bytesMax - this.#size : 0;
-    if (data.length <= room) {
+    const capacity = this.#times.size < LOG_BYTES_MAX ? this.#bytesMax - this.#size : 0;
+    if (data.length <= capacity) {
       this.#append(data, at);
       return;
     }
-    const cut = data.subarray(0, Math.max(room, 0)).lastIndexOf(LINE_END) + 1;
+    const cut = data.subarray(0, Math.max(capacity, 0)).lastIndexOf(LINE_END) + 1;
     if (cut > 0) this.#append(data.subarray(0, cut), at);
     this.#rotate();
     // A pipe chunk is much smaller than the file limit, so the remainder fits.
@@ -96,7 +95,7 @@ export class RotatingLog {
 
   #open(): number {
     mkdirSync(dirname(this.#path), { recursive: true });
-    const file = openSync(this.#path, "a", PRIVATE_MODE);
+    const file = openSync(this.#path, "a", 0o600);
     this.#size = fstatSync(file).size;
     return file;
   }

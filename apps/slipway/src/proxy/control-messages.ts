@@ -2,11 +2,9 @@ import type { Duplex } from "node:stream";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
-import type { Certificate } from "./certificate.ts";
-import type { ListenerSettings, EdgePorts } from "./edge-listener.ts";
+import type { Certificate, ListenerSettings, EdgePorts } from "./edge-listener.ts";
 import type { RoutingSnapshot } from "./routing-snapshot.ts";
 
-/** A message from Slipway to the edge proxy process. */
 export type EdgeCommand =
   /** `last` holds the ports that the edge proxy listened on before, if any. Clients expect those ports to stay the same. */
   | { readonly kind: "listen"; readonly settings: ListenerSettings; readonly last: EdgePorts | undefined }
@@ -25,7 +23,6 @@ export type EdgeCommand =
   /** Finish the in-flight requests and exit. */
   | { readonly kind: "close" };
 
-/** A message from the edge proxy process to Slipway. */
 export type EdgeReport =
   /** `program`: the version of the edge proxy program that the process runs. */
   | { readonly kind: "held"; readonly pid: number; readonly program: string }

@@ -1,5 +1,4 @@
-import type { Edge } from "../model/interfaces/edge.ts";
-import type { Certificate } from "./certificate.ts";
+import type { Edge, HostTraffic } from "../model/interfaces/edge.ts";
 import type { RoutingSnapshot } from "./routing-snapshot.ts";
 
 export interface ListenerSettings {
@@ -26,7 +25,6 @@ export const LISTENER_DEFAULTS: ListenerSettings = {
   heldMsMax: 30_000,
 };
 
-/** The ports that the edge proxy listens on. */
 export interface EdgePorts {
   readonly port: number;
   readonly tlsPort: number | undefined;
@@ -37,10 +35,26 @@ export interface EdgeListener extends Omit<Edge, "route" | "visit"> {
   /** Starts listening. May be called again with different settings, which leaves open connections intact. */
   listen(settings: ListenerSettings): Promise<EdgePorts>;
   take(snapshot: RoutingSnapshot): void;
+  /** Returns the traffic statistics of each host name. They are at most half a second old. */
+  traffic(): readonly HostTraffic[];
   certificates(all: readonly Certificate[]): void;
   /**
    * Stops listening, and waits up to 30 s for in-flight requests. With `keep`, continues to serve traffic if that is
    * possible without this process.
    */
   close(options?: { readonly keep?: boolean }): Promise<void>;
+}
+
+/** A TLS certificate and its private key, both in PEM format. */
+export interface Certificate {
+  /** The certificate's host name. May start with "*.", which matches one label. */
+  readonly host: string;
+  /** The certificate, followed by the intermediate certificates. */
+  readonly certificate: string;
+  readonly key: string;
+}
+
+/** Returns the entry for a host name, or otherwise the entry for its wildcard. */
+export function findForHost<Value>(byHost: ReadonlyMap<string, Value>, host: string): Value | undefined {
+  return byHost.get(host) ?? byHost.get(host.replace(/^[^.]+/, "*"));
 }

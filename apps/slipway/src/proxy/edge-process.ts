@@ -9,17 +9,14 @@ import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { reconnectDetached, LINGER_MS, startDetached } from "../processes/lifeline.ts";
 import { killOrphans, OWNER_VARIABLE } from "../processes/orphans.ts";
-import type { Certificate } from "./certificate.ts";
 import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
-import type { EdgeListener, ListenerSettings, EdgePorts } from "./edge-listener.ts";
+import type { Certificate, EdgeListener, ListenerSettings, EdgePorts } from "./edge-listener.ts";
 import type { RoutingSnapshot } from "./routing-snapshot.ts";
 
 const PROGRAM = fileURLToPath(new URL("program.ts", import.meta.url));
 /** The initial delay before restarting a process that exited immediately. It doubles with each attempt. */
 const BACKOFF_MS = 50;
 const BACKOFF_MS_MAX = 5_000;
-const LOG_MODE = 0o600;
-const FOLDER_MODE = 0o700;
 
 export interface EdgeProcessOptions {
   readonly dataDirectory: string;
@@ -47,7 +44,6 @@ export class EdgeProcess implements EdgeListener {
   #ports: EdgePorts | undefined;
   #isClosed = false;
   #drains = 0;
-  /** Process id of the program. */
   pid = 0;
 
   constructor(options: EdgeProcessOptions) {
@@ -187,8 +183,8 @@ export class EdgeProcess implements EdgeListener {
 
   #start(launch?: (args: readonly string[]) => void): Promise<Socket> {
     const directory = this.#directory;
-    mkdirSync(directory, { recursive: true, mode: FOLDER_MODE });
-    const log = openSync(join(directory, "edge.log"), "a", LOG_MODE);
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    const log = openSync(join(directory, "edge.log"), "a", 0o600);
     return startDetached({
       module: PROGRAM,
       args: [this.#version],
@@ -241,7 +237,6 @@ export class EdgeProcess implements EdgeListener {
   }
 }
 
-/** Returns the path of the lifeline file for a data directory's edge proxy. */
 export function edgeLifelinePath(dataDirectory: string): string {
   return join(dataDirectory, "edge", "socket");
 }

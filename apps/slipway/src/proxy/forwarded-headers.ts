@@ -119,7 +119,6 @@ export function headersByName(raw: readonly string[]): Fields {
   return fields;
 }
 
-/** Returns the response headers for the client. */
 export function responseHeaders(response: Head, additions: Readonly<Record<string, string>>): string[] {
   return [...forwarded(response, () => false), ...Object.entries(additions).flat()];
 }
@@ -127,14 +126,14 @@ export function responseHeaders(response: Head, additions: Readonly<Record<strin
 /** Returns a message's headers without the hop-by-hop headers. */
 function forwarded({ rawHeaders, headers }: Head, isLeftOut: (name: string) => boolean): string[] {
   const { connection = "close" } = headers;
-  const isUsual = connection === "keep-alive" || connection === "close";
-  const named = isUsual ? undefined : connection.split(",").map((name) => name.trim().toLowerCase());
-  const kept: string[] = [];
+  const isStandard = connection === "keep-alive" || connection === "close";
+  const named = isStandard ? undefined : connection.split(",").map((name) => name.trim().toLowerCase());
+  const retained: string[] = [];
   for (let index = 0; index + 1 < rawHeaders.length; index += 2) {
     const name = rawHeaders[index] ?? "";
     const lower = name.toLowerCase();
     if (named?.includes(lower) === true && !INDISPENSABLE.has(lower)) continue;
-    if (!HOP_BY_HOP.has(lower) && !isLeftOut(lower)) kept.push(name, rawHeaders[index + 1] ?? "");
+    if (!HOP_BY_HOP.has(lower) && !isLeftOut(lower)) retained.push(name, rawHeaders[index + 1] ?? "");
   }
-  return kept;
+  return retained;
 }

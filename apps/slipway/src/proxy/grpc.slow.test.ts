@@ -276,16 +276,16 @@ describe("an HTTP/2 application", () => {
   });
 
   it("a call is counted by its gRPC status, in the trailers or in the headers", async () => {
-    await serve("shop-1", (stream, { "x-status": status, "x-place": place }) => {
-      if (place === "trailers") begin(stream.resume(), { "grpc-status": status }).end(message("one"));
+    await serve("shop-1", (stream, { "x-status": status, "x-place": target }) => {
+      if (target === "trailers") begin(stream.resume(), { "grpc-status": status }).end(message("one"));
       else stream.resume().respond({ ...GRPC, "grpc-status": status }, { endStream: true });
     });
-    for (const place of ["trailers", "headers"]) {
+    for (const target of ["trailers", "headers"]) {
       for (let status = 0; status <= 16; status++) {
-        await unary({ "x-status": String(status), "x-place": place });
+        await unary({ "x-status": String(status), "x-place": target });
         const isServerError = [2, 4, 12, 13, 14, 15].includes(status);
         const expected = [1, Number(status > 0 && !isServerError), Number(isServerError)];
-        assert.deepEqual(harness.counted(), expected, `${status} in the ${place}`);
+        assert.deepEqual(harness.counted(), expected, `${status} in the ${target}`);
       }
     }
   });

@@ -41,7 +41,6 @@ interface Connection {
   resets: number;
 }
 
-/** A slot for one request on a connection. */
 export interface StreamSlot {
   readonly session: ClientHttp2Session;
   readonly release: () => void;

@@ -151,7 +151,7 @@ describe("a switch with open connections", () => {
     });
     harness.fra.serve("busy", port);
     harness.route("busy", 2);
-    const visitors = [1, 2, 3].map(async () => {
+    const clients = [1, 2, 3].map(async () => {
       for (let body = ""; body !== "two";) {
         const page = await fetchPage(harness.port, HOST);
         assert.equal(page.status, 200);
@@ -161,7 +161,7 @@ describe("a switch with open connections", () => {
     await until(() => last !== undefined);
     await harness.edge.whenDrained("busy", AbortSignal.timeout(60_000), { isLive: true });
     harness.route("two", 3);
-    await Promise.all(visitors);
+    await Promise.all(clients);
   });
 
   it("aborts requests at a version that is stopped during a hold, and retries only those that are safe to retry", async () => {

@@ -11,7 +11,6 @@ const PENALTY_MS = 1_000;
 
 interface Load {
   inFlight: number;
-  /** The sequence number of the instance's latest request. */
   lastRequest: number;
   /** An exponential moving average, from 0 to 1. */
   failureRate: number;

@@ -76,7 +76,6 @@ export class LoadBalancer {
   }
 }
 
-/** Returns the instance that the client's cookie names. */
 export function readStickyCookie(
   targets: readonly Upstream[],
   { cookie }: ClientIdentity,

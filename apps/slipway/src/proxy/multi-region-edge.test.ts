@@ -35,15 +35,7 @@ it("holds no requests after a drain while any edge proxy still has a long reques
   assert.deepEqual(staysOpen, [true, true, true, false]);
 });
 
-it("adds up the traffic of all replicas", () => {
-  const traffic = () => [5, 9].map((lastVisit) => ({ host: "shop", requests: 2, lastVisit }));
-  const edge = new MultiRegionEdge(
-    [regionWith("eu", { traffic, lastVisit: () => 9 })],
-    new PublicServer(),
-    {},
-  );
-  assert.deepEqual(
-    [edge.traffic(), edge.lastVisit("shop")],
-    [[{ host: "shop", requests: 4, lastVisit: 9 }], 9],
-  );
+it("reports the latest request that any replica has received", () => {
+  const regions = [5, 9].map((time) => regionWith(`region-${time}`, { lastVisit: () => time }));
+  assert.equal(new MultiRegionEdge(regions, new PublicServer(), {}).lastVisit("shop"), 9);
 });

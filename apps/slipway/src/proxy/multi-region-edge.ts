@@ -1,12 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type {
-  DrainOptions,
-  EdgeResponse,
-  EdgeRoute,
-  HostTraffic,
-  RegionEdge,
-} from "../model/interfaces/edge.ts";
+import type { DrainOptions, EdgeResponse, EdgeRoute, RegionEdge } from "../model/interfaces/edge.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import type { EdgeListener, ListenerSettings } from "./edge-listener.ts";
@@ -52,26 +46,26 @@ export class MultiRegionEdge extends EdgePublisher {
       const target = deployment ?? this.#deployments.get(host);
       const instancesIn = (region: EdgeRegion) =>
         region.list().filter((each) => each.deployment === target && each.worker === undefined);
-      const placed = regions.filter((region) => instancesIn(region).length > 0);
-      const healthy = placed.filter((region) =>
+      const assigned = regions.filter((region) => instancesIn(region).length > 0);
+      const healthy = assigned.filter((region) =>
         instancesIn(region).some(({ status }) => status === "healthy"),
       );
       const replicas = healthy.find(({ edge }) => edge?.isResponsive === true)?.edge;
       if (replicas !== undefined) return replicas.visit(host, signal, deployment, path);
       const isOwn = ({ edge }: EdgeRegion): boolean => edge?.isExclusive !== true;
-      if (healthy.some(isOwn) || placed.every(isOwn))
+      if (healthy.some(isOwn) || assigned.every(isOwn))
         return super.visit(host, signal, deployment, path, only);
     }
   }
 
   override async whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void> {
     const drainAll = async (input: DrainOptions | undefined): Promise<number> => {
-      const begunAt = performance.now();
+      const startedAt = performance.now();
       await Promise.all([
         super.whenDrained(deployment, signal, input),
         ...this.#edges.map((edge) => edge.whenDrained(deployment, signal, input)),
       ]);
-      return performance.now() - begunAt;
+      return performance.now() - startedAt;
     };
     // An edge proxy that has drained a live deployment holds new requests. It must not do so while another one is still
     // waiting for a long request, so first wait until no edge proxy has one.
@@ -88,20 +82,6 @@ export class MultiRegionEdge extends EdgePublisher {
   override lastVisit(host: string): number | undefined {
     const times = [super.lastVisit(host), ...this.#edges.map((edge) => edge.lastVisit(host))];
     return Math.max(...times.map((time) => time ?? 0)) || undefined;
-  }
-
-  override traffic(): readonly HostTraffic[] {
-    const sums = new Map<string, HostTraffic>();
-    for (const each of [super.traffic(), ...this.#edges.map((edge) => edge.traffic())].flat()) {
-      const { host } = each;
-      const { requests = 0, lastVisit = 0 } = sums.get(host) ?? {};
-      sums.set(host, {
-        host,
-        requests: requests + each.requests,
-        lastVisit: Math.max(lastVisit, each.lastVisit),
-      });
-    }
-    return [...sums.values()];
   }
 
   override takeSamples(): readonly TrafficSample[] {

@@ -10,7 +10,6 @@ import { EdgePublisher } from "./route-publisher.ts";
 
 /** Command-line settings that determine how clients reach the applications. */
 export type EdgeConfig = Pick<ListenerSettings, "host" | "tlsPort" | "trustedProxies" | "trustedHeaders"> & {
-  /** The directory that contains certificates and private keys. */
   readonly certificateFolder: string | undefined;
   readonly authority: AcmeSettings | undefined;
 };
@@ -25,22 +24,15 @@ export interface EdgeDeps {
   readonly onWarning: (message: string) => void;
 }
 
-export interface OpenEdge {
-  readonly edge: EdgePublisher;
-  /** Undefined if the edge proxy does not listen for TLS. */
-  readonly certificates: CertificateRenewer | undefined;
-}
-
-/** Sets up the edge proxy, which runs in its own process, and the renewal of its certificates. */
-export function openEdge({ config, clock, dataDirectory, lingerMs, regions, onWarning }: EdgeDeps): OpenEdge {
+/** Sets up the edge proxy, which runs in its own process, and the renewal of its certificates if it listens for TLS. */
+export function openEdge({ config, clock, dataDirectory, lingerMs, regions, onWarning }: EdgeDeps) {
   const { authority, certificateFolder, ...settings } = config;
   const Server = regions.some((region) => region.edge !== undefined) ? MultiRegionEdge : EdgePublisher;
   const edge = new Server(regions, new EdgeProcess({ dataDirectory, lingerMs, onWarning }), settings);
   if (settings.tlsPort === undefined) return { edge, certificates: undefined };
   const folder = join(dataDirectory, "certificates");
-  const answerChallenge: EdgePublisher["answerChallenge"] = (token, response) =>
-    edge.answerChallenge(token, response);
-  const orders = authority && new CertificateAuthority({ ...authority, folder, answerChallenge });
+  const setChallenge: EdgePublisher["setChallenge"] = (token, response) => edge.setChallenge(token, response);
+  const orders = authority && new CertificateAuthority({ ...authority, folder, setChallenge });
   const renewer = new CertificateRenewer({
     clock,
     userFolder: certificateFolder,

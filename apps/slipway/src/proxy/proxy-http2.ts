@@ -105,12 +105,11 @@ class Http2Exchange {
   #isGrpcResponse = false;
   /** Whether the request headers have been written. The client's body is not read until then. */
   #isSent = false;
-  /** The reason the request was aborted. */
   #reason: string | undefined;
   #streamTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(exchange: ProxyExchange, { session, onReset }: StreamSlot, deadline: number) {
-    const { request, response, origin, passage } = exchange;
+    const { request, response, origin, tracked } = exchange;
     this.#exchange = exchange;
     this.#deadline = deadline;
     const headers = http2Headers(request, origin);
@@ -121,8 +120,8 @@ class Http2Exchange {
     const outgoing = session.request(headers, options);
     this.#outgoing = outgoing;
     this.#cancel.signal.addEventListener("abort", onReset);
-    passage.cut = () => this.#abort("its version was stopped");
-    passage.abandon = (reason) => void (this.#state === "asking" && this.#fail(reason, true));
+    tracked.cut = () => this.#abort("its version was stopped");
+    tracked.abandon = (reason) => void (this.#state === "asking" && this.#fail(reason, true));
     // Run before the listener that counts a request without a status.
     response.prependOnceListener("close", this.#onClientGone);
     // Do not apply the idle timeout to gRPC calls. A stream may be idle for days before its first message, and the client
@@ -271,12 +270,12 @@ class Http2Exchange {
 
   #onNoResponse(): void {
     const { request, response, onStatus } = this.#exchange;
-    const isRefused = this.#outgoing.rstCode === NGHTTP2_REFUSED_STREAM;
+    const isRejected = this.#outgoing.rstCode === NGHTTP2_REFUSED_STREAM;
     if (this.#isLate()) sendDeadlineError(this.#exchange);
-    else if (isRefused && !this.#isSent) return this.#giveUp(UNSENT);
+    else if (isRejected && !this.#isSent) return this.#giveUp(UNSENT);
     // The instance did not process the request. Pass REFUSED_STREAM on to the client, which still has the body and can
     // safely resend it.
-    else if (isRefused && hasBody(request) && response instanceof Http2ServerResponse) {
+    else if (isRejected && hasBody(request) && response instanceof Http2ServerResponse) {
       onStatus(grpc.countedStatus(grpc.UNAVAILABLE));
       response.stream.close(NGHTTP2_REFUSED_STREAM);
     } else return this.#fail(this.#failureReason(), this.#reason !== "silence");

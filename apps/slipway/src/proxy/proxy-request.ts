@@ -45,7 +45,7 @@ export interface ProxyExchange {
   readonly origin: RequestOrigin;
   /** Headers that the edge proxy adds to the response. */
   readonly additions: Readonly<Record<string, string>>;
-  readonly passage: InFlightRequest;
+  readonly tracked: InFlightRequest;
   /** Called after the headers of a streaming response have been forwarded. */
   readonly onStream: (close: CloseStream) => void;
   /** Called first when the instance responds. Returns true if the response must be discarded. */
@@ -78,7 +78,6 @@ export type ProxyOutcome =
       readonly isBrokenOff: boolean;
     };
 
-/** Classifies an error on a connection to an instance. */
 export function classifyProxyError({
   code = "",
   message,
@@ -93,7 +92,7 @@ export function proxyRequest(
   { address }: Upstream,
   agent: Agent,
 ): Promise<ProxyOutcome> {
-  const { request, response, origin, additions, passage, onHead, onStatus } = exchange;
+  const { request, response, origin, additions, tracked, onHead, onStatus } = exchange;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -104,12 +103,12 @@ export function proxyRequest(
     timeout: RESPONSE_IDLE_MS,
     maxHeaderSize: HEADERS_BYTES_MAX,
   });
-  passage.cut = () => outgoing.destroy(new Error("its version was stopped"));
+  tracked.cut = () => outgoing.destroy(new Error("its version was stopped"));
   return new Promise((resolve) => {
     let isSent = false;
-    let isAnswered = false;
+    let hasResponded = false;
     const fail = (reason: string, isBrokenOff = false): void => {
-      if (isAnswered) return; // The instance may close its side to decline the rest of the body.
+      if (hasResponded) return; // The instance may close its side to decline the rest of the body.
       outgoing.destroy();
       response.off("close", onClientGone);
       resolve(response.destroyed ? { kind: "over" } : { kind: "failed", reason, isSent, isBrokenOff });
@@ -119,7 +118,7 @@ export function proxyRequest(
       resolve({ kind: "over" });
     };
     response.once("close", onClientGone);
-    passage.abandon = (reason) => fail(reason, true);
+    tracked.abandon = (reason) => fail(reason, true);
     outgoing.on("error", (error) => fail(...classifyProxyError(error))); // Not `once`: a failed request may emit more errors.
     outgoing.once("timeout", () => fail("silence"));
     outgoing.on("information", (information) => forwardEarlyHints(information, exchange));
@@ -134,7 +133,7 @@ export function proxyRequest(
       // Node's parser accepts some status codes that cannot be written as a final response.
       if (statusCode < FINAL_STATUS_MIN) return fail(`it returned status ${statusCode}`);
       if (exchange.declines(statusCode, incoming.headers["content-type"])) {
-        isAnswered = true;
+        hasResponded = true;
         response.off("close", onClientGone);
         discard(incoming);
         return resolve({ kind: response.destroyed ? "over" : "declined" });
@@ -146,7 +145,7 @@ export function proxyRequest(
       } catch (error) {
         return fail(String(error)); // Node can parse some headers that it refuses to write.
       }
-      isAnswered = true;
+      hasResponded = true;
       onStatus(statusCode);
       passBody(incoming, exchange);
     });

@@ -26,11 +26,10 @@ const KEEP_MS_MAX = 1_000;
 /** How long a peer may take to read buffered data after the other side has closed, in milliseconds. */
 const FLUSH_MS_MAX = 10_000;
 
-export interface UpgradeExchange extends Pick<ProxyExchange, "request" | "origin" | "additions" | "passage"> {
+export interface UpgradeExchange extends Pick<ProxyExchange, "request" | "origin" | "additions" | "tracked"> {
   readonly client: Duplex;
   /** Bytes that the client has already sent in the new protocol. */
   readonly head: Uint8Array;
-  /** Called with the status of the instance's response. */
   readonly onStatus: (status: number) => void;
   /** Called when both sides have switched to the new protocol. */
   readonly onStream: (close: CloseStream) => void;
@@ -43,7 +42,7 @@ export interface UpgradeExchange extends Pick<ProxyExchange, "request" | "origin
  * instance has responded or the attempt has failed.
  */
 export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): Promise<ProxyOutcome> {
-  const { request, client, head, origin, additions, passage, onStatus, onStream } = upgrade;
+  const { request, client, head, origin, additions, tracked, onStatus, onStream } = upgrade;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -54,7 +53,7 @@ export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): P
     timeout: RESPONSE_IDLE_MS,
     maxHeaderSize: HEADERS_BYTES_MAX,
   });
-  passage.abandon = (reason) => outgoing.destroy(new Error(reason)); // `abandon` is not called once the response has started.
+  tracked.abandon = (reason) => outgoing.destroy(new Error(reason)); // `abandon` is not called once the response has started.
   return new Promise((resolve) => {
     let isSent = false;
     const onClientGone = (): void => {

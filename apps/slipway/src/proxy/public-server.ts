@@ -8,12 +8,12 @@ import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { LISTEN_BACKLOG, listen, listenOnFreePort, stopListening } from "../network/listen.ts";
-import { LinkPorts } from "./app-to-app-ports.ts";
 import { lacksAsset } from "./asset-request-detection.ts";
 import { BodyStallMonitor } from "./body-stall-monitor.ts";
-import { type Certificate, findForHost } from "./certificate.ts";
 import {
+  findForHost,
   LISTENER_DEFAULTS,
+  type Certificate,
   type EdgeListener,
   type ListenerSettings,
   type EdgePorts,
@@ -21,8 +21,7 @@ import {
 import { requestPath, SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
 import type { CloseStream } from "./frame-aware-relay.ts";
 import { isGrpcCall, pageAsStatus } from "./grpc.ts";
-import { H2cDetector } from "./h2c-detector.ts";
-import { Http2Listener, ALPN_PROTOCOLS } from "./http2-listener.ts";
+import { H2cDetector, Http2Listener, ALPN_PROTOCOLS } from "./http2-listener.ts";
 import { Http2Pool } from "./http2-pool.ts";
 import { InFlightTracker } from "./in-flight-tracker.ts";
 import { sendHeadersOnly, proxyHttp2 } from "./proxy-http2.ts";
@@ -35,7 +34,11 @@ import { RequestRouter, type RoutedRequest } from "./routing.ts";
 import { httpsRequired } from "./status-pages.ts";
 import { CLIENT_CLOSED, TrafficCounter } from "./traffic-counter.ts";
 
-/** The TLS contexts for all certificates, by host name. */
+/** The delay between attempts to listen, in milliseconds. The edge proxy being replaced may still hold the port. */
+const RETRY_MS = 200;
+/** After this many attempts, assume that another program holds the port. */
+const ATTEMPTS_MAX = 50;
+
 class TlsContexts {
   readonly #contexts: ReadonlyMap<string, SecureContext>;
 
@@ -290,20 +293,20 @@ export class PublicServer implements EdgeListener {
     if (challenge !== undefined) return void response.end(challenge);
     const elsewhere = this.#secureAddress(call);
     if (elsewhere !== undefined) return sendPage(request, response, httpsRequired(elsewhere));
-    const page = await this.#routing.send(call, ({ target, additions, passage, leave }) => {
+    const page = await this.#routing.send(call, ({ target, additions, tracked, leave }) => {
       const onHead = (): void => {
         leave?.();
         call.headersAt = performance.now();
         if (this.#isLeaving) response.shouldKeepAlive = false;
       };
-      const onStream = (close: CloseStream): void => this.#inFlight.keepAsStream(passage, response, close);
+      const onStream = (close: CloseStream): void => this.#inFlight.keepAsStream(tracked, response, close);
       const { origin } = call;
       const exchange = {
         request,
         response,
         origin,
         additions,
-        passage,
+        tracked,
         onHead,
         onStatus,
         onStream,
@@ -331,12 +334,12 @@ export class PublicServer implements EdgeListener {
       onStatus(CLIENT_CLOSED);
     });
     client.on("error", () => client.destroy());
-    const page = await this.#routing.send(call, ({ target, additions, passage }) => {
-      passage.cut = () => client.destroy();
-      const onStream = (close: CloseStream): void => this.#inFlight.keepAsStream(passage, client, close);
+    const page = await this.#routing.send(call, ({ target, additions, tracked }) => {
+      tracked.cut = () => client.destroy();
+      const onStream = (close: CloseStream): void => this.#inFlight.keepAsStream(tracked, client, close);
       const onDropped = (): void => this.#traffic.countLateFailure(call, "droppedSocket");
       return proxyUpgrade(
-        { request, client, head, origin: call.origin, additions, passage, onStatus, onStream, onDropped },
+        { request, client, head, origin: call.origin, additions, tracked, onStatus, onStream, onDropped },
         target,
       );
     });
@@ -415,4 +418,69 @@ function sendPage(request: IncomingMessage, response: ServerResponse, page: Edge
   const { type, body } = renderPage(page, request);
   response.writeHead(page.status, pageHeaders(page, type)).end(request.method === "HEAD" ? "" : body);
   request.resume(); // Discard the rest of the body, so that it does not block the next request.
+}
+
+interface LinkPortsOptions {
+  readonly createServer: () => Server;
+  readonly host: string;
+  readonly onProblem: (message: string) => void;
+}
+
+/**
+ * Local ports that each route to one host name. Applications use them to call each other, because unlike browsers, programs
+ * cannot resolve subdomains of "localhost" on every system.
+ */
+class LinkPorts {
+  readonly #options: LinkPortsOptions;
+  readonly #hosts = new Map<number, string>();
+  readonly #servers = new Map<number, Server>();
+
+  constructor(options: LinkPortsOptions) {
+    this.#options = options;
+  }
+
+  get servers(): readonly Server[] {
+    return [...this.#servers.values()];
+  }
+
+  hostByPort(port: number | undefined): string | undefined {
+    return this.#hosts.get(port ?? 0);
+  }
+
+  take(hosts: RoutingSnapshot["hosts"]): void {
+    const desired = new Map(hosts.flatMap(([host, { port }]) => (port === undefined ? [] : [[port, host]])));
+    this.#hosts.clear();
+    for (const [port, host] of desired) this.#hosts.set(port, host);
+    for (const [port, server] of this.#servers) {
+      if (desired.has(port)) continue;
+      this.#servers.delete(port);
+      server.close();
+    }
+    for (const port of desired.keys()) if (!this.#servers.has(port)) void this.#open(port);
+  }
+
+  async #open(port: number): Promise<void> {
+    const server = this.#options.createServer();
+    this.#servers.set(port, server);
+    for (let attempts = 0; this.#servers.get(port) === server; attempts++) {
+      if ((await listen(server, port, this.#options.host)) !== undefined) {
+        // The port might have been removed from the routes while `listen` was pending.
+        if (this.#servers.get(port) !== server) server.close();
+        return;
+      }
+      if (attempts === ATTEMPTS_MAX) {
+        const host = this.hostByPort(port);
+        this.#options.onProblem(
+          `Port ${port} is in use by another program, so applications cannot reach ${host} on it.`,
+        );
+      }
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref());
+    }
+  }
+
+  /** Stops listening. Open connections stay open, because closing an idle one could race with a request. */
+  close(): void {
+    for (const server of this.#servers.values()) stopListening(server);
+    this.#servers.clear();
+  }
 }

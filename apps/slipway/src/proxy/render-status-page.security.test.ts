@@ -47,15 +47,15 @@ test("an unknown host gets a page with these headers", async (t) => {
 
 test("pages sent in response to an upgrade have the same headers", async () => {
   let sent = "";
-  const visitor = new Duplex({
+  const client = new Duplex({
     read: () => {},
     write: (chunk: Buffer, _encoding, done) => {
       sent += chunk.toString();
       done();
     },
   });
-  rejectUpgrade(new IncomingMessage(new Socket()), visitor, page);
-  await new Promise((resolve) => visitor.once("finish", resolve));
+  rejectUpgrade(new IncomingMessage(new Socket()), client, page);
+  await new Promise((resolve) => client.once("finish", resolve));
   for (const [name, value] of Object.entries(PAGE_HEADERS))
     assert.ok(sent.includes(`${name}: ${value}\r\n`), name);
 });

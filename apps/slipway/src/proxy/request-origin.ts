@@ -2,9 +2,7 @@ import type { IncomingMessage } from "node:http";
 import { BlockList, isIP } from "node:net";
 import { TLSSocket } from "node:tls";
 
-/** The origin of a request, as reported to the application. */
 export interface RequestOrigin {
-  /** The client's address. */
   readonly address: string;
   /** The X-Forwarded-For value: the client's address, preceded by any earlier addresses that a trusted proxy listed. */
   readonly addresses: string;
@@ -44,14 +42,14 @@ export function requestOrigin(
   const own = { host: headers.host ?? "", protocol: socket instanceof TLSSocket ? "https" : "http" };
   if (!isTrusted(peer, trusted))
     return origin({ ...own, address: peer, addresses: peer, isFromProxy: false, trustedHeaders });
-  const said = parseForwarded(headers.forwarded);
-  const addresses = joinHeader(headers["x-forwarded-for"]) ?? said.addresses ?? peer;
+  const reported = parseForwarded(headers.forwarded);
+  const addresses = joinHeader(headers["x-forwarded-for"]) ?? reported.addresses ?? peer;
   return {
     ...origin({
       address: clientAddress(addresses, trusted),
       addresses,
-      host: joinHeader(headers["x-forwarded-host"]) ?? said.host ?? own.host,
-      protocol: joinHeader(headers["x-forwarded-proto"]) ?? said.protocol ?? own.protocol,
+      host: joinHeader(headers["x-forwarded-host"]) ?? reported.host ?? own.host,
+      protocol: joinHeader(headers["x-forwarded-proto"]) ?? reported.protocol ?? own.protocol,
       isFromProxy: true,
       trustedHeaders,
     }),

@@ -255,13 +255,13 @@ describe("the edge proxy", () => {
   });
 
   it("closes the connection of a rejected client that keeps it open", async () => {
-    const visitor = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
-    visitor.write(
+    const client = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+    client.write(
       "GET / HTTP/1.1\r\nHost: nobody.localhost\r\nConnection: Upgrade\r\nUpgrade: parrot\r\n\r\n",
     );
-    visitor.resume().on("error", () => {}); // A "close" event follows.
-    const talking = setInterval(() => visitor.write("still here"), 20).unref();
-    await new Promise((resolve) => visitor.once("close", resolve));
+    client.resume().on("error", () => {}); // A "close" event follows.
+    const talking = setInterval(() => client.write("still here"), 20).unref();
+    await new Promise((resolve) => client.once("close", resolve));
     clearInterval(talking);
   });
 
@@ -304,7 +304,7 @@ describe("the edge proxy", () => {
   for (const [what, head] of [
     ["a status that is none", "099 Odd"],
     [
-      "another protocol, which the visitor did not ask for",
+      "another protocol, which the client did not ask for",
       "101 Switching\r\nConnection: Upgrade\r\nUpgrade: parrot",
     ],
     ["a change of protocol that names none", "101 Switching"],

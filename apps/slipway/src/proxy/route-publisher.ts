@@ -5,8 +5,12 @@ import type { DrainOptions, Edge, EdgeResponse, EdgeRoute, HostTraffic } from ".
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { checkGrpcHealth } from "../network/http2-probe.ts";
-import type { Certificate } from "./certificate.ts";
-import { LISTENER_DEFAULTS, type EdgeListener, type ListenerSettings } from "./edge-listener.ts";
+import {
+  LISTENER_DEFAULTS,
+  type Certificate,
+  type EdgeListener,
+  type ListenerSettings,
+} from "./edge-listener.ts";
 import { SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
 import { PublicServer } from "./public-server.ts";
 import { collectUpstreams, type UpstreamSource, type RoutingSnapshot } from "./routing-snapshot.ts";
@@ -17,7 +21,7 @@ const CHALLENGE_MS_MAX = 10_000;
  * The header size limit for internal requests. It is higher than usual because the edge proxy adds its own headers to the
  * instance's response.
  */
-const VISIT_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
+const PROBE_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
 /** The HTTP statuses with which gRPC servers reject an ordinary GET request. */
 const NO_PAGES = new Set([405, 415]);
 
@@ -49,7 +53,6 @@ export class EdgePublisher implements Edge {
     }
   }
 
-  /** Starts listening and returns the port. */
   async listen(port: number): Promise<number> {
     const all = { ...this.#settings, port };
     this.#publish();
@@ -76,17 +79,16 @@ export class EdgePublisher implements Edge {
   ): Promise<EdgeResponse> {
     const choice = [this.#pass, deployment, region].filter((part) => part !== undefined).join(" ");
     const page = this.#fetchPage(host, signal, { deployment, choice }, path);
-    const { targets = [] } =
-      collectUpstreams(this.#regions).get(deployment ?? this.#routes.get(host)?.deployment ?? "") ?? {};
+    const { targets = [] } = this.#upstreams(host, deployment) ?? {};
     if (targets[0]?.address.protocol !== "h2c") return page;
-    const shown = await page.catch(() => undefined);
-    if (shown !== undefined && !NO_PAGES.has(shown.status)) return shown;
+    const response = await page.catch(() => undefined);
+    if (response !== undefined && !NO_PAGES.has(response.status)) return response;
     const address = await this.#listening.promise;
     const headers = { ":authority": `${host}:${address.port}`, [SMOKE_TEST_HEADER]: choice };
     const health = await checkGrpcHealth({ address, headers, signal });
-    const answered = health?.headers["x-slipway-deployment"];
-    return health !== undefined && typeof answered === "string"
-      ? { status: health.status, deployment: answered }
+    const respondent = health?.headers["x-slipway-deployment"];
+    return health !== undefined && typeof respondent === "string"
+      ? { status: health.status, deployment: respondent }
       : page;
   }
 
@@ -104,28 +106,29 @@ export class EdgePublisher implements Edge {
         accept: "text/html, application/json",
         [SMOKE_TEST_HEADER]: choice,
       };
-      const visit = httpRequest({
+      const request = httpRequest({
         ...address,
         path,
         headers,
         agent: false,
         signal,
-        maxHeaderSize: VISIT_HEADERS_BYTES_MAX,
+        maxHeaderSize: PROBE_HEADERS_BYTES_MAX,
       });
-      visit.once("error", reject);
-      visit.once("response", (response) => {
+      request.once("error", reject);
+      request.once("response", (response) => {
         response.on("error", () => undefined); // Only the status matters, not the body.
         response.resume();
-        const answered = response.headers["x-slipway-deployment"];
-        if (typeof answered === "string") resolve({ status: response.statusCode ?? 0, deployment: answered });
+        const respondent = response.headers["x-slipway-deployment"];
+        if (typeof respondent === "string")
+          resolve({ status: response.statusCode ?? 0, deployment: respondent });
         else
           reject(
             new Error(
-              `no instance responded for ${host} (${this.#describeStates(deployment ?? this.#routes.get(host)?.deployment)})`,
+              `no instance responded for ${host} (${this.#upstreams(host, deployment)?.states ?? "no instances are running"})`,
             ),
           );
       });
-      visit.end();
+      request.end();
     });
   }
 
@@ -147,7 +150,6 @@ export class EdgePublisher implements Edge {
     this.#listener.certificates(all);
   }
 
-  /** Registers a resource to close along with the edge proxy. */
   closeWith(part: { close(): void }): void {
     this.#parts.push(part);
   }
@@ -165,7 +167,7 @@ export class EdgePublisher implements Edge {
    * Sets the response to an ACME challenge token, or removes it if `response` is undefined. Resolves when the edge proxy has
    * applied the change.
    */
-  async answerChallenge(token: string, response: string | undefined): Promise<void> {
+  async setChallenge(token: string, response: string | undefined): Promise<void> {
     if (response === undefined) this.#challenges.delete(token);
     else this.#challenges.set(token, response);
     // The `EdgeListener` processes messages in order, so this no-op drain resolves only after the `EdgeListener` has received the
@@ -210,9 +212,7 @@ export class EdgePublisher implements Edge {
     this.#listener.take(snapshot);
   }
 
-  #describeStates(deployment: string | undefined): string {
-    const states =
-      deployment === undefined ? undefined : collectUpstreams(this.#regions).get(deployment)?.states;
-    return states ?? "no instances are running";
+  #upstreams(host: string, deployment: string | undefined) {
+    return collectUpstreams(this.#regions).get(deployment ?? this.#routes.get(host)?.deployment ?? "");
   }
 }

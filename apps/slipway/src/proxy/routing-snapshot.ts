@@ -22,6 +22,8 @@ export interface DeploymentTargets {
   readonly unchecked?: readonly string[];
   /** A summary of all instance states, for error pages. Undefined if no region has an instance. */
   readonly states: string | undefined;
+  /** True if any instance is starting. */
+  readonly isStarting?: boolean;
   /** True if all instances fail to start, so waiting would not help. */
   readonly isBroken?: boolean;
 }
@@ -45,11 +47,17 @@ export interface RoutingSnapshot {
  */
 export type UpstreamSource = Pick<Region, "name" | "list"> & Partial<Pick<Region, "onChange">>;
 
-/** Returns the instances of all deployments. */
 export function collectUpstreams(regions: readonly UpstreamSource[]): ReadonlyMap<string, DeploymentTargets> {
   const found = new Map<
     string,
-    { targets: Upstream[]; unresponsive: Address[]; stalled: Address[]; states: string[]; isBroken: boolean }
+    {
+      targets: Upstream[];
+      unresponsive: Address[];
+      stalled: Address[];
+      states: string[];
+      isStarting: boolean;
+      isBroken: boolean;
+    }
   >();
   const checked = new Set<string>();
   for (const region of regions) {
@@ -61,9 +69,11 @@ export function collectUpstreams(regions: readonly UpstreamSource[]): ReadonlyMa
         unresponsive: [],
         stalled: [],
         states: [],
+        isStarting: false,
         isBroken: true,
       };
       found.set(deployment, entry);
+      entry.isStarting ||= status === "starting";
       entry.isBroken &&= trouble?.kind === "start";
       entry.states.push(`${region.name}: ${status}`);
       if (status !== "starting") checked.add(`${deployment} ${region.name}`);

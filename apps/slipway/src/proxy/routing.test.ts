@@ -18,7 +18,7 @@ function harness(t) {
   const routing = new RequestRouter(new TrafficCounter(), new InFlightTracker());
   const arrived = [];
   const gone = new Set();
-  let visitors = 0;
+  let requestCount = 0;
   const targets = [{ id: "fra-0", region: "fra", address: { host: "127.0.0.1", port: 1 } }];
   const lead = (deployment, state = "open") => {
     const hosts = [[HOST, { deployment, state, version: 1 }]];
@@ -32,7 +32,7 @@ function harness(t) {
   };
   const come = (count) => {
     for (let made = 0; made < count; made++) {
-      const number = visitors++;
+      const number = requestCount++;
       const call = {
         request: { method: "GET", headers: {} },
         origin: { address: "::1" },
@@ -41,7 +41,7 @@ function harness(t) {
       };
       void routing.send(
         { ...call, isGone: () => gone.has(number) },
-        ({ passage }) => new Promise((end) => arrived.push({ number, deployment: passage.deployment, end })),
+        ({ tracked }) => new Promise((end) => arrived.push({ number, deployment: tracked.deployment, end })),
       );
     }
     return settle();

@@ -35,7 +35,6 @@ const REPEATABLE = new Set(["GET", "HEAD", "OPTIONS"]);
 const SERVER_ERROR = 500;
 const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
-/** A request that is being routed to an application. */
 export interface RoutedRequest extends MeasuredRequest {
   readonly request: IncomingMessage;
   readonly origin: RequestOrigin;
@@ -51,7 +50,7 @@ export interface ProxyAttempt {
   readonly target: Upstream;
   /** Headers to add to the response. */
   readonly additions: Readonly<Record<string, string>>;
-  readonly passage: InFlightRequest;
+  readonly tracked: InFlightRequest;
   /**
    * Call this when the response starts. The instance has accepted the connection by then, so the next queued request can
    * proceed.
@@ -106,7 +105,7 @@ export class RequestRouter {
     this.#traffic.keep(this.#hosts);
     this.#inFlight.take(this.#hosts, this.#deployments);
     for (const [deployment, targets] of deployments) this.#inFlight.abandon(deployment, targets);
-    for (const look of this.#waiting) look();
+    for (const check of this.#waiting) check();
   }
 
   challenge(token: string): string | undefined {
@@ -115,7 +114,7 @@ export class RequestRouter {
 
   close(): void {
     this.isClosing = true;
-    for (const look of this.#waiting) look();
+    for (const check of this.#waiting) check();
   }
 
   /** Calls `attempt` until it succeeds. Returns an error page if no attempt can succeed. */
@@ -162,9 +161,9 @@ export class RequestRouter {
         continue; // The route may have changed in the meantime.
       }
       const additions = extraHeaders(call, resolved, target, client);
-      const isRetryable = sent + 1 < SENT_MAX && isSafeToRetry(request);
+      const isRetryable = sent + 1 < SENT_MAX && REPEATABLE.has(request.method ?? "") && !hasBody(request);
       const inFlight = this.#inFlight.begin(host, deployment, target.address, isRetryable);
-      const outcome = await this.#tracked(call, { target, additions, passage: inFlight, leave }, attempt);
+      const outcome = await this.#tracked(call, { target, additions, tracked: inFlight, leave }, attempt);
       if (outcome.kind === "over") return undefined;
       if (outcome.kind === "declined") continue;
       const isCanary = call.split?.failed(deployment) === true;
@@ -186,7 +185,7 @@ export class RequestRouter {
     parts: ProxyAttempt,
     attempt: (attempt: ProxyAttempt) => Promise<ProxyOutcome>,
   ): Promise<ProxyOutcome> {
-    const { target, passage, leave } = parts;
+    const { target, tracked, leave } = parts;
     let hasFailed = true;
     this.#choice.loads.begin(target);
     this.#traffic.countAttempt(call);
@@ -198,7 +197,7 @@ export class RequestRouter {
       return outcome;
     } finally {
       this.#choice.loads.end(target, hasFailed);
-      this.#inFlight.end(passage);
+      this.#inFlight.end(tracked);
       leave?.();
     }
   }
@@ -235,7 +234,8 @@ export class RequestRouter {
       return { kind: "deployment", deployment, targets: [], isAsleep: false, isPerRequest, page };
     }
     if (deployment === "") return { kind: "page", page: this.#noRoutePage(call) };
-    const { targets = [], states, isBroken } = this.#deployments.get(deployment) ?? {};
+    const instances = this.#deployments.get(deployment);
+    const { targets = [], states, isBroken } = instances ?? {};
     if (canary !== undefined && !isOurs) {
       call.split ??= new CanarySplit(call, client, requestPurpose(call.request), {
         choice: this.#choice,
@@ -248,16 +248,12 @@ export class RequestRouter {
       const version = call.split.choose({ canary, live, canaryTargets, unchecked, isPerRequest }, silent);
       // Without an instance, the request waits for the live version or wakes it, as if there were no canary.
       if (version.targets.length > 0) {
-        const page = pages.noInstance(
-          host,
-          version.deployment,
-          this.#deployments.get(version.deployment)?.states,
-        );
+        const page = pages.noInstance(host, version.deployment, this.#deployments.get(version.deployment));
         return { kind: "deployment", isAsleep: false, isPerRequest, page, ...version };
       }
     } else call.split = undefined;
     if (isBroken === true) return { kind: "page", page: pages.startFailed(host) };
-    const page = pages.noInstance(host, deployment, states);
+    const page = pages.noInstance(host, deployment, instances);
     const isAsleep = states === undefined && requested === undefined;
     const allowed = region === undefined ? targets : targets.filter((target) => target.region === region);
     return { kind: "deployment", deployment, targets: allowed, isAsleep, isPerRequest, page };
@@ -283,8 +279,8 @@ export class RequestRouter {
     // A local proxy, trusted or not, can forward requests from remote clients with any host name.
     const isPassedOn = PROXY_HEADERS.some((name) => name in headers);
     const isFromHere = !isPassedOn && /^(::1|(::ffff:)?127\..*)$/.test(socket.remoteAddress ?? "");
-    const shown = isNear && isFromHere ? links : [];
-    return isBare ? pages.hostIndex(shown) : pages.unknownHost(host, shown);
+    const displayed = isNear && isFromHere ? links : [];
+    return isBare ? pages.hostIndex(displayed) : pages.unknownHost(host, displayed);
   }
 
   #requestWake(host: string, deployment: string): void {
@@ -297,13 +293,13 @@ export class RequestRouter {
   /** Resolves on the next snapshot or after `ms`, whichever comes first. */
   async #nextChange(ms: number): Promise<void> {
     await new Promise<void>((resolve) => {
-      const look = (): void => {
+      const check = (): void => {
         clearTimeout(timer);
-        this.#waiting.delete(look);
+        this.#waiting.delete(check);
         resolve();
       };
-      const timer = setTimeout(look, ms);
-      this.#waiting.add(look);
+      const timer = setTimeout(check, ms);
+      this.#waiting.add(check);
     });
   }
 }
@@ -328,8 +324,4 @@ function extraHeaders(
   if (versionCookie !== undefined) additions["set-cookie"] = versionCookie;
   if (pageCookie !== undefined) additions["Set-cookie"] = pageCookie;
   return additions;
-}
-
-function isSafeToRetry(request: IncomingMessage): boolean {
-  return REPEATABLE.has(request.method ?? "") && !hasBody(request);
 }

@@ -1,5 +1,6 @@
 import { RESPONSE_IDLE_MS } from "./proxy-request.ts";
 import type { EdgePage } from "./render-status-page.ts";
+import type { DeploymentTargets } from "./routing-snapshot.ts";
 
 const RETRY_S = 5;
 const BROKEN_RETRY_S = 30;
@@ -48,12 +49,14 @@ export function waitTimedOut(host: string): EdgePage {
   };
 }
 
-/**
- * The page for a deployment with no healthy instance. `states` describes the deployment's instances, and is undefined if
- * there are none.
- */
-export function noInstance(host: string, deployment: string, states: string | undefined): EdgePage {
-  const isStarting = states === undefined || /: starting/.test(states);
+/** The page for a deployment with no healthy instance. `instances` is undefined if it has no instances. */
+export function noInstance(
+  host: string,
+  deployment: string,
+  instances: DeploymentTargets | undefined,
+): EdgePage {
+  const states = instances?.states;
+  const isStarting = states === undefined || instances?.isStarting === true;
   return {
     status: UNAVAILABLE,
     code: isStarting ? "starting" : "no_healthy_instance",

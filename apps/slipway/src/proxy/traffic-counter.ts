@@ -31,7 +31,6 @@ const LATE_FAILURES = {
   droppedSocket: ["incomplete", "droppedSockets"],
 } as const;
 
-/** The state of a request that has not been counted yet. */
 export interface MeasuredRequest {
   /** The ID of the environment that the request counts for. Undefined if it does not count, or has been counted. */
   environment: string | undefined;

@@ -4,8 +4,9 @@
  */
 
 import { createHmac, randomBytes } from "node:crypto";
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+
+import { readIfExists, replaceFileSync } from "./private-files.ts";
 
 export interface InstallationKey {
   readonly key: Uint8Array;
@@ -28,12 +29,12 @@ const REFERENCE = /^external fingerprint=([\da-f]{64}) salt=([\da-f]*)\n$/;
 
 /** Reads the key, or creates one if there is none. With `externalKey`, the file holds only a reference afterwards. */
 export function openKeyFile(path: string, externalKey?: Uint8Array): InstallationKey {
-  const content = readIfPresent(path);
+  const content = readIfExists(path);
   if (content === undefined) {
     if (externalKey !== undefined)
       return storeReference(path, { key: externalKey, salt: randomBytes(SALT_BYTES).toString("hex") });
     const key = randomBytes(KEY_BYTES);
-    store(path, key);
+    replaceFileSync(path, key);
     return { key, salt: "" };
   }
   const installation = toKey(path, content, externalKey);
@@ -44,7 +45,7 @@ export function openKeyFile(path: string, externalKey?: Uint8Array): Installatio
 
 /** Throws `SecretsKeyError` unless the key of an existing installation is usable. Writes nothing. */
 export function checkKeyFile(path: string, externalKey?: Uint8Array): void {
-  const content = readIfPresent(path);
+  const content = readIfExists(path);
   if (content === undefined) throw new SecretsKeyError(`${path} is missing. Restore it from a backup.`);
   toKey(path, content, externalKey);
 }
@@ -77,28 +78,9 @@ function keyFingerprint(key: Uint8Array): string {
 }
 
 function storeReference(path: string, installation: InstallationKey): InstallationKey {
-  store(path, `external fingerprint=${keyFingerprint(installation.key)} salt=${installation.salt}\n`);
+  replaceFileSync(
+    path,
+    `external fingerprint=${keyFingerprint(installation.key)} salt=${installation.salt}\n`,
+  );
   return installation;
-}
-
-function readIfPresent(path: string): Buffer | undefined {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
-}
-
-/** Replaces the file atomically, and syncs it to disk before anything is sealed. The caller holds the directory's lock. */
-function store(path: string, content: Uint8Array | string): void {
-  writeFileSync(`${path}.new`, content, { mode: 0o600, flush: true });
-  renameSync(`${path}.new`, path);
-  if (process.platform === "win32") return;
-  const directory = openSync(dirname(path), "r");
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
-  }
 }

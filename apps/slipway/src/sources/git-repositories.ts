@@ -20,7 +20,6 @@ const RECEIVED = "refs/received/";
  * pushed/.
  */
 const HIDDEN = /^refs\/(?:received|heads|pushed)(?:\/|$)/;
-const MODE_PRIVATE = 0o700;
 /**
  * Size limits for one push and for a repository. Deployed sources are stored elsewhere, so an oversized repository can
  * simply be recreated.
@@ -28,7 +27,7 @@ const MODE_PRIVATE = 0o700;
 const PUSH_MB_MAX = 512;
 const REPOSITORY_KB_MAX = 2 * 1024 * 1024;
 const SUBJECT_BYTES_MAX = 4096;
-const SUBMODULES_SHOWN = 100;
+const LISTED_SUBMODULES_MAX = 100;
 const LFS = /^[^#].*\bfilter=lfs\b/m;
 
 /** Git's null object id. */
@@ -74,7 +73,7 @@ export class GitRepositories {
     const isMade = ["HEAD", "objects/pack", "refs"].every((name) => existsSync(join(path, name)));
     if (isMade && (await sizeKb(path)) <= REPOSITORY_KB_MAX) return;
     await rm(path, { recursive: true, force: true });
-    await mkdir(this.#directory, { recursive: true, mode: MODE_PRIVATE });
+    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     await runGit(["init", "--quiet", "--bare", "--template=", "--initial-branch=main", path]);
   }
 
@@ -168,8 +167,12 @@ export class GitRepositories {
   /** Writes a commit's files to a new directory. Returns user-facing notices about anything unexpected. */
   async checkOut(project: string, commit: string, folder: string): Promise<readonly string[]> {
     const path = this.pathOf(project);
-    if (!existsSync(path)) throw notFound(`The repository of ${project} no longer exists. Push again.`);
-    await mkdir(folder, { recursive: true, mode: MODE_PRIVATE });
+    if (!existsSync(path))
+      throw new TerminalError(`The repository of ${project} no longer exists. Push again.`, {
+        code: "source_not_found",
+        status: 410,
+      });
+    await mkdir(folder, { recursive: true, mode: 0o700 });
     const environment = { GIT_INDEX_FILE: `${folder}.index`, GIT_DIR: path, GIT_WORK_TREE: folder };
     try {
       const submodules = await measure(path, commit, new SourceLimiter(folder));
@@ -213,7 +216,7 @@ async function measure(
     (line) => {
       const [, type, size, path = ""] = /^\d+ (\w+) \w+ +(\S+)\t(.*)/.exec(line) ?? [];
       budget.count(1, (Number(size) || 0) + path.length);
-      if (type === "commit" && submodules.length < SUBMODULES_SHOWN) submodules.push(path);
+      if (type === "commit" && submodules.length < LISTED_SUBMODULES_MAX) submodules.push(path);
     },
   );
   await budget.requireSpace();
@@ -245,8 +248,4 @@ async function sizeKb(path: string): Promise<number> {
   const text = await runGit(["count-objects", "-v"], { environment: { GIT_DIR: path } });
   const sizes = Array.from(text.matchAll(/^size(?:-pack)?: (\d+)$/gm), ([, kb]) => Number(kb));
   return sizes.reduce((sum, each) => sum + each, 0);
-}
-
-function notFound(message: string): TerminalError {
-  return new TerminalError(message, { code: "source_not_found", status: 410 });
 }

@@ -9,7 +9,8 @@ import type { Database } from "../database/database.ts";
 import { findRow } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { errorReason } from "../model/error-reason.ts";
-import type { ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
+import type { BlobInfo } from "../model/interfaces/blobs.ts";
+import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
 import {
   type FileTree,
@@ -34,7 +35,6 @@ export interface LocalSourcesDeps {
   readonly recorder: StepRecorder;
   readonly repositories: GitRepositories;
   readonly objects: ObjectStore;
-  /** The directory for temporary files. */
   readonly workDirectory: string;
   readonly dataDirectory: string;
   /** See `SourceOptions`. */
@@ -83,11 +83,7 @@ export class LocalSources implements Uploads {
   /** Stores a source that was uploaded from another machine. Returns null while the upload is still in progress. */
   async #storeUpload(deployment: string, upload: string): Promise<FileTree | null> {
     const { database, objects, store, recorder, workDirectory } = this.#parts;
-    const announced = await database.read
-      .selectFrom("upload")
-      .selectAll()
-      .where("id", "=", upload)
-      .executeTakeFirst();
+    const announced = await findRow(database.read, "upload", upload, ["bytes", "sha256"]);
     if (announced === undefined) return null;
     const step = { deployment, name: "upload", key: `upload:${deployment}` };
     // If the store is unreachable, record the error as a failed attempt of the step.
@@ -115,7 +111,6 @@ export class LocalSources implements Uploads {
     }
   }
 
-  /** Checks out and stores the files of a pushed commit. */
   async #checkOut(deployment: string, { repository, commit }: GitSource): Promise<FileTree> {
     const { repositories, workDirectory } = this.#parts;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
@@ -147,7 +142,6 @@ export class LocalSources implements Uploads {
     );
   }
 
-  /** Returns the digest of the source currently in the directory. */
   digestOf(directory: string): Promise<string> {
     const { store, dataDirectory, buildsImages } = this.#parts;
     const { root, leaveOut } = findSource(directory, dataDirectory, { buildsImages });
@@ -155,7 +149,7 @@ export class LocalSources implements Uploads {
   }
 }
 
-function requireSame(arrived: ObjectInfo, announced: ObjectInfo): void {
+function requireSame(arrived: BlobInfo, announced: BlobInfo): void {
   if (arrived.bytes === announced.bytes && arrived.sha256 === announced.sha256) return;
   const info = `the digest of the ${arrived.bytes} bytes received does not match the digest of the ${announced.bytes} bytes sent`;
   throw new TerminalError(`The source is corrupt: ${info}.`, { code: "upload_corrupt", status: 422 });

@@ -24,7 +24,6 @@ export interface GitOptions {
   readonly input?: AsyncIterable<Uint8Array> | undefined;
 }
 
-/** Git is not installed on this machine. */
 export class NoGitError extends Error {
   override readonly name = "NoGitError";
 
@@ -48,7 +47,6 @@ function startGit(args: readonly string[], options: GitOptions): ChildProcessWit
   });
 }
 
-/** Runs Git to completion and resolves with its output. */
 export async function runGit(args: readonly string[], options: GitOptions = {}): Promise<string> {
   const git = startGit(args, options);
   const output = collect(git.stdout, options.outputBytesMax);

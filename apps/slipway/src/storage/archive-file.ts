@@ -100,11 +100,11 @@ async function* readTar(packed: AsyncIterable<Uint8Array>, hash: Hash): AsyncGen
     if (next.done === true) break;
     start = start.length === 0 ? next.value : Buffer.concat([start, next.value]);
   }
-  async function* whole(): AsyncGenerator<Uint8Array> {
+  async function* complete(): AsyncGenerator<Uint8Array> {
     yield start;
     for (let next = await rest.next(); next.done !== true; next = await rest.next()) yield next.value;
   }
-  const input = Readable.from(whole(), { objectMode: false });
+  const input = Readable.from(complete(), { objectMode: false });
   const isCompressed = COMPRESSED.equals(start.subarray(0, COMPRESSED.length));
   const content = isCompressed ? input.pipe(createZstdDecompress({ chunkSize: CHUNK_BYTES })) : input;
   input.on("error", (error) => content.destroy(error));

@@ -14,7 +14,7 @@ import { diskFullError, isDiskFull } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
 import { packTree } from "./tar-writer.ts";
 
-const SHOWN_DIGITS = 12;
+const SHORT_DIGITS = 12;
 
 /**
  * Stores trees as blobs. A directory tracks each tree's holders, which are the references that keep the tree from being
@@ -112,7 +112,7 @@ export class BlobTreeStore implements TreeStore {
     const packed = await this.#blobs.get(blobKey(hex));
     if (packed !== undefined) return packed;
     throw new TerminalError(
-      `The archive ${DIGEST_ALGORITHM}:${hex.slice(0, SHOWN_DIGITS)} is not in the store.`,
+      `The archive ${DIGEST_ALGORITHM}:${hex.slice(0, SHORT_DIGITS)} is not in the store.`,
       {
         code: "not_stored",
         status: 410,

@@ -1,11 +1,17 @@
 import { rm, stat } from "node:fs/promises";
 
-import { S3Error } from "@holdfast/server";
+import { S3Error, type S3Bucket } from "@holdfast/server";
 
-import type { BlobInfo, BlobRange, BlobStore } from "../model/interfaces/blobs.ts";
+import {
+  StoreUnavailableError,
+  type BlobInfo,
+  type BlobRange,
+  type BlobStore,
+} from "../model/interfaces/blobs.ts";
+import type { UploadUrlOptions, ObjectStore } from "../model/interfaces/object-store.ts";
 import { validateBlobFolder, validateBlobKey, verifyDigest } from "./blob-checks.ts";
-import { throwUnavailable, type BucketLocation } from "./bucket-location.ts";
 import { readChunks } from "./folder-blobs.ts";
+import { requireUploadSize, writeUpload } from "./folder-upload-store.ts";
 
 /**
  * Stores blobs in a bucket. Blobs written to `folder` before the bucket was configured stay there until they are deleted,
@@ -78,5 +84,75 @@ async function* readContent(content: AsyncIterable<Uint8Array>): AsyncGenerator<
     yield* content;
   } catch (error) {
     throwUnavailable(error);
+  }
+}
+
+/** The part of a bucket that belongs to one Slipway installation. */
+export interface BucketLocation {
+  readonly bucket: S3Bucket;
+  /** The key prefix, with a trailing slash. Slipway writes and deletes only under this prefix. */
+  readonly own: string;
+  /**
+   * The key prefixes of the data directories from which this data directory was copied. Slipway only reads under these
+   * prefixes.
+   */
+  readonly inherited: readonly string[];
+}
+
+/**
+ * Rethrows a bucket error as `StoreUnavailableError`. Every such error is treated as temporary, even a missing bucket or
+ * expired credentials, because an operator can fix it while Slipway waits.
+ */
+export function throwUnavailable(error: unknown): never {
+  if (error instanceof Error && error.name === "AbortError")
+    throw new StoreUnavailableError("Slipway is shutting down.");
+  if (!(error instanceof S3Error)) throw error;
+  // Only the error of a request has a code or a cause, and its message starts with the endpoint.
+  const isOfRequest = error.code !== undefined || error.cause !== undefined;
+  const subject = isOfRequest ? "The store" : "The store is unavailable.";
+  throw new StoreUnavailableError(`${subject} ${error.message.replace(/\.\)$/, ")")}.`);
+}
+
+/**
+ * Stores the uploads that clients send to a bucket through presigned URLs. `folder` holds the uploads whose URLs were issued
+ * before the bucket was configured.
+ *
+ * The signature covers the size. It cannot cover the digest, because every client would then have to send an extra header.
+ */
+export class BucketUploadStore implements ObjectStore {
+  readonly #location: BucketLocation;
+  readonly #folder: ObjectStore;
+  readonly #now: () => number;
+
+  constructor(location: BucketLocation, folder: ObjectStore, now: () => number) {
+    this.#location = location;
+    this.#folder = folder;
+    this.#now = now;
+  }
+
+  async addressFor(key: string, { bytes, expiresAt }: UploadUrlOptions): Promise<string> {
+    requireUploadSize(bytes);
+    const seconds = Math.max(0, Math.floor((expiresAt - this.#now()) / 1_000));
+    return this.#location.bucket.presignPut(this.#objectKey(key), bytes, seconds).catch(throwUnavailable);
+  }
+
+  async has(key: string): Promise<boolean> {
+    if (await this.#folder.has(key)) return true;
+    return (await this.#location.bucket.sizeOf(this.#objectKey(key)).catch(throwUnavailable)) !== undefined;
+  }
+
+  async fetch(key: string, file: string): Promise<BlobInfo> {
+    if (await this.#folder.has(key)) return this.#folder.fetch(key, file);
+    const content = await this.#location.bucket.get(this.#objectKey(key)).catch(throwUnavailable);
+    return writeUpload(file, content).catch(throwUnavailable);
+  }
+
+  async delete(key: string): Promise<void> {
+    await this.#folder.delete(key);
+    await this.#location.bucket.remove(this.#objectKey(key)).catch(throwUnavailable);
+  }
+
+  #objectKey(key: string): string {
+    return `${this.#location.own}uploads/${key}`;
   }
 }

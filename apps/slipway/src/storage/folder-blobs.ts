@@ -10,9 +10,6 @@ import { diskFullError, isDiskFull, requireFreeSpace } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
 import { CHUNK_BYTES } from "./tar-writer.ts";
 
-const PRIVATE_FOLDER = 0o700;
-const PRIVATE_FILE = 0o600;
-
 /**
  * Stores blobs as files in a directory, using their keys as paths. Each blob is written to `incoming/`, synced, and then
  * renamed.
@@ -26,8 +23,8 @@ export class FolderBlobs implements BlobStore {
 
   /** Deletes partial files left by a crash. The caller must hold the lock on the enclosing directory. */
   static async open(directory: string): Promise<FolderBlobs> {
-    await mkdir(directory, { recursive: true, mode: PRIVATE_FOLDER });
-    await chmod(directory, PRIVATE_FOLDER); // An older version may have created it with another mode.
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await chmod(directory, 0o700); // An older version may have created it with another mode.
     await rm(join(directory, "incoming"), { recursive: true, force: true });
     await mkdir(join(directory, "incoming"));
     return new FolderBlobs(directory);
@@ -39,7 +36,7 @@ export class FolderBlobs implements BlobStore {
     const incoming = join(this.#directory, "incoming", randomBytes(8).toString("hex"));
     try {
       {
-        await using file = await open(incoming, "wx", PRIVATE_FILE);
+        await using file = await open(incoming, "wx", 0o600);
         for await (const chunk of verifyDigest(content, info)) await file.writeFile(chunk);
         await file.sync();
       }

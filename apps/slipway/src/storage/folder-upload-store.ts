@@ -5,14 +5,15 @@ import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { UploadUrlOptions, ObjectInfo, ObjectStore } from "../model/interfaces/object-store.ts";
+import type { BlobInfo } from "../model/interfaces/blobs.ts";
+import type { UploadUrlOptions, ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
+import { ignoreMissingFile } from "../secrets/private-files.ts";
 import { requireFreeSpace } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
 import { TREE_BYTES_MAX } from "./tar-writer.ts";
 
 const SEALED_FOR = "upload";
-const PRIVATE = 0o700;
 /** The suffix of files that are still being written. No key has this suffix. */
 const PART = ".part";
 const SEPARATOR = "~";
@@ -38,12 +39,11 @@ export class FolderUploadStore implements ObjectStore {
     return Promise.resolve(`${api}/v1/uploads/${key}?pass=${encodeURIComponent(pass)}`);
   }
 
-  /** Accepts a client's upload to a URL from `addressFor`. */
-  async accept(key: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<ObjectInfo> {
+  async accept(key: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
     this.#check(key, pass);
     const known = await this.#readInfo(key);
     if (known !== undefined) return known;
-    await mkdir(this.#directory, { recursive: true, mode: PRIVATE });
+    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     const part = join(this.#directory, `${key}.${randomBytes(SUFFIX_BYTES).toString("hex")}${PART}`);
     try {
       const info = await writeUpload(part, content);
@@ -58,14 +58,14 @@ export class FolderUploadStore implements ObjectStore {
     return (await this.#findName(key)) !== undefined;
   }
 
-  async #readInfo(key: string): Promise<ObjectInfo | undefined> {
+  async #readInfo(key: string): Promise<BlobInfo | undefined> {
     const name = await this.#findName(key);
     if (name === undefined) return undefined;
     const { size: bytes } = await stat(join(this.#directory, name));
     return { bytes, sha256: name.slice(key.length + SEPARATOR.length) };
   }
 
-  async fetch(key: string, file: string): Promise<ObjectInfo> {
+  async fetch(key: string, file: string): Promise<BlobInfo> {
     const info = await this.#readInfo(key);
     if (info === undefined) throw new Error(`The object ${key} does not exist.`);
     const path = join(this.#directory, key + SEPARATOR + info.sha256);
@@ -98,17 +98,12 @@ export class FolderUploadStore implements ObjectStore {
   }
 
   async #names(): Promise<readonly string[]> {
-    try {
-      return await readdir(this.#directory);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-      throw error;
-    }
+    return (await readdir(this.#directory).catch(ignoreMissingFile)) ?? [];
   }
 }
 
 /** Writes an upload to a new file, enforcing the source size limit and the free space limit. */
-export async function writeUpload(part: string, content: AsyncIterable<Uint8Array>): Promise<ObjectInfo> {
+export async function writeUpload(part: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
   const hash = createHash("sha256");
   let bytes = 0;
   await using file = await open(part, "wx", 0o600);

@@ -31,7 +31,7 @@ const OPTIONS = { allowUnknownFormat: true, highWaterMark: 1 };
  * set.
  */
 export async function* tarEntries(
-  pieces: AsyncIterable<Uint8Array>,
+  source: AsyncIterable<Uint8Array>,
   { isEndOptional = false } = {},
 ): AsyncGenerator<TarEntry, void> {
   const parser = extract(OPTIONS);
@@ -53,7 +53,7 @@ export async function* tarEntries(
       throw input.hasEnded ? truncated() : new TarError(`The archive is corrupt: ${errorReason(error)}`);
     }
   }
-  void feed(parser, pieces, input);
+  void feed(parser, source, input);
   for await (const stream of translated(parser)) {
     // `tar-stream` continues after an end block. Docker and GNU tar stop there.
     if (isAtEnd()) return;
@@ -111,10 +111,10 @@ async function feed(parser: Extract, chunks: AsyncIterable<Uint8Array>, input: I
   try {
     for await (const chunk of chunks) {
       if (chunk.length === 0) continue;
-      const placed = { offset: input.bytes, bytes: chunk };
+      const located = { offset: input.bytes, bytes: chunk };
       input.bytes += chunk.length;
-      input.recent = [...input.recent.slice(-1), placed];
-      input.zeros += countZeros(placed, input.nextHeader);
+      input.recent = [...input.recent.slice(-1), located];
+      input.zeros += countZeros(located, input.nextHeader);
       if (!parser.destroying && !parser.write(chunk))
         await new Promise<void>((resolve) => (resume = resolve));
       if (parser.destroying) return;

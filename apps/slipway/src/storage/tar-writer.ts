@@ -34,7 +34,6 @@ const UNDECODED = "\uFFFD";
 
 export interface PackOptions extends PutTreeOptions {
   readonly leaveOut: ExcludeFilter;
-  /** Called for each file. */
   readonly onFile?: () => void;
 }
 
@@ -126,11 +125,7 @@ async function* walk(root: string, folder: string, leaveOut: ExcludeFilter): Asy
  * path exists on disk only if the name is valid.
  */
 async function requireUtf8Name(root: string, folder: string, path: string): Promise<void> {
-  const isThere = await lstat(join(root, path)).then(
-    () => true,
-    () => false,
-  );
-  if (isThere) return;
+  if ((await lstat(join(root, path)).catch(() => undefined)) !== undefined) return;
   const where = folder === "" ? "" : ` in ${folder}`;
   throw invalid(`The file name "${posix.basename(path)}"${where} is not valid UTF-8. Rename the file.`);
 }

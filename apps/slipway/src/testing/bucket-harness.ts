@@ -8,7 +8,7 @@ import { openBucket } from "@holdfast/server";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { S3Server } from "../../test-servers/s3-server.ts";
-import type { BucketLocation } from "../storage/bucket-location.ts";
+import type { BucketLocation } from "../storage/bucket-blobs.ts";
 
 export class BucketHarness {
   server!: S3Server;
@@ -18,7 +18,7 @@ export class BucketHarness {
   isBusy = false;
   /** Called for each request. If it returns a promise, the proxy awaits the promise before forwarding the request. */
   onRequest: (request: IncomingMessage) => unknown = () => undefined;
-  #places = 0;
+  #prefixes = 0;
 
   /** Registers setup and teardown hooks in the current suite. */
   constructor() {
@@ -54,7 +54,7 @@ export class BucketHarness {
   place(options: Partial<Parameters<typeof openBucket>[1]> = {}, name = "slipway"): BucketLocation {
     const { endpoint, server } = this;
     const all = { endpoint, environment: server.keys, firstRetryMs: 1, attemptsMax: 2, ...options };
-    const { bucket, prefix } = openBucket(`s3://${name}/test/${this.#places++}`, all);
+    const { bucket, prefix } = openBucket(`s3://${name}/test/${this.#prefixes++}`, all);
     return { bucket, own: prefix, inherited: [] };
   }
 }

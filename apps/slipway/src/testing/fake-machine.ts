@@ -309,10 +309,6 @@ export class FakeEdge implements Edge {
     });
   }
 
-  traffic(): readonly [] {
-    return [];
-  }
-
   takeSamples(): readonly TrafficSample[] {
     return this.samples.splice(0);
   }

@@ -1,11 +1,9 @@
-/** Formats the progress and evidence of a canary rollout. */
-
 import { formatDuration } from "@holdfast/sdk";
 import { escapeLine } from "@holdfast/ui/text";
 
 import { failureRatesText, type VersionStats } from "../model/canary-evidence.ts";
 import type { CanaryStepView, CanaryView } from "../operations/canary-view.ts";
-import type { TextStyle } from "./style.ts";
+import type { TextStyle } from "./printable.ts";
 
 const VERDICTS = {
   healthy: "healthy",

@@ -3,8 +3,8 @@ import { describe, it } from "node:test";
 
 import type { DeploymentDetail } from "../operations/views.ts";
 import { describeDeployment, environmentFlag } from "./deployment-report.ts";
+import { createStyle } from "./printable.ts";
 import { formatMessage } from "./report.ts";
-import { createStyle } from "./style.ts";
 
 const NOW = 100_000;
 

@@ -10,9 +10,9 @@ import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryLines, deadlineText } from "./canary-report.ts";
 import { formatElapsed, formatRelative } from "./format-time.ts";
 import { planRows } from "./plan-report.ts";
+import type { TextStyle } from "./printable.ts";
 import { activeSteps } from "./progress-view.ts";
 import { formatCommand, formatMessage, sourceText, workersText, type CliInvocation } from "./report.ts";
-import type { TextStyle } from "./style.ts";
 import { releaseBlocker, waitingReason } from "./wait-reasons.ts";
 
 const NAME_WIDTH = 15;
@@ -31,7 +31,6 @@ const ACTIONS: Readonly<
 export interface ReportContext {
   readonly words: CliInvocation;
   readonly now: number;
-  /** The public URL of the deployment's environment. */
   readonly url: string;
   /** The rollout of another deployment that shares the traffic with this one. */
   readonly rollout?: CanaryView | undefined;

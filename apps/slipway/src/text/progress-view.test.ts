@@ -3,9 +3,8 @@ import { describe, it } from "node:test";
 
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { formatElapsed } from "./format-time.ts";
-import { printable } from "./printable.ts";
+import { printable, createStyle } from "./printable.ts";
 import { ProgressView } from "./progress-view.ts";
-import { createStyle } from "./style.ts";
 
 function createView({ isTerminal = false, columns = 80 }: { isTerminal?: boolean; columns?: number } = {}) {
   let written = "";
@@ -100,7 +99,7 @@ describe("the progress view of a deployment", () => {
     const before = written();
     view.print("compiled");
     assert.equal(written(), before);
-    view.goOn();
+    view.resume();
     assert.match(written().slice(before.length), /^compiled\n/);
     view.close();
   });

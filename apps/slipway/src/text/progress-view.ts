@@ -9,15 +9,14 @@ import { runningSteps, pendingWorkers, startingWorkers } from "../operations/fol
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { canaryProgress, deadlineText } from "./canary-report.ts";
 import { formatElapsed } from "./format-time.ts";
-import { controlSequence } from "./printable.ts";
+import { controlSequence, type TextStyle } from "./printable.ts";
 import { formatCommand, formatMessage, type CliInvocation } from "./report.ts";
-import type { TextStyle } from "./style.ts";
 import { waitingReason } from "./wait-reasons.ts";
 
 const REDRAW_MS = 100;
 const MOMENT_MS = 1_500;
 /** Without a terminal, a progress line is printed at least this often while a deployment is in progress. */
-const SILENCE_MS = 15_000;
+const PROGRESS_IDLE_MS = 15_000;
 const NAME_WIDTH = 14;
 const TIME_WIDTH = 8;
 /** The number of recent build output lines to remember. It must exceed the number of lines in a failure report. */
@@ -38,7 +37,6 @@ export interface ProgressViewOptions {
   readonly words?: CliInvocation;
 }
 
-/** The display state of one deployment. */
 interface DisplayState {
   /** Step executions whose result has been printed. */
   readonly ended: Set<string>;
@@ -46,7 +44,7 @@ interface DisplayState {
   waiting: string | undefined;
   /** When the current wait started. */
   since: number;
-  hasSaid: boolean;
+  hasPrinted: boolean;
   /** True while the canary rollout waits for data, once that has been printed. */
   isCanaryWaiting?: boolean;
 }
@@ -85,7 +83,6 @@ export class ProgressView {
     return this.#recentOutput;
   }
 
-  /** Prints a line of an application's build output. */
   printOutput(line: string): void {
     const { dim } = this.#options.style;
     this.#recentOutput = [...this.#recentOutput, line].slice(-RECENT_LINES);
@@ -97,7 +94,8 @@ export class ProgressView {
    * the restart.
    */
   show(detail: DeploymentDetail, resumedAt = 0): void {
-    const display = this.#deployments.get(detail.id) ?? newDisplayState();
+    const fresh = { ended: new Set<string>(), active: [], waiting: undefined, since: 0, hasPrinted: false };
+    const display: DisplayState = this.#deployments.get(detail.id) ?? fresh;
     this.#deployments.set(detail.id, display);
     const whose = this.#deployments.size > 1 ? ` ${this.#options.style.dim(`[${detail.id}]`)}` : "";
     for (const step of detail.steps) {
@@ -128,13 +126,13 @@ export class ProgressView {
     this.#draw();
   }
 
-  /** Suspends output until `goOn` is called, so that the user can answer a prompt. */
+  /** Suspends output until `resume` is called, so that the user can answer a prompt. */
   hold(): void {
     this.#erase();
     this.#held = [];
   }
 
-  goOn(): void {
+  resume(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
     for (const text of held) this.#options.screen.write(text);
@@ -143,7 +141,7 @@ export class ProgressView {
 
   /** Stops drawing. */
   close(): void {
-    this.goOn();
+    this.resume();
     this.#erase();
     this.#deployments.clear();
     clearInterval(this.#timer);
@@ -156,10 +154,10 @@ export class ProgressView {
    */
   #wait(display: DisplayState, waiting: string | undefined, whose: string): void {
     const { screen, now } = this.#options;
-    if (waiting !== display.waiting) Object.assign(display, { waiting, since: now(), hasSaid: false });
-    if (waiting === undefined || screen.isTerminal || display.hasSaid || now() - display.since < MOMENT_MS)
+    if (waiting !== display.waiting) Object.assign(display, { waiting, since: now(), hasPrinted: false });
+    if (waiting === undefined || screen.isTerminal || display.hasPrinted || now() - display.since < MOMENT_MS)
       return;
-    display.hasSaid = true;
+    display.hasPrinted = true;
     this.print(`  · ${waiting}${whose}`);
   }
 
@@ -179,7 +177,7 @@ export class ProgressView {
 
   #printHeartbeat({ active, waiting, since }: DisplayState, whose: string): void {
     const { screen, now } = this.#options;
-    if (screen.isTerminal || now() - this.#printedAt < SILENCE_MS) return;
+    if (screen.isTerminal || now() - this.#printedAt < PROGRESS_IDLE_MS) return;
     const steps = active.map((step) => `${displayName(step)} for ${formatElapsed(now() - step.begunAt)}`);
     const text = waiting === undefined ? steps.join(", ") : `${waiting} (${formatElapsed(now() - since)})`;
     if (text !== "") this.print(`  · ${text}${whose}`);
@@ -243,10 +241,6 @@ export class ProgressView {
  */
 export function activeSteps({ steps, queuePlace }: DeploymentDetail): readonly StepView[] {
   return queuePlace === undefined ? runningSteps(steps) : [];
-}
-
-function newDisplayState(): DisplayState {
-  return { ended: new Set(), active: [], waiting: undefined, since: 0, hasSaid: false };
 }
 
 function displayName({ name, attempt }: StepView): string {

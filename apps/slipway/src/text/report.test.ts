@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import type { DeploymentDetail } from "../operations/views.ts";
+import { createStyle } from "./printable.ts";
 import { ProgressView } from "./progress-view.ts";
 import { outcomeReport } from "./report.ts";
-import { createStyle } from "./style.ts";
 
 describe("the report of a failed deployment", () => {
   const lines = ["error: no main.ts", "…", "line 98", "line 99"];

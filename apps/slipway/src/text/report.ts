@@ -1,5 +1,3 @@
-/** Formats the reports that are printed when an operation finishes. */
-
 import { escapeLine } from "@holdfast/ui/text";
 
 import { PRODUCTION } from "../model/environment-names.ts";
@@ -9,8 +7,8 @@ import { failingWorkers, startingWorkers } from "../operations/follow-deployment
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryLines } from "./canary-report.ts";
 import { formatElapsed } from "./format-time.ts";
+import type { TextStyle } from "./printable.ts";
 import { killCommand, stopHint } from "./shell-hints.ts";
-import type { TextStyle } from "./style.ts";
 
 /** How to invoke the CLI, so that every printed command can be run as is. */
 export interface CliInvocation {
@@ -39,7 +37,6 @@ export function failureReport(what: string, error: unknown, style: TextStyle): s
 
 export interface OutcomeContext {
   readonly words: CliInvocation;
-  /** The environment's public URL. */
   readonly url: string;
   /** The directory with the deployment's logs, if it is on this machine. */
   readonly logs: string | undefined;
@@ -178,7 +175,6 @@ export function welcomeMessage(info: WelcomeInfo, style: TextStyle): string {
   ].join("\n");
 }
 
-/** Returns one line for each live application. */
 export function liveAppsTable(
   apps: readonly { readonly name: string; readonly url: string }[],
   { green, bold }: TextStyle,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { createStyle } from "./style.ts";
+import { createStyle } from "./printable.ts";
 import { formatTable } from "./table.ts";
 
 const ROWS = [["shop", "a-very-long-name-of-a-deployment", "live"]];

@@ -1,7 +1,7 @@
 import { COLUMN_GAP, tableLines } from "@holdfast/ui/text";
 
+import type { TextStyle } from "./printable.ts";
 import type { Screen } from "./progress-view.ts";
-import type { TextStyle } from "./style.ts";
 
 /** The minimum width to which a column is truncated. */
 const NARROWEST = 8;

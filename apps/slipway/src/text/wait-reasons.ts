@@ -12,8 +12,10 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
   if (trouble !== undefined) {
     const next =
       trouble.nextTryAt === undefined ? "" : ` Retrying ${formatRelative(trouble.nextTryAt, now)}.`;
-    const ofStore = /StoreUnavailableError: (.*?)\.?$/.exec(trouble.message)?.[1];
-    if (ofStore !== undefined && !trouble.isPaused) return `${ofStore}.${next}`;
+    if (!trouble.isPaused && trouble.storeOutage !== undefined) return `${trouble.storeOutage}${next}`;
+    // The step that polls the store for an upload has no row, so its failures have no code.
+    if (!trouble.isPaused && status === "awaiting_upload")
+      return `Cannot check for the source upload: ${trouble.message.replace(/\.$/, "")}.${next}`;
     return `Internal Slipway error: ${trouble.message}.${trouble.isPaused ? " The deployment is paused until an operator resumes it." : next}`;
   }
   if (status === "building" && detail.steps.at(-1)?.name === "fetch")

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { readCanary } from "../database/canaries.ts";
-import { findRequest } from "../database/environment-requests.ts";
+import { findRequest } from "../database/environment-state.ts";
 import { openRollout } from "../testing/canary-harness.ts";
 
 const ADA = { actor: "ada" };

@@ -14,7 +14,6 @@ import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
 import type { TreeStore, Uploads } from "../model/interfaces/tree-store.ts";
 import type { DesiredState } from "./desired-state.ts";
 
-/** The dependencies of Slipway's durable services. */
 export interface Dependencies {
   readonly database: Database;
   readonly desired: DesiredState;
@@ -54,7 +53,6 @@ export interface TrackedStep<Result> extends Omit<RunOptions<Result>, "timeout">
    * repeated. The step's name must be unique in the deployment.
    */
   readonly isOnce?: boolean;
-  /** Returns a user-facing description of the result. */
   readonly describe?: (result: Result) => string;
   /** Called after the work has succeeded. The warnings follow the description, and are not part of the result. */
   readonly warn?: () => Promise<readonly string[]>;

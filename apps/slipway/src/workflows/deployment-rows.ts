@@ -4,9 +4,9 @@ import { CancelledError, TerminalError } from "@holdfast/sdk";
 
 import type { DbTransaction } from "../database/database.ts";
 import { dispatchEvent } from "../database/environment-state.ts";
-import { linkedServices } from "../database/project-url-variables.ts";
 import { findRow, readRow, updateRow } from "../database/queries.ts";
 import { transitionStatus } from "../database/status-transition.ts";
+import { linkedServices } from "../database/variables.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { describeFailure, isFailureCode } from "../model/failure-codes.ts";

@@ -1,9 +1,8 @@
 import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { projectUrlVariables } from "../database/project-url-variables.ts";
 import { deploymentsWithProject, findRow, selectDeployment, updateRow } from "../database/queries.ts";
-import { readVariableRows } from "../database/variables.ts";
+import { projectUrlVariables, readVariableRows } from "../database/variables.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
@@ -36,7 +35,6 @@ export interface DeployRequest {
 
 export interface DeployResult {
   readonly deployment: string;
-  /** The environment's host name. */
   readonly host: string;
   readonly artifact: string;
   /**
@@ -55,7 +53,7 @@ const UPLOAD_WAITS = ["30s", "90s", "8m", "20m", "30m"] as const;
  * retried.
  */
 const BUILD_ATTEMPTS = 3;
-const SHOWN_DIGEST = "sha256:".length + 12;
+const SHORT_DIGEST_LENGTH = "sha256:".length + 12;
 
 type Ctx = WorkflowContext<{ readonly uploaded: typeof uploadedTree }>;
 
@@ -136,8 +134,8 @@ async function awaitSource(ctx: Ctx, deps: Dependencies, deployment: string): Pr
     if (uploaded.reason === "rejected") {
       throw new TerminalError(uploaded.error.message, { code: "source_not_found", status: 422 });
     }
-    const look = withStoreRetry(STORE_RETRY.attempts, () => deps.uploads.find(deployment));
-    const found = await ctx.run("look for the upload", look, { retry: STORE_RETRY });
+    const findUpload = withStoreRetry(STORE_RETRY.attempts, () => deps.uploads.find(deployment));
+    const found = await ctx.run("look for the upload", findUpload, { retry: STORE_RETRY });
     if (found !== null) return ctx.run("source", () => recordSource(deps, deployment, found));
   }
   throw new TerminalError("The source did not arrive within an hour.", {
@@ -242,7 +240,7 @@ async function build(ctx: Ctx, deps: Dependencies, deployment: string): Promise<
 
 function describeBuild({ artifact, image, isCached, warnings }: BuildResult): string {
   if (image !== undefined) return withWarnings(image, warnings);
-  const built = `${formatFileCount(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", cached" : ""}`;
+  const built = `${formatFileCount(artifact)}, ${artifact.digest.slice(0, SHORT_DIGEST_LENGTH)}${isCached ? ", cached" : ""}`;
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 

@@ -291,7 +291,6 @@ function routeState(row: {
   return row.replacingId === null ? undefined : { state: "held" };
 }
 
-/** Decrypts the variables that a deployment was started with. */
 export function decryptVariables(
   secrets: Secrets,
   sealed: string,

@@ -51,11 +51,11 @@ export async function drainLiveVersion(
 ): Promise<string> {
   // The waits below are shown to users as separate steps. The workflow runs them as one step, because a single timeout
   // covers them all.
-  const shown = (name: string, work: () => Promise<void>, describe: () => string): Promise<void> =>
+  const displayed = (name: string, work: () => Promise<void>, describe: () => string): Promise<void> =>
     deps.recorder.record({ deployment: next, name, key: `${idempotencyKey}:${name}` }, work, describe);
   const workers = workerLabels((await storedPlan(deps, live))?.workers).join(", ");
   const endWorkers = (): Promise<void> =>
-    shown(
+    displayed(
       "end workers",
       () => handOver(deps, environment, live, cancelled),
       () => `${workers} of ${live}`,
@@ -64,7 +64,7 @@ export async function drainLiveVersion(
   const note = await awaitRequests(deps, next, cancelled, async (signal) => {
     const describe = (): string =>
       `a command on ${live} ${hasCommands() ? "is still running" : "has finished"}`;
-    if (hasCommands()) await shown("slipway run", () => awaitCommands(deps, live, signal), describe);
+    if (hasCommands()) await displayed("slipway run", () => awaitCommands(deps, live, signal), describe);
     for (const deployment of lingering) await whenUnused(deps, deployment, signal);
     if (workers !== "") {
       await whenUnused(deps, live, signal, { isLive: true, staysOpen: true });

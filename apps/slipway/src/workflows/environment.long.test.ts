@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { whenServed } from "../operations/when-served.ts";
+import { whenServed } from "../platform/platform.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { formatLiveState } from "../text/deployment-report.ts";
 

@@ -7,9 +7,8 @@ import {
   type ActivationResult,
 } from "../database/activate.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
-import { requestsToStart } from "../database/environment-requests.ts";
-import { dispatchEvent } from "../database/environment-state.ts";
-import { findRow, readRow, updateRoute } from "../database/queries.ts";
+import { requestsToStart, dispatchEvent } from "../database/environment-state.ts";
+import { findRow, readRow, updateRoute, deploymentsOf } from "../database/queries.ts";
 import { allowWake, transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
@@ -143,10 +142,8 @@ async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
     else if (request.isCanary !== true) await stopStartedInstances(deps, claim, interruptedError());
   }
   requirePrecedence(found);
-  const rows = await database.read
-    .selectFrom("deployment")
+  const rows = await deploymentsOf(database.read, environment)
     .select(["id", "status"])
-    .where("environmentId", "=", environment)
     .where("status", "in", RUNNING_STATUSES)
     .execute();
   const row = await readRow(database.read, "environment", environment, SWITCH_COLUMNS);
@@ -157,10 +154,10 @@ async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
     !(await isUnhealthyCanary(deps, request));
   if (liveId === null || liveId === request.deployment) return { isUp };
   // An earlier request started to stop the live version and then yielded. This request continues from there.
-  const isBegun = replacingId !== null || isHandingOver === 1;
+  const hasStarted = replacingId !== null || isHandingOver === 1;
   const plan = await storedPlan(deps, request.deployment);
   const isRunning = rows.some(({ id }) => id === liveId);
-  if (!isBegun && !(isRunning && (await mustStopLiveFirst(regions, { live: liveId, environment }, plan))))
+  if (!hasStarted && !(isRunning && (await mustStopLiveFirst(regions, { live: liveId, environment }, plan))))
     return { isUp };
   // A replaced canary can drain for minutes, and the next version would start without the files in the meantime.
   const yielding = earlierStartRequests(await loadEnvState(claim, database.read), request.id);
@@ -227,9 +224,9 @@ async function replace(ctx: ObjectContext, deps: Dependencies, claim: RequestRef
         deps,
         { deployment, name: "unpack", retry: UNPACK_RETRY },
         ({ attempt, signal }) =>
-          runUntilPreempted(deps, claim, signal, async (whileWanted) => {
+          runUntilPreempted(deps, claim, signal, async (whileNeeded) => {
             await unpackArtifact(deps, deployment, attempt);
-            await preflightVersion(deps, deployment, whileWanted);
+            await preflightVersion(deps, deployment, whileNeeded);
             if (claim.request.isCanary === true) await rejectConflictingFiles(deps, deployment);
             await untilAbandonedStopped(deps, ctx.key, deployment);
           }),
@@ -357,10 +354,8 @@ async function closeEnvironment(
 async function stopLive(deps: Dependencies, environment: string, live: string, by: StopCause): Promise<void> {
   const { database, regions, clock } = deps;
   if (await mustStopLiveFirst(regions, { live, environment }, undefined)) {
-    const earlier = await database.read
-      .selectFrom("deployment")
+    const earlier = await deploymentsOf(database.read, environment)
       .select("id")
-      .where("environmentId", "=", environment)
       .where("status", "=", "ready")
       .where("liveAt", "is not", null)
       .execute();
@@ -416,10 +411,8 @@ async function restartLive(ctx: ObjectContext, deps: Dependencies, live: string)
  */
 async function findInterrupted({ database }: Dependencies, environment: string) {
   const row = await findRow(database.read, "environment", environment, SWITCH_COLUMNS);
-  const halfway = await database.read
-    .selectFrom("deployment")
+  const halfway = await deploymentsOf(database.read, environment)
     .select("id")
-    .where("environmentId", "=", environment)
     .where("liveAt", "is not", null)
     .where("status", "in", ["deploying", "verifying"])
     .execute();

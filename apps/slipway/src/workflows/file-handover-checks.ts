@@ -1,6 +1,6 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import { selectDeployment } from "../database/queries.ts";
+import { selectDeployment, deploymentsOf } from "../database/queries.ts";
 import { RUNNING_STATUSES } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import { parsePlan, type RunPlan } from "../model/run-plan.ts";
@@ -10,7 +10,7 @@ import type { Dependencies } from "./dependencies.ts";
 import { keepsFiles } from "./regions.ts";
 import { runUntilPreempted, type RequestRef } from "./request-precedence.ts";
 
-const SHOWN_MAX = 3;
+const LISTED_MAX = 3;
 
 /** A deployment and the live version that it would replace. */
 interface Replacement {
@@ -48,11 +48,7 @@ export async function awaitFileHandover(
   if (succession === undefined) return;
   const { environment, plan, live } = succession;
   if (live === deployment || plan?.image !== undefined || plan?.settings.keepsFiles === false) return;
-  const versions = await deps.database.read
-    .selectFrom("deployment")
-    .select(["id", "status"])
-    .where("environmentId", "=", environment)
-    .execute();
+  const versions = await deploymentsOf(deps.database.read, environment).select(["id", "status"]).execute();
   const running = versions.filter(({ status }) => RUNNING_STATUSES.includes(status)).map(({ id }) => id);
   if (running.includes(live) || running.includes(deployment)) return;
   const region = localRegion(deps);
@@ -146,6 +142,6 @@ async function filesLeftBehind(deps: Dependencies, deployment: string): Promise<
   );
   const paths = [...new Set(found.flat())];
   if (paths.length === 0) return undefined;
-  const shown = [...paths.slice(0, SHOWN_MAX), ...(paths.length > SHOWN_MAX ? ["…"] : [])].join(", ");
-  return `${live} has written files to its working directory that the image cannot access: ${shown}.`;
+  const displayed = [...paths.slice(0, LISTED_MAX), ...(paths.length > LISTED_MAX ? ["…"] : [])].join(", ");
+  return `${live} has written files to its working directory that the image cannot access: ${displayed}.`;
 }

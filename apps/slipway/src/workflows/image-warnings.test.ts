@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { imagesToKeep } from "../database/images-to-keep.ts";
+import { imagesToKeep } from "../database/pushed-images.ts";
 import { DbStepRecorder } from "../database/step-recorder.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 

@@ -1,9 +1,8 @@
 /** Warnings about how an image runs in its regions. They appear in step descriptions, never in the journal. */
 
 import type { DbReader } from "../database/database.ts";
-import { projectUrlVariables } from "../database/project-url-variables.ts";
 import { selectDeployment } from "../database/queries.ts";
-import { readVariableRows } from "../database/variables.ts";
+import { projectUrlVariables, readVariableRows } from "../database/variables.ts";
 import { checkFailedWarning, clusterImageWarnings } from "../model/image-warnings.ts";
 import { parsePlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
 import { unsavedFilesText } from "../model/unsaved-files-text.ts";

@@ -4,7 +4,7 @@ import { recordAudit } from "../database/audit.ts";
 import type { DbReader, DbTransaction } from "../database/database.ts";
 import { dispatchEvent } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { deploymentsWithEnvironment, updateRow } from "../database/queries.ts";
+import { deploymentsWithEnvironment, updateRow, insertRow } from "../database/queries.ts";
 import { projectRevision, readRevisions } from "../database/revisions.ts";
 import { transitionStatus } from "../database/status-transition.ts";
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
@@ -119,19 +119,16 @@ async function schedule(
     ifRevision !== projectRevision(await readRevisions(change, "projectId", projectId))
   )
     return { kind: "outdated" };
-  await change
-    .insertInto("deletion")
-    .values({
-      id,
-      projectId,
-      projectName: project.name,
-      state: "scheduled",
-      dueAt,
-      actor,
-      reason: reason ?? null,
-      createdAt: at,
-    })
-    .execute();
+  await insertRow(change, "deletion", {
+    id,
+    projectId,
+    projectName: project.name,
+    state: "scheduled",
+    dueAt,
+    actor,
+    reason: reason ?? null,
+    createdAt: at,
+  });
   await updateRow(change, "project", projectId, { deletionId: id });
   await bumpRouteVersions(change, projectId);
   await stopAll(change, projectId, at);

@@ -21,7 +21,6 @@ export function needsScaleUp(regions: readonly Region[], deployment: string): bo
   return regions.some((region) => region.lacksCapacity?.(deployment) === true);
 }
 
-/** Returns the exit promises of the one-off commands that run alongside a deployment. */
 export function commandExits(regions: readonly Region[], deployment: string): readonly Promise<unknown>[] {
   return regions.flatMap((region) => region.commandsOf(deployment));
 }

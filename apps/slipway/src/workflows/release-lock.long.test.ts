@@ -6,7 +6,7 @@ import type { AppSettings } from "../model/app-settings.ts";
 import type { DesiredInstances } from "../model/interfaces/region.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { describeDeployment } from "../text/deployment-report.ts";
-import { createStyle } from "../text/style.ts";
+import { createStyle } from "../text/printable.ts";
 import { waitSuffix } from "../text/wait-reasons.ts";
 
 const ADA = { actor: "ada" };

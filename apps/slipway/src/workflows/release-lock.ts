@@ -6,8 +6,7 @@
 import { TerminalError, type Context } from "@holdfast/sdk";
 
 import { interruptedError } from "../database/activate.ts";
-import { findRequest } from "../database/environment-requests.ts";
-import { dispatchEvent } from "../database/environment-state.ts";
+import { findRequest, dispatchEvent } from "../database/environment-state.ts";
 import { newerRelease } from "../database/status-transition.ts";
 import { getRequest, type DeploymentFailure } from "../model/environment-state.ts";
 import { blockedByRelease, blockingRelease } from "../model/request-order.ts";

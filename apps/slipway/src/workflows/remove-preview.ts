@@ -2,7 +2,7 @@
 
 import { dispatchEvent } from "../database/environment-state.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { findRow, updateRoute } from "../database/queries.ts";
+import { findRow, updateRoute, deploymentsOf } from "../database/queries.ts";
 import { transitionStatus } from "../database/status-transition.ts";
 import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
 import type { Dependencies } from "./dependencies.ts";
@@ -18,10 +18,8 @@ export async function endPreview(
 ) {
   const at = clock.now();
   const ended = await database.change(async (change) => {
-    const rows = await change
-      .selectFrom("deployment")
+    const rows = await deploymentsOf(change, environment)
       .select(["id", "status", "liveAt", "invocationId"])
-      .where("environmentId", "=", environment)
       .execute();
     await updateRoute(change, environment, {
       branch: null,
@@ -97,12 +95,7 @@ export async function deletePreview(
       await change.deleteFrom("activation").where("environmentId", "=", environment).execute();
       await change.deleteFrom("deployment").where("id", "in", deployments).execute();
     }
-    const other = await change
-      .selectFrom("deployment")
-      .select("id")
-      .where("environmentId", "=", environment)
-      .limit(1)
-      .executeTakeFirst();
+    const other = await deploymentsOf(change, environment).select("id").limit(1).executeTakeFirst();
     if (other !== undefined) return false;
     const row = await findRow(change, "environment", environment, ["projectId", "name"]);
     // An earlier execution of this step has already deleted the environment.

@@ -16,7 +16,6 @@ import { getPrecedence, type Precedence } from "../model/request-order.ts";
 import type { Dependencies } from "./dependencies.ts";
 import { toDeploymentFailure, failDeployment } from "./deployment-rows.ts";
 
-/** A request and its environment, as passed to the request's steps. */
 export interface RequestRef {
   readonly environment: string;
   readonly request: ActivationRequest;

@@ -239,7 +239,7 @@ describe("hanging builds", () => {
   it("do not block a later deployment of their environment", async (t) => {
     await using world = await TestSlipway.open();
     const { builder } = world.machine;
-    const queue = new BuildQueue({ atOnce: 2, atMost: 10, turnMs: 0, hasCapacity: () => true });
+    const queue = new BuildQueue({ atOnce: 2, atMost: 10, sliceMs: 0, hasCapacity: () => true });
     const build = builder.build.bind(builder);
     t.mock.method(builder, "build", (request: BuildRequest, cancelled: AbortSignal) =>
       queue.run(request, cancelled, async (signal) => {

@@ -2,8 +2,7 @@ import { workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { concludeRequest, type ActivationResult } from "../database/activate.ts";
-import { findRequest } from "../database/environment-requests.ts";
-import { dispatchEvent } from "../database/environment-state.ts";
+import { findRequest, dispatchEvent } from "../database/environment-state.ts";
 import { findRow, selectDeployment } from "../database/queries.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { exclusiveRelease } from "../model/request-order.ts";

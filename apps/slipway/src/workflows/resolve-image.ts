@@ -86,10 +86,10 @@ async function findPreviousVersion(
   { tag, settings, settingsFrom }: ImageSource,
 ): Promise<PreviousVersion | undefined> {
   if (settings !== undefined) return undefined;
-  const place = await selectDeployment(database.read, deployment)
+  const target = await selectDeployment(database.read, deployment)
     .select("environment.liveId")
     .executeTakeFirst();
-  for (const id of [settingsFrom, place?.liveId]) {
+  for (const id of [settingsFrom, target?.liveId]) {
     const row = await findRow(database.read, "deployment", id ?? "", ["id", "plan", "source"]);
     const plan = parsePlan(row?.plan ?? null);
     if (row === undefined || plan === undefined) continue;

@@ -15,7 +15,6 @@ export interface Services {
   readonly retirement: ReturnType<typeof defineRetirement>;
 }
 
-/** Defines Slipway's durable services. */
 export function defineServices(deps: Dependencies): Services {
   return {
     deployment: defineDeployment(deps),

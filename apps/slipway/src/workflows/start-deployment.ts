@@ -38,7 +38,7 @@ import {
 } from "./request-precedence.ts";
 import { STORE_RETRY, storeFailure, withStoreRetry } from "./store-retry.ts";
 
-const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
+const SMOKE_TEST_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
 /** The maximum number of pull attempts. With backoff, they take about ten minutes. */
 const PULL_ATTEMPTS_MAX = 66;
 /**
@@ -51,7 +51,7 @@ export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "1
  * The timeout for the test request. A step timeout is not used, because it would also count time spent waiting for an
  * unavailable database.
  */
-const VISIT_MS = 60_000;
+const SMOKE_TEST_MS = 60_000;
 
 interface StartInfo {
   readonly plan: RunPlan;
@@ -157,9 +157,9 @@ function release(
         await deps.caches.use({ project: row.projectId, priority }, (caches) => {
           const variables = plan.image === undefined ? { ...caches, ...own } : own;
           const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
-          const place = { ...(folder === undefined ? {} : { folder }), ...imageField(plan) };
+          const target = { ...(folder === undefined ? {} : { folder }), ...imageField(plan) };
           return region.runOnce(
-            { ...spec, ...place, ...baseInstanceSpec(plan), ...clusterSpec(plan, row) },
+            { ...spec, ...target, ...baseInstanceSpec(plan), ...clusterSpec(plan, row) },
             command,
             signal,
           );
@@ -368,7 +368,7 @@ function smokeTest(
     {
       deployment,
       name: "visit",
-      retry: VISIT_RETRY,
+      retry: SMOKE_TEST_RETRY,
       // With a public domain, `host` is an internal name that users cannot open.
       describe: (status) =>
         `${deps.publicDomains.length === 0 ? `http://${host}` : "GET /"} returned ${status}`,
@@ -386,7 +386,7 @@ function smokeTest(
           transitionStatus(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
         );
         if (!isVerifying && !(await isReady(deps, deployment))) throw endedError(deployment);
-        const limit = AbortSignal.timeout(VISIT_MS);
+        const limit = AbortSignal.timeout(SMOKE_TEST_MS);
         const statusOf = async (path: string): Promise<number> => {
           const response = await edge
             .visit(host, AbortSignal.any([signal, limit]), deployment, path)
@@ -409,7 +409,7 @@ function smokeTest(
         const ofHealth =
           healthStatus === undefined ? "" : ` and ${healthStatus} for its health path ${health}`;
         const message = `${deployment} returned ${status} for GET /${ofHealth}, so Slipway did not switch traffic to it.`;
-        if (attempt === VISIT_RETRY.attempts)
+        if (attempt === SMOKE_TEST_RETRY.attempts)
           throw new TerminalError(message, { code: "smoke_failed", status: 422 });
         throw new Error(message);
       }),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { DbStepRecorder } from "../database/step-recorder.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { waitingReason } from "../text/wait-reasons.ts";
@@ -41,7 +42,7 @@ it("a build fails after 30 minutes without the store, and after three attempts f
 
 it("a built deployment waits for the store without blocking a rollback", async () => {
   await using world = await TestSlipway.open();
-  Object.assign(world.machine, { hasBucket: true });
+  Object.assign(world.machine, { hasBucket: true, recorder: new DbStepRecorder(world.machine) });
   const [first, second] = [await world.deploy(), await world.deploy()];
   const [region] = world.machine.regions;
   const prepare = region.prepare.bind(region);
@@ -51,6 +52,7 @@ it("a built deployment waits for the store without blocking a rollback", async (
   await world.advance("10m");
   const waiting = await world.views.deployment(third);
   assert.match(waitingReason(waiting, 0), /^The store is away\. Retrying/);
+  assert.equal(waiting.trouble.storeOutage, AWAY.message);
   await world.environments.promote(first, { actor: "ada" });
   assert.equal((await world.production()).live, first);
   region.prepare = prepare;

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { ActivationResult } from "../database/activate.ts";
-import { pendingRequests } from "../database/environment-requests.ts";
+import { pendingRequests } from "../database/environment-state.ts";
 import { regionFailuresMax } from "../model/run-plan.ts";
 import type { Dependencies } from "./dependencies.ts";
 import { storedPlan } from "./drain-requests.ts";

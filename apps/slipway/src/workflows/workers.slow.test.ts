@@ -6,8 +6,8 @@ import { until } from "@holdfast/testkit";
 
 import { OneOffCommands } from "../operations/one-off-commands.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
+import { createStyle } from "../text/printable.ts";
 import { outcomeReport } from "../text/report.ts";
-import { createStyle } from "../text/style.ts";
 
 const HOST = "shop.localhost";
 const ADA = { actor: "ada" };

@@ -5,11 +5,10 @@ import { promisify } from "node:util";
 
 import { sizeOnDisk } from "../build-limits.ts";
 
-const KEPT_MS = 14 * 86_400_000;
+const RETENTION_MS = 14 * 86_400_000;
 const BYTES_MAX = 10 * 1024 ** 3;
 const MEASURE_INTERVAL_MS = 3_600_000;
 const TIDY_TIMEOUT_MS = 120_000;
-const PRIVATE_FOLDER = 0o700;
 
 export interface BuildahStorage {
   /** Global options that select the storage. */
@@ -41,7 +40,7 @@ export class BuildahStorages {
     try {
       await this.#tidying;
       const temporary = join(folder, "tmp");
-      await mkdir(temporary, { recursive: true, mode: PRIVATE_FOLDER });
+      await mkdir(temporary, { recursive: true, mode: 0o700 });
       await utimes(folder, new Date(), new Date());
       return await work({ options: storageOptions(folder), temporary });
     } finally {
@@ -68,7 +67,7 @@ export class BuildahStorages {
     for (const { name, usedAt } of storages.toSorted((one, other) => other.usedAt - one.usedAt)) {
       const folder = join(this.#directory, name);
       bytes += await sizeOnDisk(folder);
-      if (!isFree(name) || (bytes <= BYTES_MAX && usedAt > Date.now() - KEPT_MS)) continue;
+      if (!isFree(name) || (bytes <= BYTES_MAX && usedAt > Date.now() - RETENTION_MS)) continue;
       await this.#buildah(...storageOptions(folder), "rm", "--all");
       await this.#buildah(...storageOptions(folder), "rmi", "--all", "--force");
       // Files in cache mounts can belong to subordinate ids.
@@ -77,8 +76,8 @@ export class BuildahStorages {
     }
   }
 
-  async #buildah(...words: readonly string[]): Promise<void> {
-    await promisify(execFile)("buildah", words, { env: this.#environment, timeout: TIDY_TIMEOUT_MS });
+  async #buildah(...args: readonly string[]): Promise<void> {
+    await promisify(execFile)("buildah", args, { env: this.#environment, timeout: TIDY_TIMEOUT_MS });
   }
 }
 

@@ -1,5 +1,3 @@
-/** Determines which Dockerfile features the installed buildah supports. */
-
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 
@@ -42,7 +40,6 @@ export async function buildahVersion(
   }
 }
 
-/** Describes the version and its missing features for `doctor`. */
 export function describeBuildah({ text, minor }: BuildahVersion): string {
   const missing = Object.entries(BUILDAH_FEATURES)
     .filter(([, since]) => minor < since)

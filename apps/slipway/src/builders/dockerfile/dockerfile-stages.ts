@@ -12,6 +12,7 @@ import {
   unquote,
   VARIABLE_LENGTH_MAX,
   splitWords,
+  parseDockerfile,
   type Instruction,
 } from "./dockerfile-syntax.ts";
 
@@ -112,7 +113,6 @@ export function applyArgInstruction(
   }
 }
 
-/** Returns the names and defaults that an ARG instruction declares. */
 export function parseArgDefaults({
   keyword,
   rest,
@@ -144,4 +144,32 @@ export function buildContextPaths(instruction: Instruction): readonly string[] {
   return [...copied.filter((path) => !/^(<<|git@|\w+:\/\/)/.test(path)), ...mounted].map((path) =>
     posix.resolve("/", path).slice(1),
   );
+}
+
+export interface BaseImageConfig {
+  readonly env: ReadonlyMap<string, string>;
+  readonly user: string;
+  readonly triggers: readonly Instruction[];
+}
+
+interface Stored {
+  readonly config?: {
+    readonly Env?: readonly string[];
+    readonly User?: string;
+    readonly OnBuild?: readonly string[];
+  };
+}
+
+/** Parses an image's JSON configuration. Returns undefined if `text` is not one. */
+export function parseBaseConfig(text = ""): BaseImageConfig | undefined {
+  try {
+    const { config } = JSON.parse(text) as Stored;
+    return {
+      env: new Map((config?.Env ?? []).map(splitKeyValue).map(([name, value = ""]) => [name, value])),
+      user: config?.User ?? "",
+      triggers: parseDockerfile((config?.OnBuild ?? []).join("\n")).instructions,
+    };
+  } catch {
+    return undefined;
+  }
 }

@@ -7,7 +7,6 @@ import { posix } from "node:path";
 
 import { detectionError } from "../../app-files/package-json.ts";
 import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
-import { parseBaseConfig, type BaseImageConfig } from "./base-image-config.ts";
 import {
   BUILD_CONTEXTS_SINCE,
   BUILDAH_FEATURES,
@@ -15,11 +14,13 @@ import {
   type BuildahFeature,
 } from "./buildah-version.ts";
 import {
+  parseBaseConfig,
   parseArgDefaults,
   applyArgInstruction,
   referencedStages,
   resolveStages,
   copySourcePaths,
+  type BaseImageConfig,
   type BuildStage,
   type BuildStages,
 } from "./dockerfile-stages.ts";
@@ -36,7 +37,6 @@ import {
 import { StageState } from "./stage-state.ts";
 
 export interface DockerfileInput {
-  /** The Dockerfile's name, for messages. */
   readonly name: string;
   readonly text: string;
   readonly version: BuildahVersion;
@@ -99,7 +99,7 @@ const FEATURE_OF_FLAG: ReadonlyMap<string, BuildahFeature> = new Map([
   ["parents", "COPY --parents"],
 ]);
 const INHERITED_VALUES_MAX = 10_000_000;
-const PROBLEMS_SHOWN = 20;
+const PROBLEMS_MAX = 20;
 const [OS = "", ARCH = ""] = IMAGE_PLATFORM.split("/");
 const PLATFORM_ARGS: ReadonlyMap<string, string> = new Map(
   ["BUILD", "TARGET"].flatMap((side) =>
@@ -117,7 +117,7 @@ export function translateDockerfile(input: DockerfileInput): BuildahDockerfile {
 class Translator {
   readonly #input: DockerfileInput;
   readonly #file: Dockerfile;
-  readonly #given: ReadonlyMap<string, string>;
+  readonly #overrides: ReadonlyMap<string, string>;
   readonly #stages: BuildStages;
   readonly #stageNames: ReadonlySet<string | undefined>;
   readonly #args = new Map<string, string>();
@@ -142,10 +142,10 @@ class Translator {
     this.#input = input;
     this.#file = parseDockerfile(input.text);
     const plain = Object.entries(input.variables).filter(([name]) => input.plain.includes(name));
-    this.#given = new Map([...PLATFORM_ARGS, ...plain]);
+    this.#overrides = new Map([...PLATFORM_ARGS, ...plain]);
     this.#configs = new Map([...(input.configs ?? [])].map(([base, text]) => [base, parseBaseConfig(text)]));
     const triggersOf = (base: string) => this.#configs.get(base)?.triggers ?? [];
-    this.#stages = resolveStages(this.#file.instructions, this.#given, PLATFORM_ARGS, triggersOf);
+    this.#stages = resolveStages(this.#file.instructions, this.#overrides, PLATFORM_ARGS, triggersOf);
     this.#stageNames = new Set(this.#stages.all.map(({ name }) => name));
   }
 
@@ -164,13 +164,13 @@ class Translator {
       ...preamble.map((instruction) => this.#instruction(instruction)),
       ...all.flatMap((stage) => this.#translateStage(stage)),
     ];
-    if (this.#problems.size > 0) throw detectionError([...this.#problems].slice(0, PROBLEMS_SHOWN).join(" "));
-    const warnings = [...this.#warnings].slice(0, PROBLEMS_SHOWN);
+    if (this.#problems.size > 0) throw detectionError([...this.#problems].slice(0, PROBLEMS_MAX).join(" "));
+    const warnings = [...this.#warnings].slice(0, PROBLEMS_MAX);
     return {
       directives,
       instructions,
       warnings,
-      given: this.#given,
+      given: this.#overrides,
       args: this.#args,
       secrets: this.#secrets,
       images: new Set([...this.#images, ...this.#bases]),
@@ -197,7 +197,7 @@ class Translator {
     if (stage.base === "") this.#reject("FROM does not specify an image. Set its ARG with env set --plain.");
     if (stage.parent === undefined && stage.base !== "scratch") this.#bases.add(stage.base);
     const inherited = stage.parent?.args ?? [];
-    for (const instruction of inherited) applyArgInstruction(instruction, this.#values, this.#given);
+    for (const instruction of inherited) applyArgInstruction(instruction, this.#values, this.#overrides);
     const state = this.#stageState(stage);
     const triggers =
       stage.parent?.instructions.filter(({ isTrigger }) => isTrigger) ??
@@ -218,7 +218,7 @@ class Translator {
       );
     const { version, unknownUsers = new Set<string>() } = this.#input;
     const hasContexts = version.minor >= BUILD_CONTEXTS_SINCE;
-    const build = { given: this.#given, globals: this.#stages.globals, unknownUsers, hasContexts };
+    const build = { given: this.#overrides, globals: this.#stages.globals, unknownUsers, hasContexts };
     const state = new StageState(parent ?? this.#configs.get(stage.base), build, (text) => this.#warn(text));
     this.#states.set(stage, state);
     return state;
@@ -270,9 +270,9 @@ class Translator {
 
   #track(instruction: Instruction): void {
     const { keyword, rest, isTrigger } = instruction;
-    applyArgInstruction(instruction, this.#values, this.#given);
+    applyArgInstruction(instruction, this.#values, this.#overrides);
     for (const [name] of parseArgDefaults(instruction)) {
-      const value = this.#given.get(name);
+      const value = this.#overrides.get(name);
       if (value !== undefined) this.#args.set(name, value);
       else if (Object.hasOwn(this.#input.variables, name))
         this.#warnings.add(

@@ -15,20 +15,23 @@ import type { ImageService } from "../../images/image-service.ts";
 import type { ImageWriter } from "../../images/image-store.ts";
 import { inspectImage } from "../../images/inspect-image.ts";
 import { digestHex, parseManifest, type ImageReader, type ImageManifest } from "../../images/manifests.ts";
+import type { RegistryLogins } from "../../images/registry-logins.ts";
 import { registryUnavailable } from "../../images/registry-session.ts";
-import { duplicateKeyWarnings, SETTINGS_FILE } from "../../model/app-settings.ts";
+import { duplicateKeyWarnings, SETTINGS_FILE, parseRawSettings } from "../../model/app-settings.ts";
 import { formatImageName, isLocalRegistry, parseImageName } from "../../model/image-name.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
+import { invalidPatch, PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import { readPatch } from "../../model/patch/read-patch.ts";
+import { encodedLogin } from "../../model/registry-credentials.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
 import { readChunks } from "../../storage/folder-blobs.ts";
 import { BUILD_DIR_VARIABLE, cacheScope } from "../build-environment.ts";
 import type { BuildLog } from "../build-log.ts";
-import { readImageSettings } from "../image-settings.ts";
+import { parsePatchYaml } from "../patch-yaml.ts";
 import { type BuildState, runBuildStep } from "../run-step.ts";
 import { quotePosix } from "../shell-quoting.ts";
 import { unsetVariablesWarning } from "../unset-variables.ts";
-import { baseImageLogins } from "./base-image-credentials.ts";
 import { BuildahStorages } from "./buildah-storages.ts";
 import { BUILD_CONTEXTS_SINCE, buildahVersion } from "./buildah-version.ts";
 import { DockerIgnore } from "./docker-ignore.ts";
@@ -41,6 +44,7 @@ import { hasUncacheableOnbuild, printWithCacheKeys } from "./layer-cache-keys.ts
 import { inspectOnbuild } from "./onbuild-triggers.ts";
 import { EMPTY_BUILD_CONTEXT, findUnknownUser } from "./stage-state.ts";
 
+const PATCH_KB_MAX = 1_024;
 /**
  * The arguments of the build command. They select the Docker image format, because only that format preserves SHELL,
  * HEALTHCHECK and ONBUILD. Image tags are mutable, so every build resolves the tags of its base images again.
@@ -54,7 +58,6 @@ const INSPECT = ["inspect", "--type=image", "--format={{.Config}}", "--"];
 /** buildah's default limit for open files and processes. */
 const RESOURCE_LIMIT_MAX = 1024 * 1024;
 const DOCKERFILE_BYTES_MAX = 1024 * 1024;
-const PRIVATE_FOLDER = 0o700;
 const PAUSE_MS_MAX = 30_000;
 const NAME_CHARACTERS = 16;
 /** The variables in Slipway's environment that the operator can use to configure buildah. */
@@ -88,7 +91,7 @@ interface Prepared {
 /** Runs buildah with the storage and credentials of one build. */
 interface Buildah {
   /** Runs buildah with the given arguments. `command` is the text shown in the log. */
-  run(command: string, ...words: readonly string[]): Promise<void>;
+  run(command: string, ...args: readonly string[]): Promise<void>;
   /**
    * Pulls the image and returns its JSON configuration. Returns undefined if the pull fails. In that case, the build step
    * pulls the image again and reports the error.
@@ -106,7 +109,6 @@ interface Pulled {
   readonly configs: ReadonlyMap<string, string | undefined>;
 }
 
-/** Builds images from Dockerfiles with buildah and pushes them to the registry. */
 export class ImageBuilder {
   readonly #options: ImageBuilderOptions;
   readonly #environment: Readonly<Record<string, string>>;
@@ -148,7 +150,7 @@ export class ImageBuilder {
     // Keep this directory outside the source, where COPY cannot reach it.
     const aside = `${root}.image`;
     try {
-      await mkdir(aside, { mode: PRIVATE_FOLDER });
+      await mkdir(aside, { mode: 0o700 });
       const signal = AbortSignal.any([build.signal, build.watch.signal]);
       const ofBases = await this.#withRetry(log, signal, "Retrying the build", () =>
         this.#runBuildah(build, { path, input, translation, aside }).catch(throwWithBase),
@@ -443,5 +445,64 @@ class Layout implements ImageReader {
 
   #blobPath(digest: string): string {
     return join(this.#directory, digestHex(digest));
+  }
+}
+
+interface BaseImage {
+  readonly registry: string;
+  readonly repository: string;
+}
+
+/**
+ * Returns the contents of an auth.json for buildah with credentials for these base images only, plus warnings for the build
+ * log.
+ */
+export async function baseImageLogins(logins: RegistryLogins, bases: readonly BaseImage[]) {
+  const auths: Record<string, { readonly auth: string; readonly identitytoken: string | undefined }> = {};
+  const warnings = new Set<string>();
+  const byName = new Map(bases.map((base) => [`${base.registry}/${base.repository}`, base]));
+  for (const [name, { registry, repository }] of byName) {
+    const { credentials, storeFailure } = await logins.find(registry, repository);
+    if (storeFailure !== undefined)
+      warnings.add(`Warning: ${storeFailure.message} The build pulls without credentials.`);
+    if (credentials === undefined) continue;
+    const { username, identitytoken } = credentials;
+    if (username === "" && identitytoken === undefined) {
+      warnings.add(
+        `Warning: buildah cannot use the "registrytoken" for ${registry}. The build pulls without credentials.`,
+      );
+      continue;
+    }
+    // buildah skips an entry without a user name, even if it has an identity token.
+    auths[name] = { auth: encodedLogin({ ...credentials, username: username || "<token>" }), identitytoken };
+    auths[registry] ??= auths[name];
+  }
+  return { content: JSON.stringify({ auths }), warnings: [...warnings] };
+}
+
+/**
+ * Returns the settings in a directory's slipway.json. The documents of the patch file next to it become the "kubernetes"
+ * setting.
+ *
+ * @throws TerminalError "settings_invalid".
+ */
+export function readImageSettings(directory: string): Readonly<Record<string, unknown>> {
+  const settings = parseRawSettings(readText(join(directory, SETTINGS_FILE)));
+  const path = join(directory, PATCH_FILE);
+  if (fileSize(path) > PATCH_KB_MAX * 1_024)
+    throw invalidPatch([`the file is larger than ${PATCH_KB_MAX} KB. Shorten it.`]);
+  const yaml = readText(path);
+  if (yaml === undefined) return settings;
+  if (settings["kubernetes"] !== undefined)
+    throw invalidPatch([`${SETTINGS_FILE} also has the setting "kubernetes". Keep only one of them.`]);
+  return { ...settings, kubernetes: readPatch(parsePatchYaml(yaml)) };
+}
+
+/** Returns the file size, or 0 if `readText` would find no file, as with a circular link. */
+function fileSize(path: string): number {
+  try {
+    return statSync(path).size;
+  } catch {
+    return 0;
   }
 }

@@ -7,7 +7,7 @@ import { DockerIgnore, PathPattern } from "./docker-ignore.ts";
 import { buildContextPaths, applyArgInstruction, resolveStages } from "./dockerfile-stages.ts";
 import { expandVariables, parseDockerfile } from "./dockerfile-syntax.ts";
 
-const PATHS_SHOWN = 10;
+const LISTED_PATHS_MAX = 10;
 /**
  * Matches `.env` files, which usually contain a developer's local secrets. They are uploaded only if `.slipwayignore`
  * explicitly includes them.
@@ -68,8 +68,9 @@ export class DockerUploadFilter {
   /** Warnings about omitted paths. Complete only after the files have been packed. */
   get notices(): readonly string[] {
     if (this.#missing.size === 0) return [];
-    const more = this.#missing.size > PATHS_SHOWN ? ` and ${this.#missing.size - PATHS_SHOWN} more` : "";
-    const paths = `${[...this.#missing].slice(0, PATHS_SHOWN).join(", ")}${more}`;
+    const more =
+      this.#missing.size > LISTED_PATHS_MAX ? ` and ${this.#missing.size - LISTED_PATHS_MAX} more` : "";
+    const paths = `${[...this.#missing].slice(0, LISTED_PATHS_MAX).join(", ")}${more}`;
     return [
       `Warning: Docker would copy these paths, but they are not uploaded because .gitignore lists them: ${paths}. ` +
         `To upload a path, add "!PATH" to .slipwayignore. To confirm that the image does not need it, add it to .dockerignore.`,

@@ -31,7 +31,6 @@ export interface CacheKeyContext {
   readonly source: string;
   /** Values for `--build-arg`. */
   readonly args: ReadonlyMap<string, string>;
-  /** The configuration of each base image, by its name in FROM. */
   readonly configs: ReadonlyMap<string, string | undefined>;
 }
 

@@ -3,8 +3,7 @@
  * Dockerfile.
  */
 
-import { parseBaseConfig } from "./base-image-config.ts";
-import { parseArgDefaults } from "./dockerfile-stages.ts";
+import { parseArgDefaults, parseBaseConfig } from "./dockerfile-stages.ts";
 import { parseMounts } from "./dockerfile-syntax.ts";
 import { mountSecretId, type BuildahDockerfile } from "./dockerfile-translation.ts";
 

@@ -10,8 +10,7 @@
  *   and determines the owner.
  */
 
-import type { BaseImageConfig } from "./base-image-config.ts";
-import { parseArgDefaults } from "./dockerfile-stages.ts";
+import { parseArgDefaults, type BaseImageConfig } from "./dockerfile-stages.ts";
 import { evaluateWord, splitKeyValue, splitWords, type Instruction } from "./dockerfile-syntax.ts";
 
 /** The name of a build context that is an empty directory. */

@@ -3,20 +3,32 @@ import { open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
 import type { PackedBackup } from "@holdfast/server";
-import type { Command } from "commander";
+import { Argument, type Command } from "commander";
 
-import { DatabaseError } from "../../database/database-error.ts";
+import { DatabaseError, databaseRejection } from "../../database/database-error.ts";
+import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { asRecord } from "../../model/as-record.ts";
 import { errorReason } from "../../model/error-reason.ts";
 import { BackupError } from "../../platform/backup-error.ts";
+import type { BackupBucket } from "../../platform/backup/backup-bucket.ts";
 import { MANIFEST_FILE, readBackup, type BackupManifest } from "../../platform/backup/backup-file.ts";
 import type { BackupInput } from "../../platform/backup/restore.ts";
-import { resolveDataDir, readConfig, UsageError, type SettingFlags } from "../../platform/config.ts";
+import {
+  resolveDataDir,
+  readConfig,
+  UsageError,
+  bucketAddress,
+  readBucketAccess,
+  SERVER_SETTINGS,
+  readDatabaseConfig,
+  type SettingFlags,
+} from "../../platform/config.ts";
+import { DataLockedError } from "../../platform/data-lock.ts";
+import { formatRelative } from "../../text/format-time.ts";
+import { formatTable } from "../../text/table.ts";
 import { SlipwayError } from "../../web/api/client.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
+import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
 import { isServerDownError, explicitServerUrl } from "../connection.ts";
-import { ExitCode } from "../exit-code.ts";
-import { openBucketBackup, isBucketUrl, listBackups } from "./bucket-backups.ts";
 
 const BYTES_PER_MB = 1024 * 1024;
 
@@ -152,9 +164,9 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
   }
 }
 
-async function checkFile(context: CommandContext, given: string | undefined): Promise<void> {
-  if (given === undefined) throw new UsageError("--check requires a backup file.");
-  const input = await resolveInput(context, given);
+async function checkFile(context: CommandContext, argument: string | undefined): Promise<void> {
+  if (argument === undefined) throw new UsageError("--check requires a backup file.");
+  const input = await resolveInput(context, argument);
   const file = input.name;
   const { checkBackup } = await import("../../platform/backup/restore.ts");
   const manifest = await withBackupError("backup_failed", "The backup could not be verified", () =>
@@ -184,13 +196,13 @@ export async function isBackupArgument({ caller }: CommandContext, input: string
   }
 }
 
-export async function restoreBackupFile(context: CommandContext, given: string): Promise<void> {
+export async function restoreBackupFile(context: CommandContext, argument: string): Promise<void> {
   const { options, caller } = context;
   if (explicitServerUrl(options, caller.environment) !== undefined)
     throw new UsageError(
       "A backup can only be restored to a local directory. Specify the directory with --data.",
     );
-  const input = await resolveInput(context, given);
+  const input = await resolveInput(context, argument);
   const directory = resolveDataDir(options, caller.environment, caller.folder);
   const { restoreDirectory } = await import("../../platform/backup/restore.ts");
   const manifest = await withBackupError("restore_failed", "Nothing was restored", () =>
@@ -214,15 +226,11 @@ export async function restoreBackupFile(context: CommandContext, given: string):
 
 async function resolveInput(context: CommandContext, input: string): Promise<BackupInput> {
   if (isBucketUrl(input)) return openBucketBackup(context, input);
-  const file = existingFile(context, input);
-  return { name: file, read: () => createReadStream(file, { highWaterMark: BYTES_PER_MB }) };
-}
-
-function existingFile({ caller }: CommandContext, input: string): string {
-  const file = resolve(caller.folder, input);
+  const file = resolve(context.caller.folder, input);
   if (!existsSync(file)) throw new BackupError("not_a_backup", `The file ${file} does not exist.`);
-  if (statSync(file).isFile()) return file;
-  throw new BackupError("not_a_backup", `${file} is not a Slipway backup: a backup is a single file.`);
+  if (!statSync(file).isFile())
+    throw new BackupError("not_a_backup", `${file} is not a Slipway backup: a backup is a single file.`);
+  return { name: file, read: () => createReadStream(file, { highWaterMark: BYTES_PER_MB }) };
 }
 
 /**
@@ -252,4 +260,98 @@ function projectsText({ projects }: BackupManifest): string {
 
 function lacksText({ lacks }: BackupManifest): readonly string[] {
   return lacks.map((path) => `The backup omits ${path}, which Slipway does not have permission to read.`);
+}
+
+function isBucketUrl(input: string): boolean {
+  return input.startsWith("s3://");
+}
+
+/** Prints the backups at `input`, or else at the configured destination. */
+async function listBackups(context: CommandContext, input: string | undefined): Promise<void> {
+  const { options, caller } = context;
+  const address =
+    input ??
+    (options as SettingFlags).backupTo ??
+    caller.environment[SERVER_SETTINGS.backupTo.variable] ??
+    "";
+  if (address === "") throw new UsageError("--list requires a location, such as s3://bucket/prefix.");
+  const bucket = await openBackupBucket(context, address);
+  const backups = [];
+  for (const { name, ...backup } of (await bucket.list()).toReversed()) {
+    const bytes = await bucket.sizeOf(name);
+    // The schedule may have deleted the backup after the listing.
+    if (bytes !== undefined) backups.push({ ...backup, bytes });
+  }
+  const rows = backups.map(({ url, time, bytes }) => [
+    formatRelative(time, Date.now()),
+    `${(bytes / BYTES_PER_MB).toFixed(1)} MB`,
+    url,
+  ]);
+  // Never truncate the URLs, because users copy them.
+  const terminal = { ...caller.terminal, screen: { isTerminal: false, columns: 0 } };
+  context.result(backups, () =>
+    rows.length === 0
+      ? `${address} contains no backups.`
+      : formatTable(["CREATED", "SIZE", "URL"], rows, terminal),
+  );
+}
+
+/**
+ * Returns the backup at `url`. A prefix is rejected, because its newest backup can come from another installation, such as
+ * one that started on an empty volume.
+ */
+async function openBucketBackup(context: CommandContext, url: string): Promise<BackupInput> {
+  const [, address, name] = /^(s3:\/\/.+)\/([^/]+\.tar)$/.exec(bucketAddress("The URL", url)) ?? [];
+  if (address === undefined || name === undefined)
+    throw new UsageError(
+      `${url} is not the URL of a backup. To list the backups there, run: ${context.command(`backup --list ${url}`)}`,
+    );
+  const bucket = await openBackupBucket(context, address);
+  return { name: url, read: () => bucket.read(name) };
+}
+
+async function openBackupBucket({ options, caller }: CommandContext, address: string): Promise<BackupBucket> {
+  const access = readBucketAccess(options as SettingFlags, caller.environment, caller.folder);
+  const { BackupBucket } = await import("../../platform/backup/backup-bucket.ts");
+  return new BackupBucket({ ...access, address: bucketAddress("The URL", address) }, caller.environment);
+}
+
+export function addMoveRowsCommand(program: Command, run: CommandRunner): void {
+  program
+    .command("move-rows")
+    .addArgument(new Argument("<to>", "destination database").choices(["mysql", "sqlite"]))
+    .summary("migrate Slipway's data between SQLite and MySQL or MariaDB")
+    .description(
+      "Move Slipway's data to the database specified by --database, or from that database back to the data directory. Slipway must be stopped. Every value is verified. If the command is interrupted, run it again.",
+    )
+    .action(run(move));
+}
+
+async function move(context: CommandContext, to: "mysql" | "sqlite"): Promise<void> {
+  const { options, caller } = context;
+  if (explicitServerUrl(options, caller.environment) !== undefined)
+    throw new UsageError(
+      "move-rows works only on the local machine. Specify the data directory: --data FOLDER",
+    );
+  const config = readDatabaseConfig(options as SettingFlags, caller.environment, caller.folder);
+  const { moveRows } = await import("../../platform/database/move-rows.ts");
+  const rows = await moveRows(config, to).catch((error: unknown) => {
+    if (!(error instanceof DataLockedError)) throw error;
+    throw databaseRejection(
+      error.message,
+      "Stop Slipway first. If it was started with --keep-apps, traffic is not interrupted.",
+    );
+  });
+  const { database, dataDirectory } = config;
+  const place = to === "mysql" && database !== undefined ? formatMysqlAddress(database) : dataDirectory;
+  context.result({ to, place, rows: rows ?? 0 }, () =>
+    [
+      rows === undefined
+        ? `The rows are already in ${place}.`
+        : `Moved ${rows} rows to ${place} and verified them.`,
+      to === "mysql"
+        ? "Slipway now requires this database to start."
+        : "From now on, start Slipway without --database.",
+    ].join("\n"),
+  );
 }

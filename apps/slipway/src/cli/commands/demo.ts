@@ -3,8 +3,7 @@ import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
-import type { ExitCode } from "../exit-code.ts";
+import type { CommandContext, CommandRunner, ExitCode } from "../command-context.ts";
 
 /** The demos are not part of the product, so this module does not import them statically. */
 const DEMOS = new URL("../../../demos/run-demos.ts", import.meta.url);

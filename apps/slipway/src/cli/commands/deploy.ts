@@ -81,14 +81,14 @@ async function send(
   context: CommandContext,
   requested: Parameters<SlipwayClient["deploy"]>[0],
 ): Promise<DeploymentDetail> {
-  for (let hasBegun = false; ; hasBegun = true) {
+  for (let hasStarted = false; ; hasStarted = true) {
     try {
       return await context.client.deploy(requested);
     } catch (error) {
       if (!(error instanceof SlipwayError)) throw error;
-      if (error.code !== "database_away_meanwhile" && !(hasBegun && error.code === "database_away"))
+      if (error.code !== "database_away_meanwhile" && !(hasStarted && error.code === "database_away"))
         throw error;
-      if (!hasBegun && context.options.json !== true)
+      if (!hasStarted && context.options.json !== true)
         context.print(`${error.message} The deployment is waiting for the database.`);
     }
     await sleep(RETRY_MS);

@@ -16,9 +16,8 @@ import { readConfig, type Config, type SettingFlags } from "../../platform/confi
 import { isProcessAlive, readServerInfo, type ServerInfo } from "../../platform/data-lock.ts";
 import { locateDatabase } from "../../platform/database/database-location.ts";
 import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
+import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
 import { findSlipway, NotRunningError } from "../connection.ts";
-import { ExitCode } from "../exit-code.ts";
 
 const BYTES_PER_GB = 1024 ** 3;
 /** The approximate disk space that the build of a large application needs. */
@@ -39,12 +38,10 @@ const TOOLS = [
   { subject: "git push", command: ["git", "--version"], without: "install git to deploy with git push" },
 ] as const;
 
-const WINDOWS_LIMITS: DoctorFinding = {
-  subject: "Windows",
-  isFine: true,
-  isSkipped: true,
-  text: "unavailable: Python, containers, one-off commands, graceful shutdown of instances, the build memory limit. Use WSL for these.",
-};
+const WINDOWS_LIMITS: DoctorFinding = skipped(
+  "Windows",
+  "unavailable: Python, containers, one-off commands, graceful shutdown of instances, the build memory limit. Use WSL for these.",
+);
 
 export function addDoctorCommand(program: Command, run: CommandRunner): void {
   program
@@ -86,7 +83,7 @@ async function runChecks(context: CommandContext): Promise<readonly DoctorFindin
     isFine: true,
     text: "serving traffic without Slipway; to stop it, run end-apps",
   };
-  const visitors = async (): Promise<DoctorFinding> =>
+  const checkEdge = async (): Promise<DoctorFinding> =>
     (await isEdgeRunning(dataDirectory)) ? edge : freePort("visitors", edgePort);
   return [
     ...findUnusedOptions(context, dataDirectory),
@@ -99,7 +96,7 @@ async function runChecks(context: CommandContext): Promise<readonly DoctorFindin
     isRunning
       ? { subject: "Slipway", isFine: true, text: describeProcess(run) }
       : { subject: "Slipway", isFine: true, text: `not running on ${dataDirectory}` },
-    ...(isRunning ? [] : [await visitors(), await freePort("commands", controlPort)]),
+    ...(isRunning ? [] : [await checkEdge(), await freePort("commands", controlPort)]),
   ];
 }
 
@@ -107,7 +104,11 @@ async function runChecks(context: CommandContext): Promise<readonly DoctorFindin
 function findUnusedOptions({ options }: CommandContext, dataDirectory: string): readonly DoctorFinding[] {
   if (options.url === undefined && options.token === undefined) return [];
   const text = `doctor does not use --url or --token. It checks this machine and ${dataDirectory}`;
-  return [{ subject: "remote server", isFine: true, isSkipped: true, text }];
+  return [skipped("remote server", text)];
+}
+
+function skipped(subject: string, text: string): DoctorFinding {
+  return { subject, isFine: true, isSkipped: true, text };
 }
 
 function describeProcess({ pid, control }: ServerInfo): string {
@@ -123,14 +124,7 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
   const rows = locateDatabase(config.dataDirectory);
   if (config.database === undefined && rows.kind !== "mysql") return [];
   if (config.database === undefined && rows.kind === "mysql" && isRunning)
-    return [
-      {
-        subject,
-        isFine: true,
-        isSkipped: true,
-        text: `${rows.address} was not checked, because --database is not set`,
-      },
-    ];
+    return [skipped(subject, `${rows.address} was not checked, because --database is not set`)];
   const { checkDatabase } = await import("../../platform/database/check-database.ts");
   return [{ subject, ...(await checkDatabase(config, isRunning)) }];
 }
@@ -163,14 +157,7 @@ async function regionProblems({ caller }: CommandContext, data: string): Promise
   } catch (error) {
     // The process holds the data directory but has no API, because it is starting or running an offline backup or restore.
     if (error instanceof NotRunningError)
-      return [
-        {
-          subject: "regions",
-          isFine: true,
-          isSkipped: true,
-          text: "not checked, because Slipway is not accepting requests yet",
-        },
-      ];
+      return [skipped("regions", "not checked, because Slipway is not accepting requests yet")];
     return [{ subject: "regions", isFine: false, text: `not checked: ${errorReason(error)}` }];
   }
 }

@@ -6,8 +6,7 @@ import type { Command } from "commander";
 import { readConfig, SERVER_SETTINGS, UsageError, type SettingFlags } from "../../platform/config.ts";
 import type { EdgeReplicaOptions } from "../../proxy/replica/edge-replica.ts";
 import { NAMESPACE_PATTERN, REGION_PATTERN } from "../../runtimes/kubernetes/cluster-settings.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
 
 const OWN_NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
 const PORT_MAX = 65_535;

@@ -26,7 +26,6 @@ interface LogOptions {
   readonly timestamps?: boolean;
 }
 
-/** Adds the commands that read logs and the audit log. */
 export function addLogCommands(program: Command, run: CommandRunner): void {
   program
     .command("logs")
@@ -51,7 +50,7 @@ export function addLogCommands(program: Command, run: CommandRunner): void {
     .option("--env <name>", "environment; default: production")
     .option("--lines <n>", "number of recent lines to show", "200")
     .description("Show the logs of a deployment.")
-    .action(run((context, word: string | undefined, options: LogOptions) => showLog(context, word, options)));
+    .action(run((context, arg: string | undefined, options: LogOptions) => showLog(context, arg, options)));
   program
     .command("audit")
     .option("--limit <n>", "maximum number of entries", "50")
@@ -72,13 +71,9 @@ export function addLogCommands(program: Command, run: CommandRunner): void {
     );
 }
 
-async function showLog(
-  context: CommandContext,
-  word: string | undefined,
-  options: LogOptions,
-): Promise<void> {
+async function showLog(context: CommandContext, arg: string | undefined, options: LogOptions): Promise<void> {
   const { client, caller } = context;
-  const target = await findTarget(context, word, options.env);
+  const target = await findTarget(context, arg, options.env);
   const id = target.kind === "deployment" ? target.id : target.live;
   if (id === undefined)
     throw new UsageError(`The environment has no live deployment. See ${context.command("list")}`);

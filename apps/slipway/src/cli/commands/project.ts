@@ -4,8 +4,7 @@ import type { Command } from "commander";
 import { UsageError } from "../../platform/config.ts";
 import { formatRelative } from "../../text/format-time.ts";
 import type { EnvironmentName } from "../../web/api/client.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
 import { confirm } from "../prompts.ts";
 import { isBackupArgument, restoreBackupFile } from "./backup.ts";
 
@@ -16,7 +15,6 @@ interface DeleteOptions {
   readonly yes?: boolean;
 }
 
-/** Adds the commands that delete and restore a project. */
 export function addProjectCommands(program: Command, run: CommandRunner): void {
   program
     .command("delete")
@@ -70,14 +68,14 @@ export function addProjectCommands(program: Command, run: CommandRunner): void {
 
 async function removePreview(
   context: CommandContext,
-  place: Required<EnvironmentName>,
+  target: Required<EnvironmentName>,
   isConfirmed: boolean,
 ): Promise<ExitCode> {
-  const name = `${place.project} (${place.environment})`;
+  const name = `${target.project} (${target.environment})`;
   const question = `${name} will be deleted with all its files. Continue?`;
   if (!isConfirmed && !(await confirm(context.caller, question))) return ExitCode.overtaken;
-  await context.client.removePreview(place);
-  context.result({ removed: place }, () => `${name} is being removed.`);
+  await context.client.removePreview(target);
+  context.result({ removed: target }, () => `${name} is being removed.`);
   return ExitCode.ok;
 }
 

@@ -4,8 +4,7 @@ import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
 import { resolveEnvironment } from "../target.ts";
 
 /** The maximum input chunk size. Encoded as Base64, a chunk fits in one request body. */

@@ -6,6 +6,7 @@ import type { Command } from "commander";
 import { ALL_PREVIEWS, PRODUCTION } from "../../model/environment-names.ts";
 import { errorReason } from "../../model/error-reason.ts";
 import type { CertificateState } from "../../model/interfaces/certificates.ts";
+import { ROLES } from "../../model/token-scope.ts";
 import type { DomainView } from "../../operations/domains.ts";
 import type { VariableChange } from "../../operations/variables.ts";
 import { UsageError } from "../../platform/config.ts";
@@ -30,7 +31,6 @@ const SECRET = "(secret)";
 
 type SetOptions = OwnerOptions & { readonly plain?: boolean };
 
-/** Adds the commands for an environment's variables and domains. */
 export function addSettingsCommands(program: Command, run: CommandRunner): void {
   addVariables(program, run);
   const domain = program.command("domain").description("Manage custom domains.");
@@ -98,11 +98,11 @@ function addVariables(program: Command, run: CommandRunner): void {
       "Set a variable. You can do this before the first deployment. To keep the value out of your shell history, enter it at the prompt or pipe it in.",
     )
     .action(
-      run(async (context, word: string, { plain, ...options }: SetOptions) => {
-        const end = word.indexOf("=");
-        const name = end === -1 ? word : word.slice(0, end);
+      run(async (context, arg: string, { plain, ...options }: SetOptions) => {
+        const end = arg.indexOf("=");
+        const name = end === -1 ? arg : arg.slice(0, end);
         const target = await resolveOwner(context, options);
-        const value = end === -1 ? await readSecret(context.caller, name) : word.slice(end + 1);
+        const value = end === -1 ? await readSecret(context.caller, name) : arg.slice(end + 1);
         printChange(
           context,
           await context.client.setVariable(target, name, { value, isSecret: plain !== true }),
@@ -200,4 +200,62 @@ function readFile({ caller }: CommandContext, path: string): Uint8Array {
 function printChange(context: CommandContext, change: VariableChange): void {
   const names = change.changed.length === 0 ? "" : `${change.changed.join(", ")}. `;
   context.result(change, () => `${names}${change.note}`);
+}
+
+type CreateOptions = { readonly role: string; readonly project?: readonly string[] };
+
+export function addTokenCommands(program: Command, run: CommandRunner): void {
+  const tokens = program.command("tokens").description("Manage access tokens.");
+  tokens
+    .command("create")
+    .argument("<name>", "name that identifies the token in the audit log")
+    .option("--role <role>", `role of the token: ${ROLES.join(", ")}`, "deploy")
+    .option(
+      "--project <name>",
+      "limit the token to this project (repeatable); default: all projects",
+      (name: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), name],
+    )
+    .description("Create a token and print it. The token is shown only once.")
+    .action(
+      run(async (context, name: string, options: CreateOptions) => {
+        const role = ROLES.find((each) => each === options.role);
+        if (role === undefined)
+          throw new UsageError(`--role must be one of ${ROLES.join(", ")}, but is "${options.role}".`);
+        const made = await context.client.createToken({
+          name,
+          role,
+          ...(options.project && { projects: options.project }),
+        });
+        context.result(made, () => made.token);
+      }),
+    );
+  tokens
+    .command("list")
+    .description("List tokens with their role, last use and projects.")
+    .action(
+      run(async (context) => {
+        const found = await context.client.tokens();
+        const now = Date.now();
+        const rows = found.map(({ id, name, role, usedAt, projects }) => [
+          id,
+          name,
+          role,
+          usedAt === undefined ? "never" : formatRelative(usedAt, now),
+          projects?.join(", ") ?? "(all)",
+        ]);
+        context.result(found, () =>
+          formatTable(["ID", "NAME", "ROLE", "USED", "PROJECTS"], rows, context.caller.terminal),
+        );
+      }),
+    );
+  tokens
+    .command("remove")
+    .argument("<id>")
+    .description("Revoke a token.")
+    .action(
+      run(async (context, id: string) => {
+        await context.client.removeToken(id);
+        context.result({ removed: id }, () => `Revoked token ${id}.`);
+      }),
+    );
 }

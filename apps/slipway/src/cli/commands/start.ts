@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import type { Command } from "commander";
 
 import { closestName } from "../../model/closest-name.ts";
+import { rejectPartialRestore } from "../../platform/backup-error.ts";
 import {
   dataDirFlags,
   resolveDataDir,
@@ -13,11 +14,9 @@ import {
   type SettingFlags,
 } from "../../platform/config.ts";
 import { DataLockedError, lockData, readServerInfo } from "../../platform/data-lock.ts";
-import { rejectPartialRestore } from "../../platform/restore-markers.ts";
 import { pathArgument, stopHint } from "../../text/shell-hints.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
+import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
 import { explicitServerUrl } from "../connection.ts";
-import { ExitCode } from "../exit-code.ts";
 import { runningAppsNotice } from "../failure.ts";
 import type { StartCommand } from "../foreground.ts";
 
@@ -138,9 +137,9 @@ function lockedText(error: DataLockedError, config: Config, { deploy, program }:
   return [error.message, ...rows.map(([what = "", line]) => `  ${what.padEnd(18)}  ${line}`)].join("\n");
 }
 
-function unknownArgument(word: string, program: Command): UsageError {
+function unknownArgument(arg: string, program: Command): UsageError {
   const names = program.commands.map((command) => command.name());
-  const closest = closestName(word, names);
+  const closest = closestName(arg, names);
   const hint = closest === undefined ? "" : ` Did you mean "${closest}"?`;
-  return new UsageError(`"${word}" is not a command or a directory.${hint}`);
+  return new UsageError(`"${arg}" is not a command or a directory.${hint}`);
 }

@@ -15,13 +15,11 @@ import { formatRelative } from "../../text/format-time.ts";
 import { sourceText } from "../../text/report.ts";
 import { formatTable } from "../../text/table.ts";
 import { waitSuffix } from "../../text/wait-reasons.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
 import { environmentUrl, findTarget, resolveEnvironment } from "../target.ts";
 
 type ListOptions = { readonly env?: string; readonly limit: string };
 
-/** Adds the read-only commands. */
 export function addStatusCommands(program: Command, run: CommandRunner): void {
   program
     .command("status")
@@ -32,8 +30,8 @@ export function addStatusCommands(program: Command, run: CommandRunner): void {
       "Show the status of all projects. For one deployment, show its progress, what it is waiting for and suggested actions. Prints JSON when piped.",
     )
     .action(
-      run((context, word: string | undefined, { env }: { readonly env?: string }) =>
-        word === undefined ? showAll(context) : showOne(context, word, env),
+      run((context, arg: string | undefined, { env }: { readonly env?: string }) =>
+        arg === undefined ? showAll(context) : showOne(context, arg, env),
       ),
     );
   program
@@ -58,8 +56,8 @@ export function addStatusCommands(program: Command, run: CommandRunner): void {
     .option("--env <name>", "environment; default: production")
     .description("Open an application in the browser and print its URL.")
     .action(
-      run(async (context, word: string | undefined, { env }: { readonly env?: string }) => {
-        const { place } = await resolveEnvironment(context, word, env);
+      run(async (context, arg: string | undefined, { env }: { readonly env?: string }) => {
+        const { place } = await resolveEnvironment(context, arg, env);
         const url = await environmentUrl(context, place);
         context.result({ url }, () => url);
         if (context.caller.terminal.screen.isTerminal) openBrowser(url);
@@ -136,12 +134,12 @@ function formatState({ deletion }: ProjectView, environment: EnvironmentView, no
   return held === undefined ? "live" : "live, rolled back";
 }
 
-async function showOne(context: CommandContext, word: string, env: string | undefined): Promise<ExitCode> {
-  const target = await findTarget(context, word, env);
+async function showOne(context: CommandContext, arg: string, env: string | undefined): Promise<ExitCode> {
+  const target = await findTarget(context, arg, env);
   const id = target.kind === "deployment" ? target.id : target.live;
   if (id === undefined) {
     context.caller.printError(
-      `${word} has no live deployment. To list its deployments: ${context.command(`list ${shellQuote(word)}`)}`,
+      `${arg} has no live deployment. To list its deployments: ${context.command(`list ${shellQuote(arg)}`)}`,
     );
     return ExitCode.failed;
   }

@@ -9,8 +9,7 @@ import { UsageError } from "../../platform/config.ts";
 import { environmentFlag } from "../../text/deployment-report.ts";
 import { planLines } from "../../text/plan-report.ts";
 import { requestText } from "../../text/wait-reasons.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
 import {
   resolveEnvironment,
   findTarget,
@@ -59,8 +58,8 @@ export function addSwitchCommands(program: Command, run: CommandRunner): void {
       "Cancel a deployment in flight, or the rollback, promotion or restart that is starting it. The live version keeps its traffic.",
     )
     .action(
-      run(async (context, word: string | undefined) => {
-        const { deployment, request } = await findCancelTarget(context, word);
+      run(async (context, arg: string | undefined) => {
+        const { deployment, request } = await findCancelTarget(context, arg);
         const plan = await runAndReadPlan(context, { kind: "deployment", id: deployment }, () =>
           context.client.cancel(deployment),
         );
@@ -81,8 +80,8 @@ export function addSwitchCommands(program: Command, run: CommandRunner): void {
     .option("--detach", "do not wait for the deployment to finish")
     .description("Redeploy the source of an earlier deployment with the current variables.")
     .action(
-      run(async (context, word: string | undefined, options: RedeployOptions) => {
-        const target = await findTarget(context, word, options.env);
+      run(async (context, arg: string | undefined, options: RedeployOptions) => {
+        const target = await findTarget(context, arg, options.env);
         const started = await context.client.redeploy(sourceToRedeploy(context, target), {
           key: crypto.randomUUID(),
           ...(options.skipCanary && { skipCanary: true }),
@@ -119,8 +118,8 @@ function addRollback(program: Command, run: CommandRunner): void {
     .option("--to <deployment>", "roll back to this deployment instead")
     .option(...REASON)
     .action(
-      run(async (context, word: string | undefined, options: RollbackOptions) => {
-        const { place, live, plan } = await resolveEnvironment(context, word, options.env);
+      run(async (context, arg: string | undefined, options: RollbackOptions) => {
+        const { place, live, plan } = await resolveEnvironment(context, arg, options.env);
         await printBlocker(context, { kind: "environment", place, live });
         const { to, reason } = options;
         const made = await context.client.rollBack(place, {
@@ -142,8 +141,8 @@ function addStopAndWake(program: Command, run: CommandRunner): void {
     .option(...ENV)
     .description("Stop the live deployment. Requests get an error page until you start it again.")
     .action(
-      run(async (context, word: string | undefined, { env }: TargetOptions) => {
-        const target = await findTarget(context, word, env);
+      run(async (context, arg: string | undefined, { env }: TargetOptions) => {
+        const target = await findTarget(context, arg, env);
         await printBlocker(context, target);
         const plan = await runAndReadPlan(context, target, () =>
           target.kind === "deployment"
@@ -167,8 +166,8 @@ function addStopAndWake(program: Command, run: CommandRunner): void {
     .option(...ENV)
     .description("Start a stopped deployment.")
     .action(
-      run(async (context, word: string | undefined, { env }: TargetOptions) => {
-        const target = await findTarget(context, word, env);
+      run(async (context, arg: string | undefined, { env }: TargetOptions) => {
+        const target = await findTarget(context, arg, env);
         await printBlocker(context, target);
         const made =
           target.kind === "deployment"
@@ -187,10 +186,10 @@ function addStopAndWake(program: Command, run: CommandRunner): void {
  */
 async function printStart({ client, caller }: CommandContext, deployment: string): Promise<void> {
   const { steps } = await client.deployment(deployment);
-  const visit = steps.findLast(({ name }) => name === "visit");
+  const smokeTest = steps.findLast(({ name }) => name === "visit");
   const previousSwitch = steps.filter(({ name }) => name === "switch").at(-2);
-  if (visit?.note === undefined || visit.begunAt <= (previousSwitch?.begunAt ?? 0)) return;
-  for (const line of visit.note.split("\n")) caller.printError(escapeLine(line));
+  if (smokeTest?.note === undefined || smokeTest.begunAt <= (previousSwitch?.begunAt ?? 0)) return;
+  for (const line of smokeTest.note.split("\n")) caller.printError(escapeLine(line));
 }
 
 async function printSwitch(context: CommandContext, made: WithPlan<ActivationResult>): Promise<ExitCode> {
@@ -210,15 +209,15 @@ async function printSwitch(context: CommandContext, made: WithPlan<ActivationRes
 }
 
 /**
- * Finds the deployment to cancel. `word` is a deployment ID or a project name. If it is a project name or is omitted,
+ * Finds the deployment to cancel. `arg` is a deployment ID or a project name. If it is a project name or is omitted,
  * exactly one matching deployment must be in flight.
  */
 async function findCancelTarget(
   { client }: CommandContext,
-  word: string | undefined,
+  arg: string | undefined,
 ): Promise<{ readonly deployment: string; readonly request: RequestView | undefined }> {
   const projects = await client.projects();
-  const project = projects.find(({ name }) => name === word);
+  const project = projects.find(({ name }) => name === arg);
   const requests = (project === undefined ? projects : [project])
     .flatMap(({ environments }) => environments)
     .flatMap((environment) => environment.requests ?? []);
@@ -226,7 +225,7 @@ async function findCancelTarget(
     deployment,
     request: requests.findLast((each) => each.deployment === deployment),
   });
-  if (word !== undefined && project === undefined) return found(word);
+  if (arg !== undefined && project === undefined) return found(arg);
   const open = await client.deployments({
     status: IN_FLIGHT_STATUSES,
     ...(project && { project: project.name }),

@@ -3,9 +3,9 @@ import { PassThrough } from "node:stream";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { createStyle } from "../../text/style.ts";
+import { createStyle } from "../../text/printable.ts";
 import { ApiHarness } from "../../web/api/testing/api-harness.ts";
-import type { CliProcess } from "../cli-process.ts";
+import type { CliProcess } from "../command-context.ts";
 import { runCommandLine } from "../program.ts";
 
 export interface CliResult {

@@ -30,7 +30,7 @@ const SCHEMA_MS = 600_000;
  * The maximum total size of the recent transactions that are kept in memory. They are replayed if the server has lost them,
  * as after a failover.
  */
-const KEPT_CHARACTERS_MAX = 4_000_000;
+const RETAINED_CHARACTERS_MAX = 4_000_000;
 
 export interface SqlStatement {
   readonly text: string;
@@ -53,7 +53,7 @@ export interface MysqlOptions {
    * failure is thrown.
    */
   readonly onWait?: (problem?: DatabaseError) => void;
-  readonly silenceMs?: number;
+  readonly idleMs?: number;
 }
 
 export class MysqlConnection {
@@ -65,8 +65,8 @@ export class MysqlConnection {
   /** The number of transactions known to be committed. */
   #changes = 0;
   /** The most recent committed transactions, oldest first. */
-  readonly #kept: (readonly SqlStatement[])[] = [];
-  #keptCharacters = 0;
+  readonly #retained: (readonly SqlStatement[])[] = [];
+  #retainedCharacters = 0;
   /** The writes of the current transaction. Undefined between transactions. */
   #writes: SqlStatement[] | undefined = undefined;
   #isCommitting = false;
@@ -196,8 +196,8 @@ export class MysqlConnection {
 
   /** Opens a new session and restores the state that the previous session had. */
   async #connect(): Promise<MysqlSession> {
-    const { address, owner, silenceMs, onOpen } = this.#options;
-    const session = (this.#session = new MysqlSession(address, silenceMs));
+    const { address, owner, idleMs, onOpen } = this.#options;
+    const session = (this.#session = new MysqlSession(address, idleMs));
     await session.begin();
     const mayClaim = owner.mayClaim && this.#opened === undefined;
     const ownerRow = await acquireDatabase(session, { ...owner, mayClaim }, this.#run);
@@ -220,13 +220,13 @@ export class MysqlConnection {
 
   async #catchUp(session: MysqlSession, has: number): Promise<void> {
     const lacks = this.#changes - has;
-    if (lacks > this.#kept.length) {
+    if (lacks > this.#retained.length) {
       throw databaseRejection(
         `The database is missing the last ${lacks === 1 ? "transaction" : `${lacks} transactions`}.`,
         "Slipway resumes when it connects to an up-to-date database server.",
       );
     }
-    for (const [index, writes] of this.#kept.slice(this.#kept.length - lacks).entries()) {
+    for (const [index, writes] of this.#retained.slice(this.#retained.length - lacks).entries()) {
       await sendAgain(session, writes);
       await this.#count(session, has + index + 1);
     }
@@ -243,10 +243,10 @@ export class MysqlConnection {
   }
 
   #keep(writes: readonly SqlStatement[]): void {
-    this.#kept.push(writes);
-    this.#keptCharacters += countCharacters(writes);
-    while (this.#keptCharacters > KEPT_CHARACTERS_MAX)
-      this.#keptCharacters -= countCharacters(this.#kept.shift() ?? []);
+    this.#retained.push(writes);
+    this.#retainedCharacters += countCharacters(writes);
+    while (this.#retainedCharacters > RETAINED_CHARACTERS_MAX)
+      this.#retainedCharacters -= countCharacters(this.#retained.shift() ?? []);
   }
 }
 

@@ -119,9 +119,9 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
       if (/^\s*(select|show|set|begin)/.test(text)) return undefined;
       const isCount = /^(update slipway_owner|commit)/.test(text);
       if (!isCount) latest = text.replace(/'\d{4}-\d\d-.*|'slipway-run.*/, "");
-      const place = isCount ? `${text.slice(0, 6)} of ${latest}` : latest;
-      isDead = !killed.has(place);
-      killed.add(place);
+      const target = isCount ? `${text.slice(0, 6)} of ${latest}` : latest;
+      isDead = !killed.has(target);
+      killed.add(target);
       return isDead ? "behind" : undefined;
     };
     for (let database; database === undefined; isDead = false) {
@@ -149,7 +149,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
   });
 
   it("waits during a transaction for a server that is read-only, hung or crashed", async () => {
-    await using database = await openWaiting(await newAddress(), { silenceMs: 3_000 });
+    await using database = await openWaiting(await newAddress(), { idleMs: 3_000 });
     const days = [
       [
         /read-only/,

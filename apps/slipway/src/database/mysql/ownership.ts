@@ -13,12 +13,10 @@ export const OWNER_TABLE = "slipway_owner";
 export const NO_DATABASE_OWNER = "";
 const LOCK_WAIT_S = 2;
 
-/** Identifies the data directory that owns a database. */
 export interface DatabaseOwner {
   readonly id: string;
   /** The machine and path, for error messages. */
   readonly place: string;
-  /** Whether this data directory may claim a database that has no owner. */
   readonly mayClaim: boolean;
 }
 

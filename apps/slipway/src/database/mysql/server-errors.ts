@@ -88,7 +88,6 @@ export function toDatabaseError(error: unknown): DatabaseError | undefined {
   );
 }
 
-/** Returns whether the error means that a schema change was already applied. */
 export function isDdlAlreadyApplied(error: unknown): boolean {
   // The table, column, index or constraint already exists, or the object to drop does not exist.
   return [1050, 1060, 1061, 1826, 1051, 1091].includes(Number(asRecord(error)["errno"]));

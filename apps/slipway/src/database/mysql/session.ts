@@ -32,14 +32,14 @@ export interface MysqlResult {
 export class MysqlSession {
   readonly #socket: Socket;
   readonly #connection: Connection;
-  readonly #silenceMs: number;
+  readonly #idleMs: number;
   #loss: Error | undefined = undefined;
   #onLoss: ((error: Error) => void) | undefined = undefined;
   #bytesMax = Number.POSITIVE_INFINITY;
   #version = "";
 
-  constructor({ host, port, user, password, database, tls, ca }: MysqlAddress, silenceMs = MYSQL_TIMEOUT_MS) {
-    this.#silenceMs = silenceMs;
+  constructor({ host, port, user, password, database, tls, ca }: MysqlAddress, idleMs = MYSQL_TIMEOUT_MS) {
+    this.#idleMs = idleMs;
     // Node checks the certificate against `_host`. If the host is an IP address, Node would otherwise check it against
     // "localhost".
     this.#socket = Object.assign(connect({ host, port, noDelay: true }), { _host: host });
@@ -102,14 +102,14 @@ export class MysqlSession {
   }
 
   /** Runs a statement. Must not be called concurrently. */
-  run(text: string, values: readonly unknown[] = [], silenceMs = this.#silenceMs): Promise<MysqlResult> {
+  run(text: string, values: readonly unknown[] = [], idleMs = this.#idleMs): Promise<MysqlResult> {
     return new Promise<MysqlResult>((resolve, reject) => {
       if (this.#loss !== undefined) throw this.#loss;
       const statement = this.#connection.format(text, [...values]);
       // Fail here, because the server would close the connection on every attempt to send an oversized statement.
       if (Buffer.byteLength(statement) + 1 >= this.#bytesMax)
         throw new Error(`A row is larger than the database's max_allowed_packet, ${this.#bytesMax} bytes.`);
-      const timer = setTimeout(() => this.#lose(unavailableError("it did not respond")), silenceMs);
+      const timer = setTimeout(() => this.#lose(unavailableError("it did not respond")), idleMs);
       this.#onLoss = (error) => {
         clearTimeout(timer);
         reject(error);

@@ -48,4 +48,5 @@ export class BlobMismatchError extends Error {
  */
 export class StoreUnavailableError extends Error {
   override readonly name = "StoreUnavailableError";
+  readonly code = "store_unavailable";
 }

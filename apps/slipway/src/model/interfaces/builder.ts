@@ -13,13 +13,11 @@ export interface BuildRequest {
   readonly projectName?: string;
   /** The projects whose images the Dockerfile may reference. */
   readonly scope?: TokenScope;
-  /** Digest of the source tree. */
   readonly source: string;
   /** A key that is the same for all executions of this build. */
   readonly key: string;
   /** The application's directory within the tree, such as "apps/web" in a monorepo. Default: the root. */
   readonly folder?: string;
-  /** The environment's variables, passed to the build. */
   readonly variables?: Readonly<Record<string, string>>;
   /**
    * The names of the link variables, which hold other projects' URLs. If the source mentions none of these names, the build
@@ -43,7 +41,6 @@ export interface BuildRequest {
 
 export interface BuildPrecedence {
   readonly environment: string;
-  /** The deployment's number in the environment. */
   readonly number: number;
   /** Called before the queue stops the build of the deployment `earlier`. Returns false to keep that build running. */
   readonly supersede: (earlier: string) => Promise<boolean>;
@@ -76,7 +73,6 @@ export interface ImageConfig {
 }
 
 export interface ImageHealthcheck {
-  /** The program and its arguments. */
   readonly command: readonly string[];
   readonly intervalMs: number;
   readonly timeoutMs: number;
@@ -119,7 +115,6 @@ export interface QueuePosition {
   readonly behind: readonly string[];
 }
 
-/** Builds an artifact from uploaded source. */
 export interface Builder {
   /**
    * Builds the source. Safe to retry: an interrupted build leaves nothing that affects a later one.
@@ -137,7 +132,6 @@ export interface Builder {
  * anything into a cache.
  */
 export interface CacheOwner {
-  /** The project ID. */
   readonly project?: string;
   readonly priority?: "production" | "preview";
 }

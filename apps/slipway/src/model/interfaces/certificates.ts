@@ -14,11 +14,8 @@ export interface CertificateState {
   readonly retryAt?: number;
 }
 
-/** Manages the certificates of host names. */
 export interface Certificates {
   stateOf(host: string): CertificateState;
-  /** Immediately retries a failed order. */
   retry(host: string): void;
-  /** Calls the listener with host names whose state has changed. */
   onChange(listener: (hosts: readonly string[]) => void): void;
 }

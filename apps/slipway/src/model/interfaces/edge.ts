@@ -1,6 +1,5 @@
 import type { TrafficSample } from "../traffic-counts.ts";
 
-/** The route of a host name. */
 export interface EdgeRoute {
   /** The target deployment. Undefined if the host name has no target. */
   readonly deployment: string | undefined;
@@ -33,7 +32,6 @@ export interface EdgeCanary {
   readonly spreadsRegions?: true;
 }
 
-/** The edge proxy's response for a host name. */
 export interface EdgeResponse {
   readonly status: number;
   readonly deployment: string;
@@ -93,9 +91,6 @@ export interface Edge {
   /** Returns the time of the host name's last request, in epoch milliseconds. */
   lastVisit(host: string): number | undefined;
 
-  /** Returns the traffic statistics of each host name. They are at most half a second old. */
-  traffic(): readonly HostTraffic[];
-
   /** Removes and returns the request counts that were reported since the last call. */
   takeSamples(): readonly TrafficSample[];
 }
@@ -103,7 +98,6 @@ export interface Edge {
 /** A route without its version. All routes that are published together share one version. */
 export type UnversionedRoute = Omit<EdgeRoute, "version">;
 
-/** The complete routes of a region's edge replicas. */
 export interface RegionRoutes {
   readonly hosts: ReadonlyMap<string, UnversionedRoute>;
   /** The Service name for the host name of each environment that runs in the region. */
@@ -119,7 +113,7 @@ export interface RegionEdgeStatus {
   readonly problem?: string;
 }
 
-/** The edge replicas of a region. `traffic` can return several entries for a host name. */
+/** The edge replicas of a region. */
 export interface RegionEdge extends Omit<Edge, "route"> {
   /** True if only the replicas connect to the region's pods. Otherwise, Slipway and its own edge proxy do so too. */
   readonly isExclusive: boolean;

@@ -15,7 +15,6 @@ export interface RegistryCredentials {
   readonly registrytoken?: string;
 }
 
-/** The information that a container engine needs to pull an image. */
 export interface ImagePull {
   /** The reference with host and digest, such as "localhost:7070/shop@sha256:…". */
   readonly reference: string;
@@ -31,7 +30,6 @@ export interface PullResolver {
   pullOf(image: string): Promise<ImagePull>;
 }
 
-/** An image that was built outside Slipway. */
 export interface ExternalImage {
   /** The image name with a tag or digest. */
   readonly image: string;
@@ -41,9 +39,7 @@ export interface ExternalImage {
   readonly inherited?: Readonly<Record<string, unknown>>;
 }
 
-/** Provides images as deployment sources. */
 export interface ImageSources {
-  /** Whether the regions run containers. */
   readonly canRun: boolean;
   /**
    * Resolves the image's digest and determines how to run it. Safe to retry.

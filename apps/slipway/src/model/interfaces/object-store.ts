@@ -1,8 +1,4 @@
-export interface ObjectInfo {
-  readonly bytes: number;
-  /** The SHA-256 hash in hexadecimal. */
-  readonly sha256: string;
-}
+import type { BlobInfo } from "./blobs.ts";
 
 export interface UploadUrlOptions {
   /** The size that the client declared. The store is allowed to reject an upload of any other size. */
@@ -25,7 +21,7 @@ export interface ObjectStore {
    * Downloads the object to a new file and returns its size and hash. If the key was uploaded several times, the file
    * contains one complete upload, but which one is unspecified.
    */
-  fetch(key: string, file: string): Promise<ObjectInfo>;
+  fetch(key: string, file: string): Promise<BlobInfo>;
   /** Deletes the object. Idempotent. */
   delete(key: string): Promise<void>;
 }

@@ -65,7 +65,6 @@ export interface InstanceSpec {
   };
 }
 
-/** The resource requests of a container, as Kubernetes quantities. */
 export interface ResourceRequests {
   readonly cpu?: string;
   readonly memory?: string;
@@ -125,7 +124,6 @@ export interface PreflightResult {
 /** The status of an instance. "unready" means that the pod is running but its kubelet reports it as not ready. */
 export type InstanceStatus = "starting" | "healthy" | "unready" | "restarting" | "stopping";
 
-/** An instance that a region is running. */
 export interface Instance {
   readonly deployment: string;
   /** The worker's name. Undefined for the web process. A worker counts as healthy once it has run briefly. */
@@ -213,7 +211,6 @@ export interface Region {
   readonly name: string;
   /** Set if the region runs only deployments with an image, or only those without. */
   readonly takes?: "images" | "folders" | undefined;
-  /** Set if the region has its own edge replicas. */
   readonly edge?: RegionEdge | undefined;
   /** Starts missing instances and stops surplus ones, in the background. Ignores a generation lower than the current one. */
   apply(desired: DesiredInstances): void;

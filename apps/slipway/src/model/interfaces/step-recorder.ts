@@ -3,7 +3,6 @@ export interface StepExecution {
   readonly deployment: string;
   /** The user-visible name, such as "build" or "start fra". */
   readonly name: string;
-  /** A key that is the same for all executions of the step. */
   readonly key: string;
 }
 

@@ -63,7 +63,6 @@ export interface TreeStore {
   release(holder: string): Promise<void>;
 }
 
-/** Tracks sources that are being uploaded to Slipway. */
 export interface Uploads {
   /** Returns the deployment's source if it has arrived, even if no completion notice was received. Otherwise returns null. */
   find(deployment: string): Promise<FileTree | null>;

@@ -113,7 +113,6 @@ function processesByName(
   return byName;
 }
 
-/** Returns the name of the Deployment or process that a document targets. */
 function targetName({ source, document }: ParsedManifest, complete: readonly ParsedManifest[]): unknown {
   const { scaleTargetRef, selector } = objectAt(source, "spec");
   if (document.kind === "HorizontalPodAutoscaler" && scaleTargetRef !== undefined)

@@ -126,7 +126,6 @@ function listSidecars({ spec }: PatchDocument): readonly JsonObject[] {
   return objectItems(spec?.template?.spec?.containers).filter(({ name }) => name !== APP_CONTAINER);
 }
 
-/** Returns warnings for a document that also applies to workers and commands. */
 function sharingWarnings({ document, source }: ParsedManifest, built: BuildResult): string[] {
   const { metadata, sharedWith, spec } = document;
   const workers = (built.workers ?? []).filter(({ name }) => sharedWith?.includes(name) ?? true);

@@ -22,7 +22,7 @@ export const PROBE_FIELDS = ["livenessProbe", "readinessProbe", "startupProbe"] 
 /** Application container fields that apply only to the web server. They would break a worker or a one-off command. */
 export const WEB_ONLY_FIELDS = [...PROBE_FIELDS, "ports", "command", "args", "lifecycle"] as const;
 
-const PROBLEMS_SHOWN = 50;
+const PROBLEMS_MAX = 50;
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -90,8 +90,8 @@ export function selectPatches(
  * issues that a later check would report.
  */
 export function invalidPatch(problems: readonly string[], notes: readonly string[] = []): TerminalError {
-  const omitted = problems.length - PROBLEMS_SHOWN;
-  const lines = [...problems.slice(0, PROBLEMS_SHOWN), ...(omitted > 0 ? [`${omitted} more.`] : [])];
+  const omitted = problems.length - PROBLEMS_MAX;
+  const lines = [...problems.slice(0, PROBLEMS_MAX), ...(omitted > 0 ? [`${omitted} more.`] : [])];
   const head =
     problems.length === 1
       ? `${PATCH_FILE}: ${problems[0]}`

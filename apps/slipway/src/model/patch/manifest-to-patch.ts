@@ -117,10 +117,10 @@ export function translateManifest(
 
 function translateMetadata(metadata: JsonObject, dropped: readonly string[]): JsonObject {
   const { annotations } = metadata;
-  const kept = omit(metadata, [...RECORDED, ...dropped]);
-  if (!isJsonObject(annotations)) return kept;
+  const retained = omit(metadata, [...RECORDED, ...dropped]);
+  if (!isJsonObject(annotations)) return retained;
   const recorded = Object.keys(annotations).filter((name) => RECORDED_ANNOTATION.test(name));
-  return { ...kept, annotations: omit(annotations, recorded) };
+  return { ...retained, annotations: omit(annotations, recorded) };
 }
 
 function deploymentSpec(spec: JsonObject, { warnings }: PatchFindings): JsonObject {
@@ -226,9 +226,9 @@ function translatePod(
   };
   const translateContainer = (container: unknown): unknown => {
     if (!isJsonObject(container)) return container;
-    const kept = withoutImplied(container, IMPLIED.container);
-    if (container === app) return asApp(kept, findings);
-    return isComplete ? asSidecar(kept, app, input, findings) : kept;
+    const retained = withoutImplied(container, IMPLIED.container);
+    if (container === app) return asApp(retained, findings);
+    return isComplete ? asSidecar(retained, app, input, findings) : retained;
   };
   const lists = ["containers", "initContainers"].flatMap((field) => {
     const list = input[field];

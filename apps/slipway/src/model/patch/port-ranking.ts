@@ -84,7 +84,6 @@ export class PortCandidates {
   }
 }
 
-/** Returns the port numbers and names that the containers' probes use. */
 export function probePorts(apps: readonly JsonObject[]): readonly unknown[] {
   return apps
     .flatMap((app) => PROBE_FIELDS.map((probe) => objectAt(app, probe)))

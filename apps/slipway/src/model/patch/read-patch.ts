@@ -25,7 +25,6 @@ export interface ParsedManifest {
   readonly source: JsonObject;
   /** The translated document. Its `metadata.name` is still the name in the source. */
   readonly document: PatchDocument;
-  /** The original name of the application's container. */
   readonly appName: unknown;
   readonly warnings: readonly string[];
 }

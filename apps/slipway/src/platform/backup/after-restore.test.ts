@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { TestSlipway } from "../../testing/test-slipway.ts";
-import { RESTORED_MARKER } from "../restore-markers.ts";
+import { RESTORED_MARKER } from "../backup-error.ts";
 import { finishRestore } from "./after-restore.ts";
 
 const HOUR_MS = 3_600_000;

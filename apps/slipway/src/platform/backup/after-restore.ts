@@ -9,15 +9,15 @@ import { recordAudit } from "../../database/audit.ts";
 import type { DbTransaction } from "../../database/database.ts";
 import { updateRow } from "../../database/queries.ts";
 import { DELETION_DELAY_MS } from "../../operations/deletions.ts";
+import { RESTORED_MARKER } from "../backup-error.ts";
 import type { PlatformDeps } from "../platform-dependencies.ts";
-import { RESTORED_MARKER } from "../restore-markers.ts";
 
 /** Deletions due within this time after startup are postponed, because users would have no time to undo them. */
 const NOTICE_MS = 3_600_000;
 
 type RestoreDeps = Pick<PlatformDeps, "dataDirectory" | "database" | "clock">;
 
-export async function finishRestore(parts: RestoreDeps, tell: (message: string) => void): Promise<void> {
+export async function finishRestore(parts: RestoreDeps, notify: (message: string) => void): Promise<void> {
   const mark = join(parts.dataDirectory, RESTORED_MARKER);
   if (!existsSync(mark)) return;
   const now = parts.clock.now();
@@ -26,7 +26,7 @@ export async function finishRestore(parts: RestoreDeps, tell: (message: string) 
     return postponeDeletions(change, now);
   });
   for (const project of postponed)
-    tell(
+    notify(
       `The deletion of ${project} was postponed by three days. To keep the project, run: restore ${project}`,
     );
   await rm(mark);

@@ -15,7 +15,7 @@ test("a backup includes the record of how each volume was seeded", async () => {
     environment: "shop",
     live: null,
     scratch: folder.path,
-    goOn() {},
+    checkAbort() {},
   };
   const entries = await Array.fromAsync((await snapshotFiles(requested)).entries());
   assert.ok(entries.some(({ path }) => String(path) === "files/shop/volume-seeds/db"));

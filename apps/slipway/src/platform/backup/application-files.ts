@@ -23,10 +23,9 @@ export interface FileSnapshotRequest {
   readonly environment: string;
   /** The live deployment according to the backup's rows. */
   readonly live: string | null;
-  /** The directory for snapshots. */
   readonly scratch: string;
   /** Throws if the snapshot must be aborted. */
-  readonly goOn: () => void;
+  readonly checkAbort: () => void;
 }
 
 /** Files that a version has created in its directory, or that are waiting for the next version. */
@@ -38,35 +37,35 @@ interface Created {
 
 /** Snapshots an environment's files. The caller must ensure that none of them is moved during the snapshot. */
 export async function snapshotFiles(requested: FileSnapshotRequest): Promise<FileSnapshot> {
-  const { dataDirectory, environment, scratch, goOn } = requested;
+  const { dataDirectory, environment, scratch, checkAbort } = requested;
   const apps = join(dataDirectory, "apps");
   const versions = (await listEntries(apps))
     .map(({ name }) => new VersionFolder(apps, name))
     .filter((version) => version.read()?.files === environment);
   const pids = (): readonly number[] => versions.flatMap(({ path }) => findOwnedProcesses(path));
-  const snapshot = await FileSnapshot.begin(scratch, { writers: { pids, goOn } });
+  const snapshot = await FileSnapshot.begin(scratch, { writers: { pids, checkAbort } });
   const files = new PersistentFiles(join(dataDirectory, "files"), environment);
-  const place = `files/${basename(files.path)}`;
+  const location = `files/${basename(files.path)}`;
   // Follow symbolic links, because an administrator may have moved these directories to another disk.
   for (const name of ["data", "volumes", "volume-seeds", "aside"])
-    await snapshot.add(toByteString(join(files.path, name)), `${place}/${name}`, stat);
+    await snapshot.add(toByteString(join(files.path, name)), `${location}/${name}`, stat);
   // "incoming" holds volume files that are in the middle of being moved. Skip incomplete copies of an image's files, which
   // are recreated later.
   for (const { name } of await listEntries(join(files.path, "incoming")))
     if (!name.endsWith(".part") || existsSync(join(files.path, "volumes", name)))
-      await snapshot.add(toByteString(join(files.path, "incoming", name)), `${place}/incoming/${name}`);
+      await snapshot.add(toByteString(join(files.path, "incoming", name)), `${location}/incoming/${name}`);
 
   const all = await findCreated(files, versions);
   const owner = await findFileOwner(all, requested.live);
   const now = Date.now();
   for (const { by, root, paths } of all) {
-    const aside = `${place}/aside/${by}.${now}`;
+    const aside = `${location}/aside/${by}.${now}`;
     for (const path of paths.toSorted()) {
       const from = join(root, path);
       if (!path.includes(UNDECODED) || existsSync(from)) {
         await snapshot.add(
           toByteString(from),
-          `${by === owner ? `${place}/app` : aside}/${toByteString(path)}`,
+          `${by === owner ? `${location}/app` : aside}/${toByteString(path)}`,
         );
         continue;
       }
@@ -97,11 +96,11 @@ async function findCreated(files: PersistentFiles, versions: readonly VersionFol
 
 /** Lists the files that a version has created. Retries, because its program may delete a file during the scan. */
 async function listCreated(version: VersionFolder): Promise<readonly string[]> {
-  for (let looks = 1; ; looks++) {
+  for (let attempts = 1; ; attempts++) {
     try {
       return await createdPaths(version);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT" || looks === ATTEMPTS_MAX) throw error;
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT" || attempts === ATTEMPTS_MAX) throw error;
     }
   }
 }

@@ -11,9 +11,8 @@ import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
 import { encodeTarHeader } from "../../storage/tar-header.ts";
 import { snapshotFiles } from "./application-files.ts";
-import { BACKUP_FORMAT, packBackup, readBackup } from "./backup-file.ts";
+import { BACKUP_FORMAT, packBackup, readBackup, createByteReader, readTarHeader } from "./backup-file.ts";
 import { toByteString, FileSnapshot } from "./snapshot.ts";
-import { createByteReader, readTarHeader } from "./tar-header-reader.ts";
 import { BackupUnpacker } from "./unpacker.ts";
 
 const ABOUT = { format: BACKUP_FORMAT, time: "2026-03-01T00:00:00.000Z", schema: [], dataDirectory: "/old" };
@@ -40,12 +39,12 @@ async function snapshotOf(root) {
 function describeTree(root) {
   const found = {};
   const look = (path) => {
-    const place = Buffer.from(root + path, "latin1");
-    const info = fs.lstatSync(place);
-    const content = info.isFile() ? fs.readFileSync(place) : undefined;
-    const target = info.isSymbolicLink() ? fs.readlinkSync(place, "latin1") : undefined;
+    const location = Buffer.from(root + path, "latin1");
+    const info = fs.lstatSync(location);
+    const content = info.isFile() ? fs.readFileSync(location) : undefined;
+    const target = info.isSymbolicLink() ? fs.readlinkSync(location, "latin1") : undefined;
     found[path] = { mode: info.mode, time: Math.floor(info.mtimeMs / 1_000), content, target };
-    if (info.isDirectory()) for (const name of fs.readdirSync(place, "latin1")) look(`${path}/${name}`);
+    if (info.isDirectory()) for (const name of fs.readdirSync(location, "latin1")) look(`${path}/${name}`);
   };
   look("");
   return found;
@@ -166,7 +165,7 @@ describe("the files of an environment in a backup", () => {
       environment: "shop",
       live,
       scratch,
-      goOn: () => {},
+      checkAbort: () => {},
     });
     const tree = describeTree(join(await unpack(await pack(snapshot.entries())), "files/shop"));
     return Object.entries(tree).flatMap(([path, { content }]) =>

@@ -87,13 +87,13 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
   async function* entries(): AsyncGenerator<BackupEntry> {
     for (const part of parts) yield* part.entries();
   }
-  const kept = stack.move();
+  const retained = stack.move();
   return {
     bytes: manifest.bytes,
     contents: packBackup(manifest, entries()),
     served: rows.served,
     lacks: manifest.lacks,
-    [Symbol.asyncDispose]: () => kept.disposeAsync(),
+    [Symbol.asyncDispose]: () => retained.disposeAsync(),
   };
 }
 
@@ -148,14 +148,14 @@ async function snapshotOwn(
   const holders = join(dataDirectory, "store", "holders");
   const keys = [...(await new ImageStore(blobs).blobKeys(images))];
   const arriving: string[] = [];
-  for (const hex of await listNames(holders)) {
+  for (const { name: hex } of await listEntries(holders)) {
     // A failed deployment never runs again, but its source can be redeployed.
-    const users = (await listNames(join(holders, hex))).filter((holder) => {
+    const users = (await listEntries(join(holders, hex))).filter(({ name: holder }) => {
       const row = byId.get(holder);
       return row !== undefined && (!isFinalStatus(row.status) || row.sourceDigest === `sha256:${hex}`);
     });
     if (users.length > 0) (stored.has(`sha256:${hex}`) ? keys : arriving).push(`trees/${hex}.tar`);
-    for (const user of users) await add(`store/holders/${hex}/${user}`);
+    for (const { name } of users) await add(`store/holders/${hex}/${name}`);
   }
   for (const key of [...keys, ...arriving]) await add(`store/${key}`);
   return [snapshot, await findRemoteBlobs(dataDirectory, blobs, keys, arriving)];
@@ -177,12 +177,12 @@ async function snapshotEnvironment(
     let hasYielded = false;
     try {
       return await source.whileInPlace(environment, (isAwaited) => {
-        const goOn = (): void => {
+        const checkAbort = (): void => {
           signal?.throwIfAborted();
           hasYielded = yields < YIELDS_MAX && isAwaited();
           if (hasYielded) throw new Error("A version is waiting to start.");
         };
-        return snapshotFiles({ dataDirectory, environment, live, scratch: own, goOn });
+        return snapshotFiles({ dataDirectory, environment, live, scratch: own, checkAbort });
       });
     } catch (error) {
       if (!hasYielded) throw error;
@@ -202,26 +202,18 @@ async function snapshotRepository(
 ): Promise<FileSnapshot> {
   const path = `git/${project}.git`;
   const from = join(dataDirectory, path);
-  for (let tries = 1; ; tries++) {
+  for (let attempts = 1; ; attempts++) {
     const snapshot = await FileSnapshot.begin(scratch, { leaveOut: (name) => GIT_LOCKS.test(name) });
     // Give up and omit the repository. The only consequence is that the project's next push is larger.
-    if (tries > GIT_ATTEMPTS_MAX) return snapshot;
+    if (attempts > GIT_ATTEMPTS_MAX) return snapshot;
     for (const name of ["HEAD", "config", "refs", "packed-refs", "objects"])
       if (existsSync(join(from, name))) await snapshot.add(toByteString(join(from, name)), `${path}/${name}`);
     if (!snapshot.hasMissed) return snapshot;
   }
 }
 
-async function listNames(folder: string): Promise<readonly string[]> {
-  return (await listEntries(folder)).map(({ name }) => name);
-}
-
 /** The part of a backup that comes from a bucket. */
-export interface RemoteBlobs {
-  readonly bytes: number;
-  readonly lacks: readonly string[];
-  entries(): AsyncGenerator<BackupEntry>;
-}
+type RemoteBlobs = Pick<FileSnapshot, "bytes" | "lacks" | "entries">;
 
 /**
  * Returns the blobs in `keys` that are not in the data directory. They are streamed from the bucket directly into the

@@ -5,13 +5,12 @@ import { backup as copyRows } from "node:sqlite";
 import { backUpDirectory as backUpEngine, type PackedBackup } from "@holdfast/server";
 
 import { copyRowsToFile } from "../../database/copy-rows.ts";
-import { BackupError } from "../backup-error.ts";
+import { BackupError, rejectPartialRestore } from "../backup-error.ts";
 import type { Config } from "../config.ts";
 import { lockData } from "../data-lock.ts";
 import { locateDatabase, SQLITE_FILE } from "../database/database-location.ts";
 import { openDatabase } from "../database/open-database.ts";
 import { openBlobs } from "../open-store.ts";
-import { rejectPartialRestore } from "../restore-markers.ts";
 import { ENGINE_BACKUP_FILE, makeBackup } from "./make-backup.ts";
 import { openReadSnapshot } from "./sqlite-copy.ts";
 
@@ -39,6 +38,6 @@ export async function backUpDirectory(config: Config): Promise<PackedBackup> {
   const { bytes, contents } = stack.use(
     await makeBackup({ dataDirectory, blobs, cut, whileInPlace: (_, work) => work(() => false) }),
   );
-  const kept = stack.move();
-  return { bytes, contents, [Symbol.asyncDispose]: () => kept.disposeAsync() };
+  const retained = stack.move();
+  return { bytes, contents, [Symbol.asyncDispose]: () => retained.disposeAsync() };
 }

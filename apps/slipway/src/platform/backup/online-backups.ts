@@ -28,13 +28,13 @@ export interface BackupStream {
 
 /** Creates backups of the Slipway in this process, one at a time. */
 export class OnlineBackups {
-  readonly #machine: PlatformDeps;
+  readonly #parts: PlatformDeps;
   readonly #engine: Holdfast;
   readonly #onWarning: (message: string) => void;
   #isMaking = false;
 
-  constructor(machine: PlatformDeps, engine: Holdfast, onWarning: (message: string) => void) {
-    this.#machine = machine;
+  constructor(parts: PlatformDeps, engine: Holdfast, onWarning: (message: string) => void) {
+    this.#parts = parts;
     this.#engine = engine;
     this.#onWarning = onWarning;
   }
@@ -56,7 +56,7 @@ export class OnlineBackups {
         throw signal.aborted ? disconnectedError() : error;
       }),
     );
-    const { database, clock } = this.#machine;
+    const { database, clock } = this.#parts;
     const entry = { at: clock.now(), actor, action: "backup", target: "all data" };
     await database.change((change) => recordAudit(change, entry));
     if (signal.aborted) throw disconnectedError();
@@ -70,8 +70,8 @@ export class OnlineBackups {
    * snapshot.
    */
   async #takeSnapshots(signal: AbortSignal): Promise<Backup> {
-    const { dataDirectory, database, folders, blobs } = this.#machine;
-    for (let tries = 0; tries < ATTEMPTS_MAX; tries++) {
+    const { dataDirectory, database, folders, blobs } = this.#parts;
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       const backup = await makeBackup({
         dataDirectory,
         blobs,
@@ -92,7 +92,7 @@ export class OnlineBackups {
    * copied inside the transaction.
    */
   async #snapshotStores(scratch: string): Promise<void> {
-    const { dataDirectory, database } = this.#machine;
+    const { dataDirectory, database } = this.#parts;
     const engine = this.#engine;
     await using stack = new AsyncDisposableStack();
     await engine.checkpoint(); // Checkpointing now shortens the transaction below.

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 
-import { signalProcess } from "../../processes/process-table.ts";
+import { signalProcess } from "../../processes/orphans.ts";
 
 /**
  * A shell script that suspends the processes and resumes them when its standard input closes. This ensures that they resume

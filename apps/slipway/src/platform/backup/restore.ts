@@ -16,11 +16,10 @@ import { DS_STORE } from "../../storage/ds-store.ts";
 import { syncDirectory } from "../../storage/folder-blobs.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
-import { BackupError } from "../backup-error.ts";
+import { BackupError, RESTORED_MARKER, RESTORING_MARKER } from "../backup-error.ts";
 import { CONFIG_FILE } from "../config-file.ts";
 import { lockData } from "../data-lock.ts";
 import { SQLITE_FILE } from "../database/database-location.ts";
-import { RESTORED_MARKER, RESTORING_MARKER } from "../restore-markers.ts";
 import { damagedBackupError, readBackup, backupTooNewError, type BackupManifest } from "./backup-file.ts";
 import { ENGINE_BACKUP_FILE } from "./make-backup.ts";
 import { BackupUnpacker } from "./unpacker.ts";
@@ -32,7 +31,6 @@ const PARTS = [SQLITE_FILE, "engine", "secrets.key", "certificates", "uploads", 
  * operator's initial setup.
  */
 const NO_DATA = ["lock.db", "lock.db-journal", "run.json", ".gitignore", "lost+found", DS_STORE, CONFIG_FILE];
-const PRIVATE_FOLDER = 0o700;
 
 /** A backup in a file or a bucket. A restore reads it twice: first to verify it, and then to unpack it. */
 export interface BackupInput {
@@ -56,7 +54,7 @@ export async function restoreDirectory(directory: string, input: BackupInput): P
   const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
   try {
     requireEmpty(directory); // Slipway may have run on the directory during the check.
-    await chmod(directory, PRIVATE_FOLDER);
+    await chmod(directory, 0o700);
     const mark = join(directory, RESTORING_MARKER);
     await writeFile(mark, "");
     await syncDirectory(directory);
@@ -124,7 +122,7 @@ function requireSpace(directory: string, bytes: number): void {
 function removeParts(directory: string): void {
   const unlock = (path: Buffer): void => {
     if (lstatSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return;
-    chmodSync(path, PRIVATE_FOLDER);
+    chmodSync(path, 0o700);
     for (const name of readdirSync(path, "buffer")) unlock(Buffer.concat([path, Buffer.from("/"), name]));
   };
   for (const part of PARTS) {

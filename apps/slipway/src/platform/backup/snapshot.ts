@@ -28,7 +28,6 @@ import type { BackupEntry } from "./backup-file.ts";
 import { copyDatabase, type WriterProcesses } from "./sqlite-copy.ts";
 
 const PERMISSIONS = 0o7777;
-const PRIVATE_FOLDER = 0o700;
 /** The offset of the SQLite header byte that is 2 in WAL mode. */
 const WRITE_VERSION_AT = 18;
 /** The maximum number of entries kept in memory. */
@@ -88,19 +87,19 @@ export class FileSnapshot {
     return new FileSnapshot(await mkdtemp(join(parent, "part-")), options);
   }
 
-  /** Recursively adds `from`, if it exists. Pass `stat` as `look` to follow a link at `from`. */
+  /** Recursively adds `from`, if it exists. Pass `stat` as `readStats` to follow a link at `from`. */
   async add(
     from: ByteString,
     path: ByteString,
-    look: (path: Buffer) => Promise<Stats> = lstat,
+    readStats: (path: Buffer) => Promise<Stats> = lstat,
   ): Promise<void> {
-    this.#options.writers?.goOn();
+    this.#options.writers?.checkAbort();
     const isJournal = SQLITE_SUFFIXES.some(
       (ending) => path.endsWith(ending) && this.#databases.has(path.slice(0, -ending.length)),
     );
     if (isJournal || this.#options.leaveOut?.(path) === true) return;
     try {
-      const info = await look(raw(from));
+      const info = await readStats(raw(from));
       if (info.isFile()) await this.#addFile(from, path, info);
       if (info.isSymbolicLink()) await this.#list(path, "2", info, await readlink(raw(from), "latin1"));
       if (!info.isDirectory()) return; // Sockets, pipes and devices have no content to back up.
@@ -120,20 +119,20 @@ export class FileSnapshot {
 
   async #addFile(from: ByteString, path: ByteString, info: Stats): Promise<void> {
     const name = String(this.#files++);
-    const kept = join(this.#directory, name);
+    const retained = join(this.#directory, name);
     const { writers } = this.#options;
     const start = writers === undefined ? undefined : await readPrefix(raw(from));
     if (writers !== undefined && start?.toString("latin1").startsWith(SQLITE_MAGIC) === true) {
       await requireFreeSpace(this.#directory, info.size);
-      const endings = await copyDatabase(raw(from), start[WRITE_VERSION_AT] === 2, kept, writers);
+      const endings = await copyDatabase(raw(from), start[WRITE_VERSION_AT] === 2, retained, writers);
       this.#databases.add(path);
       for (const ending of endings) await this.#list(path + ending, "0", info, name + ending);
       return;
     }
     // Fall back to copying. Hard links do not work across disks or on every file system.
-    await link(raw(from), kept).catch(async () => {
+    await link(raw(from), retained).catch(async () => {
       await requireFreeSpace(this.#directory, info.size);
-      await copyFile(raw(from), kept, constants.COPYFILE_FICLONE);
+      await copyFile(raw(from), retained, constants.COPYFILE_FICLONE);
     });
     await this.#list(path, "0", info, name);
   }
@@ -144,7 +143,7 @@ export class FileSnapshot {
       const folder = path.slice(0, end);
       if (this.#folders.has(folder)) continue;
       this.#folders.add(folder);
-      this.#listed.push({ path: folder, type: "5", mode: PRIVATE_FOLDER, time, target: "" });
+      this.#listed.push({ path: folder, type: "5", mode: 0o700, time, target: "" });
     }
     if (type === "5") this.#folders.add(path);
     this.#listed.push({ path, type, mode: info.mode & PERMISSIONS, time, target });

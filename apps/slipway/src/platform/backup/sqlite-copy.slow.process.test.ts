@@ -27,7 +27,7 @@ describe("the copy of a database that is being written", { skip: needsLinux("/pr
     it(`is consistent and causes no writer to fail, with ${pragma}`, async () => {
       const folder = new TemporaryDirectory();
       await using writer = startWriter(folder.file("bank"), `PRAGMA ${pragma}`);
-      const writers = { pids: () => [writer.pid], goOn: () => {} };
+      const writers = { pids: () => [writer.pid], checkAbort: () => {} };
       let moves = 0;
       for (let round = 0; round < (pragma.includes("EXCLUSIVE") ? 1 : 8); round++) {
         await writer.says(new RegExp(`moved ${moves + 1}\n`));
@@ -56,7 +56,10 @@ describe("the copy of a database that is being written", { skip: needsLinux("/pr
       };
       t.mock.property(process, "platform", platform);
       await assert.rejects(
-        copyDatabase(Buffer.from(folder.file("bank")), false, folder.file("copy"), { pids, goOn: () => {} }),
+        copyDatabase(Buffer.from(folder.file("bank")), false, folder.file("copy"), {
+          pids,
+          checkAbort: () => {},
+        }),
         { code: "backup_failed" },
       );
     });
@@ -67,7 +70,7 @@ describe("the copy of a database that is being written", { skip: needsLinux("/pr
     using database = new DatabaseSync(folder.file("large"));
     database.exec("PRAGMA journal_mode = WAL; CREATE TABLE t (b); INSERT INTO t VALUES (zeroblob(20000000))");
     let looks = 0;
-    const writers = { pids: () => [], goOn: () => assert.ok(++looks < 2, "enough") };
+    const writers = { pids: () => [], checkAbort: () => assert.ok(++looks < 2, "enough") };
     await assert.rejects(
       copyDatabase(Buffer.from(folder.file("large")), true, folder.file("copy"), writers),
       /enough/,

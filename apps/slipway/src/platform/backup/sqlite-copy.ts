@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { asRecord } from "../../model/as-record.ts";
 import { BackupError } from "../backup-error.ts";
+import { isSqliteBusy } from "../data-lock.ts";
 import { whilePaused } from "./pause-processes.ts";
 
 /** The suffixes of a database's journal files. */
@@ -20,14 +21,11 @@ const ATTEMPTS_MAX = 20;
 const RETRY_MS = 10;
 /** The number of pages copied between abort checks. */
 const STEP_PAGES = 2_048;
-const SQLITE_BUSY = 5;
-const PRIMARY_CODE = 0xff;
 
 export interface WriterProcesses {
-  /** Returns the processes that may write to the database. */
   readonly pids: () => readonly number[];
   /** Throws if the copy must be aborted. */
-  readonly goOn: () => void;
+  readonly checkAbort: () => void;
 }
 
 /**
@@ -41,20 +39,19 @@ export async function copyDatabase(
   file: Buffer,
   isWal: boolean,
   copy: string,
-  { pids, goOn }: WriterProcesses,
+  { pids, checkAbort }: WriterProcesses,
 ): Promise<readonly string[]> {
   if (await copyIdle(file, copy)) return [""];
   await rm(copy, { force: true });
   const paused = isWal ? [] : pids();
-  for (let tries = 0; tries < ATTEMPTS_MAX; tries++) {
-    goOn();
+  for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+    checkAbort();
     try {
-      await whilePaused(paused, () => copyLocked(file.toString(), copy, goOn));
+      await whilePaused(paused, () => copyLocked(file.toString(), copy, checkAbort));
       return [""];
     } catch (error) {
-      const { errcode } = asRecord(error);
-      if (typeof errcode !== "number") throw error;
-      if ((errcode & PRIMARY_CODE) !== SQLITE_BUSY) break;
+      if (typeof asRecord(error)["errcode"] !== "number") throw error;
+      if (!isSqliteBusy(error)) break;
     }
     await sleep(RETRY_MS);
   }
@@ -87,10 +84,10 @@ async function copyIdle(file: Buffer, copy: string): Promise<boolean> {
   return !hasJournal() && statSync(file).mtimeMs === mtimeMs;
 }
 
-async function copyLocked(path: string, copy: string, goOn: () => void): Promise<void> {
+async function copyLocked(path: string, copy: string, checkAbort: () => void): Promise<void> {
   using database = openReadSnapshot(path);
   const isWal = database.prepare("PRAGMA journal_mode").get()?.["journal_mode"] === "wal";
-  if (isWal) await backup(database, copy, { rate: STEP_PAGES, progress: goOn });
+  if (isWal) await backup(database, copy, { rate: STEP_PAGES, progress: checkAbort });
   else await copyFile(path, copy, constants.COPYFILE_FICLONE);
 }
 

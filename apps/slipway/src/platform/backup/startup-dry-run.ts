@@ -12,11 +12,10 @@ import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
 import { errorReason } from "../../model/error-reason.ts";
 import { checkKeyFile } from "../../secrets/key-file.ts";
-import { BackupError } from "../backup-error.ts";
+import { BackupError, rejectPartialRestore } from "../backup-error.ts";
 import type { Config } from "../config.ts";
 import { SQLITE_FILE } from "../database/database-location.ts";
 import { requireDatabaseKind } from "../database/open-database.ts";
-import { rejectPartialRestore } from "../restore-markers.ts";
 import { openReadSnapshot } from "./sqlite-copy.ts";
 
 export interface StartupDryRun extends Pick<Rehearsal, "lastRecordAt" | "invocations" | "problems"> {

@@ -7,8 +7,6 @@ import { BackupError } from "../backup-error.ts";
 import type { BackupEntry } from "./backup-file.ts";
 import { toByteString, type ByteString } from "./snapshot.ts";
 
-const PRIVATE_FILE = 0o600;
-const PRIVATE_FOLDER = 0o700;
 /** Excludes the setuid and setgid bits, which would let a program run as the restoring user. */
 const FILE_PERMISSIONS = 0o777;
 /** The number of files that are synced in one batch. */
@@ -41,16 +39,16 @@ export class BackupUnpacker implements AsyncDisposable {
         "restore_refused",
         `The backup contains "${names.path.toString()}", which is not a valid file name on Windows.\nRestore it on Linux or macOS.`,
       );
-    const place = this.#resolvePath(path);
+    const location = this.#resolvePath(path);
     if (type === "5") {
-      if (!this.#folders.has(path)) await mkdir(place, PRIVATE_FOLDER);
+      if (!this.#folders.has(path)) await mkdir(location, 0o700);
       this.#folders.set(path, { mode, time });
     } else if (type === "2") {
       const target = names.target.toString("latin1");
       const isOwn = target.startsWith(this.#earlier + sep);
       await symlink(
         isOwn ? this.#resolvePath(target.slice(this.#earlier.length + 1)) : names.target,
-        place,
+        location,
       ).catch((error: NodeJS.ErrnoException) => {
         if (process.platform !== "win32" || error.code !== "EPERM") throw error;
         throw new BackupError(
@@ -58,9 +56,9 @@ export class BackupUnpacker implements AsyncDisposable {
           `The backup contains the symbolic link "${names.path.toString()}".\nEnable Developer Mode in Windows, and restore it again.`,
         );
       });
-      await lutimes(place, time, time);
+      await lutimes(location, time, time);
     } else {
-      const file = await open(place, "wx", PRIVATE_FILE);
+      const file = await open(location, "wx", 0o600);
       this.#unsynced.push(file);
       for await (const chunk of content) await file.writeFile(chunk);
       await file.chmod(mode & FILE_PERMISSIONS);

@@ -7,13 +7,14 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { closeSync, constants, existsSync, fdatasyncSync, fsyncSync, openSync } from "node:fs";
-import { readFileSync, renameSync, rmSync, statSync, writeFileSync, writeSync } from "node:fs";
+import { closeSync, constants, existsSync, fdatasyncSync, openSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, statSync, writeSync } from "node:fs";
 import { hostname } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 
 import { databaseRejection } from "../../database/database-error.ts";
 import type { DatabaseOwner } from "../../database/mysql/ownership.ts";
+import { replaceFileSync, syncDirectorySync } from "../../secrets/private-files.ts";
 
 export const SQLITE_FILE = "slipway.db";
 /** The file with the owner ID. The database stores the same ID. */
@@ -70,7 +71,7 @@ export function previewDbClaim(directory: string): DatabaseOwner {
  * crash.
  */
 export function prepareDbClaim(directory: string): DatabaseOwner {
-  if (!existsSync(join(directory, ID))) writeAtomically(join(directory, ID), `${randomUUID()}\n`);
+  if (!existsSync(join(directory, ID))) replaceFileSync(join(directory, ID), `${randomUUID()}\n`);
   rmSync(join(directory, CHANGES), { force: true });
   return { ...databaseOwner(directory), mayClaim: true };
 }
@@ -78,13 +79,13 @@ export function prepareDbClaim(directory: string): DatabaseOwner {
 /** Makes the rows in MySQL authoritative. Any SQLite file must have been closed. */
 export function switchToMysql(directory: string, address: string): void {
   const text = `${NOTE}${address}\nDo not delete this file. To move the rows back into it, run: slipway move-rows sqlite\n`;
-  writeAtomically(join(directory, SQLITE_FILE), text);
+  replaceFileSync(join(directory, SQLITE_FILE), text);
 }
 
 /** Makes the rows in `file` authoritative. The file must have been synced to disk. */
 export function switchToSqlite(directory: string, file: string): void {
   renameSync(file, join(directory, SQLITE_FILE));
-  syncDirectory(directory);
+  syncDirectorySync(directory);
   for (const name of [CHANGES, ID]) rmSync(join(directory, name), { force: true });
 }
 
@@ -113,21 +114,5 @@ export function saveChangeCount(directory: string, changes: number): void {
     fdatasyncSync(file);
   } finally {
     closeSync(file);
-  }
-}
-
-function writeAtomically(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text, { mode: 0o600, flush: true });
-  renameSync(`${path}.new`, path);
-  syncDirectory(dirname(path));
-}
-
-function syncDirectory(directory: string): void {
-  if (process.platform === "win32") return;
-  const folder = openSync(directory, "r");
-  try {
-    fsyncSync(folder);
-  } finally {
-    closeSync(folder);
   }
 }

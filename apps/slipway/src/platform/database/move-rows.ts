@@ -15,9 +15,9 @@ import { DatabaseError, databaseRejection } from "../../database/database-error.
 import { Database, sqliteDialect } from "../../database/database.ts";
 import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
 import { NO_DATABASE_OWNER, OWNER_TABLE } from "../../database/mysql/ownership.ts";
+import { rejectPartialRestore } from "../backup-error.ts";
 import type { DatabaseConfig } from "../config.ts";
 import { lockData } from "../data-lock.ts";
-import { rejectPartialRestore } from "../restore-markers.ts";
 import {
   prepareDbClaim,
   locateDatabase,

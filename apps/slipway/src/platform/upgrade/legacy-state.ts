@@ -7,7 +7,6 @@ export interface LegacyDeployment {
   readonly deployment: string;
   readonly app: string;
   readonly host: string;
-  /** The source directory. */
   readonly directory: string;
   /** The deployment's 1-based sequence number in its application. */
   readonly number: number;
@@ -39,7 +38,6 @@ export interface LegacyDomain {
   readonly history: readonly LegacyTrafficSwitch[];
 }
 
-/** An instance in a region's desired state. */
 export interface LegacyInstance {
   readonly deployment: string;
   readonly artifact: string;

@@ -1,4 +1,5 @@
-import { readIfExists } from "../../runtimes/files/version-folder.ts";
+import type { StepTable } from "../../database/tables.ts";
+import { readIfExists } from "../../secrets/private-files.ts";
 
 /** A line of `ledger.jsonl`, in which Slipway recorded a deployment's steps at commit 8fc2ad8. */
 export interface LegacyStepLine {
@@ -13,14 +14,8 @@ export interface LegacyStepLine {
 }
 
 /** An execution of a step, in the current format. */
-export interface LegacyStep {
-  readonly name: string;
-  readonly attempt: number;
+export interface LegacyStep extends Omit<StepTable, "deploymentId" | "stepKey" | "result"> {
   readonly key: string;
-  readonly status: "begun" | "done" | "failed";
-  readonly begunAt: number;
-  readonly endedAt: number | null;
-  readonly note: string | null;
   readonly result: unknown;
 }
 
@@ -42,7 +37,7 @@ export function readLegacySteps(path: string): readonly LegacyStep[] {
 }
 
 function readLines(path: string): readonly LegacyStepLine[] {
-  return (readIfExists(path) ?? "").split("\n").flatMap((line) => {
+  return (readIfExists(path)?.toString() ?? "").split("\n").flatMap((line) => {
     if (!line.startsWith("{")) return [];
     try {
       return [JSON.parse(line) as LegacyStepLine];

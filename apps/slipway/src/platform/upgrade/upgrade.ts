@@ -13,13 +13,12 @@ import { join } from "node:path";
 
 import { BuildCache } from "../../builders/build-cache.ts";
 import { findSource, locateApp } from "../../builders/source.ts";
-import type { Database } from "../../database/database.ts";
 import { selectDeployment } from "../../database/queries.ts";
 import { DEFAULT_SETTINGS } from "../../model/app-settings.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
-import type { Clock } from "../../model/interfaces/clock.ts";
-import type { FileTree, TreeStore } from "../../model/interfaces/tree-store.ts";
+import type { FileTree } from "../../model/interfaces/tree-store.ts";
+import type { PlatformDeps } from "../platform-dependencies.ts";
 import { takeLegacyState, type LegacyState, type LegacyDeployment } from "./legacy-state.ts";
 import { readLegacySteps } from "./legacy-step-log.ts";
 import { writeUpgradedRows, type RecoveredDeployment } from "./write-rows.ts";
@@ -27,13 +26,7 @@ import { writeUpgradedRows, type RecoveredDeployment } from "./write-rows.ts";
 /** The old version truncated longer names. */
 const OLD_NAME_CHARACTERS_MAX = 40;
 
-export interface UpgradeDeps {
-  readonly dataDirectory: string;
-  readonly database: Database;
-  readonly store: TreeStore;
-  readonly clock: Clock;
-  readonly regions: readonly { readonly name: string }[];
-}
+type UpgradeDeps = Pick<PlatformDeps, "dataDirectory" | "database" | "store" | "clock" | "regions">;
 
 /**
  * Upgrades the data directory if it contains data in the old format. Returns a message for the user, or undefined if there

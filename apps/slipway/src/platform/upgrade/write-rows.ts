@@ -2,6 +2,7 @@ import type { Insertable } from "kysely";
 
 import type { DbTransaction } from "../../database/database.ts";
 import { appendEvent } from "../../database/event-log.ts";
+import { insertRow } from "../../database/queries.ts";
 import type { DeploymentTable } from "../../database/tables.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
@@ -25,7 +26,6 @@ const ACTOR = "local";
 /** An old deployment, with the information found outside the engine. */
 export interface RecoveredDeployment extends LegacyDeployment {
   readonly steps: readonly LegacyStep[];
-  /** The result of the build, if it had finished. */
   readonly built?: BuildResult;
   /** The source archive, if it had been created. */
   readonly tree?: FileTree;
@@ -62,36 +62,27 @@ async function writeProject(change: DbTransaction, parts: UpgradeInput, host: st
   const projectId = newId("project");
   const environmentId = newId("env");
   const { app, createdAt } = first;
-  await change
-    .insertInto("project")
-    .values({
-      id: projectId,
-      name: parts.nameOf(latest),
-      // If two applications had the same name, the second took over the first one's host name. Keep only the most recent
-      // directory as the origin. A deployment from the other directory is then rejected until the user chooses another name.
-      origins: JSON.stringify([latest.directory]),
-      createdAt,
-    })
-    .execute();
-  await change
-    .insertInto("environment")
-    .values({
-      id: environmentId,
-      projectId,
-      name: PRODUCTION,
-      label: app,
-      liveId: live?.deployment ?? null,
-      routeVersion: domain.version,
-      latestNumber: Math.max(old.counters[app] ?? 0, ...own.map(({ number }) => number)),
-      ...holdColumns(domain, live),
-      createdAt,
-    })
-    .execute();
+  await insertRow(change, "project", {
+    id: projectId,
+    name: parts.nameOf(latest),
+    // If two applications had the same name, the second took over the first one's host name. Keep only the most recent
+    // directory as the origin. A deployment from the other directory is then rejected until the user chooses another name.
+    origins: JSON.stringify([latest.directory]),
+    createdAt,
+  });
+  await insertRow(change, "environment", {
+    id: environmentId,
+    projectId,
+    name: PRODUCTION,
+    label: app,
+    liveId: live?.deployment ?? null,
+    routeVersion: domain.version,
+    latestNumber: Math.max(old.counters[app] ?? 0, ...own.map(({ number }) => number)),
+    ...holdColumns(domain, live),
+    createdAt,
+  });
   for (const deployment of own) {
-    await change
-      .insertInto("deployment")
-      .values(deploymentRow(parts, environmentId, domain, deployment))
-      .execute();
+    await insertRow(change, "deployment", deploymentRow(parts, environmentId, domain, deployment));
     await writeSteps(change, deployment);
     const { deployment: deploymentId, number } = deployment;
     const to = toStatus(domain, deployment);
@@ -179,7 +170,7 @@ async function writeSteps(
 ): Promise<void> {
   for (const { key: stepKey, result, ...step } of steps) {
     const row = { ...step, deploymentId, stepKey, result: JSON.stringify(result) ?? null };
-    await change.insertInto("step").values(row).execute();
+    await insertRow(change, "step", row);
   }
 }
 
@@ -191,19 +182,16 @@ async function writeSwitch(
   const { version: routeVersion, kind, from, to, at } = made;
   if (to === undefined) return; // The only deployment had failed, so the host name had no target.
   const reason = kind === "undo" ? `${from} had failed.` : null;
-  await change
-    .insertInto("activation")
-    .values({
-      id: `${environmentId}:${routeVersion}`,
-      environmentId,
-      routeVersion,
-      kind: kind === "deploy" ? "deploy" : "rollback",
-      outcome: "switch",
-      fromId: from ?? null,
-      toId: to,
-      actor: ACTOR,
-      reason,
-      at,
-    })
-    .execute();
+  await insertRow(change, "activation", {
+    id: `${environmentId}:${routeVersion}`,
+    environmentId,
+    routeVersion,
+    kind: kind === "deploy" ? "deploy" : "rollback",
+    outcome: "switch",
+    fromId: from ?? null,
+    toId: to,
+    actor: ACTOR,
+    reason,
+    at,
+  });
 }

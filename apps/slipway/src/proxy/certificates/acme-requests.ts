@@ -14,7 +14,7 @@ import { OrderError } from "./order-failures.ts";
 
 const RESPONSE_BYTES_MAX = 131_072;
 /** The maximum number of attempts per step of an order. */
-const TRIES = 4;
+const ATTEMPTS_MAX = 4;
 /** The maximum number of responses per attempt. The library loops forever if an account is returned without its URL. */
 const RESPONSES_MAX = 20;
 /**
@@ -33,7 +33,7 @@ const NAME_HINT =
 
 export interface AcmeTimeouts {
   /** The timeout for the complete response to one request. */
-  readonly answerMs: number;
+  readonly responseMs: number;
   /** The timeout for a whole order. */
   readonly orderMs: number;
   /** The initial delay before the next request to the authority, unless it requests a longer one. */
@@ -50,9 +50,9 @@ export class AcmeRequests {
   readonly #signal: AbortSignal;
   readonly #endsAt: number;
   /** The Retry-After delay of the last response. */
-  #askedMs: number | undefined;
+  #afterMs: number | undefined;
   /** The number of responses in the current attempt. */
-  #answers = 0;
+  #responses = 0;
 
   constructor(timeouts: AcmeTimeouts, signal: AbortSignal) {
     this.#timeouts = timeouts;
@@ -69,7 +69,10 @@ export class AcmeRequests {
       request.use((config) => {
         const requests = current.getStore();
         if (requests === undefined) return config;
-        const signal = AbortSignal.any([requests.#signal, AbortSignal.timeout(requests.#timeouts.answerMs)]);
+        const signal = AbortSignal.any([
+          requests.#signal,
+          AbortSignal.timeout(requests.#timeouts.responseMs),
+        ]);
         return Object.assign(config, { signal, maxContentLength: RESPONSE_BYTES_MAX });
       });
       response.use(
@@ -86,53 +89,55 @@ export class AcmeRequests {
 
   /** Runs a library call, retrying after errors that may clear within seconds. */
   async step<Result>(call: () => Promise<Result>): Promise<Result> {
-    for (let tries = 1; ; tries++) {
-      this.#answers = 0;
+    for (let attempts = 1; ; attempts++) {
+      this.#responses = 0;
       try {
         return await current.run(this, call);
       } catch (error) {
         if (!(error instanceof OrderError)) throw notAcmeError(errorReason(error));
-        const { kind, askedMs = 0 } = error.trouble;
-        const isPassing = kind !== "refused" && error.message !== SILENT && askedMs <= PAUSE_MS_MAX;
-        if (!isPassing || tries === TRIES) throw error;
-        await sleep(Math.max(askedMs, tries * this.#timeouts.pauseMs), undefined, { signal: this.#signal });
+        const { kind, afterMs = 0 } = error.trouble;
+        const isPassing = kind !== "refused" && error.message !== SILENT && afterMs <= PAUSE_MS_MAX;
+        if (!isPassing || attempts === ATTEMPTS_MAX) throw error;
+        await sleep(Math.max(afterMs, attempts * this.#timeouts.pauseMs), undefined, {
+          signal: this.#signal,
+        });
       }
     }
   }
 
   /** Waits before polling the authority for the `count`th time. `work` describes the awaited task for the timeout message. */
   async pause(count: number, work: string): Promise<void> {
-    const askedMs = this.#askedMs;
-    const ms = Math.max(askedMs ?? 0, Math.min(count, 10) * this.#timeouts.pauseMs);
+    const afterMs = this.#afterMs;
+    const ms = Math.max(afterMs ?? 0, Math.min(count, 10) * this.#timeouts.pauseMs);
     if (performance.now() + ms <= this.#endsAt) return sleep(ms, undefined, { signal: this.#signal });
     const hint = "If the problem persists, contact the authority's operator.";
     throw new OrderError(`The certificate authority took too long to ${work}.`, {
       kind: "refused",
       hint,
-      askedMs,
+      afterMs,
     });
   }
 
   #check({ status, headers, data }: AcmeResponse): void {
-    if (++this.#answers > RESPONSES_MAX) throw notAcmeError("too many redirects or retries");
-    const askedMs = (this.#askedMs = retryAfterMs(headers["retry-after"], headers["date"]));
+    if (++this.#responses > RESPONSES_MAX) throw notAcmeError("too many redirects or retries");
+    const afterMs = (this.#afterMs = retryAfterMs(headers["retry-after"], headers["date"]));
     const { type, detail } = parseProblem(data);
     // The library retries these requests itself.
     if (status < 300 || (status === 400 && type === "badNonce")) return;
     const message = detail ?? `HTTP status ${status}`;
     if (status === 429 || type === "rateLimited") {
-      const hint = askedMs === undefined ? "The authority did not specify when to retry." : LATER_HINT;
-      const kind = askedMs === undefined ? "refused" : "later";
+      const hint = afterMs === undefined ? "The authority did not specify when to retry." : LATER_HINT;
+      const kind = afterMs === undefined ? "refused" : "later";
       throw new OrderError(`The certificate authority's rate limit was reached: ${message}`, {
         kind,
         hint,
-        askedMs,
+        afterMs,
       });
     }
-    if (status < 500 && type !== undefined) throw acmeProblemError(data, askedMs);
+    if (status < 500 && type !== undefined) throw acmeProblemError(data, afterMs);
     const [kind, hint] =
-      askedMs === undefined ? (["outage", SERVER_HINT] as const) : (["later", LATER_HINT] as const);
-    throw new OrderError(`The certificate authority is unavailable: ${message}`, { kind, hint, askedMs });
+      afterMs === undefined ? (["outage", SERVER_HINT] as const) : (["later", LATER_HINT] as const);
+    throw new OrderError(`The certificate authority is unavailable: ${message}`, { kind, hint, afterMs });
   }
 }
 
@@ -145,7 +150,7 @@ interface AcmeResponse {
 const SILENT = "The certificate authority did not respond.";
 
 /** Creates the error for a problem document (RFC 8555, 6.7), or for whatever the authority sent instead. */
-export function acmeProblemError(problem: unknown, askedMs?: number): OrderError {
+export function acmeProblemError(problem: unknown, afterMs?: number): OrderError {
   const { type = "", detail = type || "no reason given" } = parseProblem(problem);
   let hint = DNS_HINT;
   if (/external ?account|\bEAB\b|\bH?MAC\b/i.test(`${type} ${detail}`)) hint = BINDING_HINT;
@@ -153,7 +158,7 @@ export function acmeProblemError(problem: unknown, askedMs?: number): OrderError
   return new OrderError(`The certificate authority rejected the request: ${detail}`, {
     kind: "refused",
     hint,
-    askedMs,
+    afterMs,
   });
 }
 
@@ -170,11 +175,11 @@ export function notAcmeError(detail: string): OrderError {
 
 function noResponseError(error: unknown): OrderError {
   // Ignore `cause`. In the HTTP client's errors, it only repeats the message.
-  const { code = "", message: said = "" } = error as Partial<NodeJS.ErrnoException>;
+  const { code = "", message: reported = "" } = error as Partial<NodeJS.ErrnoException>;
   if (code === "ERR_CANCELED") return new OrderError(SILENT, { kind: "outage", hint: SERVER_HINT });
   if (code === "ERR_BAD_RESPONSE") return notAcmeError("it is truncated or too long");
   const hint = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code) ? TRUST_HINT : SERVER_HINT;
-  const message = `The certificate authority is unreachable: ${oneLine(said) || code}`;
+  const message = `The certificate authority is unreachable: ${oneLine(reported) || code}`;
   return new OrderError(message, { kind: "outage", hint });
 }
 

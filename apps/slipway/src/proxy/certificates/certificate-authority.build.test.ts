@@ -82,7 +82,7 @@ it("an authority binds the account, validates through the edge proxy, and issues
       server: `https://127.0.0.1:${port}/dir`,
       email: "ann@shop.example",
       folder: folder.path,
-      answerChallenge: (token, response) => harness.edge.answerChallenge(token, response),
+      setChallenge: (token, response) => harness.edge.setChallenge(token, response),
     } satisfies AcmeOptions;
     const wrong = { ...binding, hmacKey: randomBytes(32).toString("base64url") };
     for (const refused of [options, { ...options, binding: wrong }]) {

@@ -22,7 +22,7 @@ const STAGES = [
   "state",
   "certificate",
 ];
-const PATIENCE = { answerMs: 60_000, orderMs: 60_000, pauseMs: 1 };
+const PATIENCE = { responseMs: 60_000, orderMs: 60_000, pauseMs: 1 };
 const HOST = "shop.example";
 
 function send(response: ServerResponse, status: number, body: unknown, headers = {}): void {
@@ -72,8 +72,8 @@ describe("an order", () => {
       server: `${base}/directory`,
       email: "ann@shop.example",
       folder: folder.path,
-      patience: PATIENCE,
-      answerChallenge: async (token, response) =>
+      timeouts: PATIENCE,
+      setChallenge: async (token, response) =>
         void (response === undefined ? challenges.delete(token) : challenges.add(token)),
       ...more,
     });
@@ -107,7 +107,7 @@ describe("an order", () => {
         const { trouble } = await failure({
           [stage]: (to) => send(to, status, body, { "retry-after": later, date }),
         });
-        assert.deepEqual([trouble.kind, trouble.askedMs], ["later", 86_400_000], `${stage}: ${later}`);
+        assert.deepEqual([trouble.kind, trouble.afterMs], ["later", 86_400_000], `${stage}: ${later}`);
         assert.equal(requested.indexOf(stage), requested.length - 1, "nothing is asked afterwards");
       }
     }
@@ -125,17 +125,17 @@ describe("an order", () => {
   });
 
   it("fails if the authority does not respond or never finishes", async () => {
-    const timeouts = { ...PATIENCE, answerMs: 50 };
+    const timeouts = { ...PATIENCE, responseMs: 50 };
     for (const directory of [() => undefined, (response: ServerResponse) => void response.write("{")])
       assert.equal(
-        (await failure({ directory }, { patience: timeouts })).message,
+        (await failure({ directory }, { timeouts: timeouts })).message,
         "The certificate authority did not respond.",
       );
     const slow = await failure({
       state: (to) => send(to, 200, { status: "processing" }, { "retry-after": "7200" }),
     });
     assert.deepEqual(
-      [slow.message, slow.trouble.askedMs],
+      [slow.message, slow.trouble.afterMs],
       ["The certificate authority took too long to issue the certificate.", 7_200_000],
     );
   });

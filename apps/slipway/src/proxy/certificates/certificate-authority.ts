@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import type { Authorization, Client, Order } from "acme-client";
 
+import { replaceFileSync } from "../../secrets/private-files.ts";
 import {
   AcmeRequests,
   notAcmeError,
@@ -11,15 +12,13 @@ import {
   acmeProblemError,
   type AcmeTimeouts,
 } from "./acme-requests.ts";
-import { writePrivateFile } from "./certificate-files.ts";
 import { OrderError } from "./order-failures.ts";
 
 const ACCOUNT_FILE = "account.key";
-const TIMEOUTS: AcmeTimeouts = { answerMs: 30_000, orderMs: 600_000, pauseMs: 1_000 };
+const TIMEOUTS: AcmeTimeouts = { responseMs: 30_000, orderMs: 600_000, pauseMs: 1_000 };
 /** The authorities that are known to sign only public DNS names. */
 const PUBLIC_AUTHORITIES = /(^|\.)(letsencrypt\.org|zerossl\.com|pki\.goog)$/;
 
-/** The ACME server and account used to order certificates. */
 export interface AcmeSettings {
   /** URL of the directory of an ACME server (RFC 8555). */
   readonly server: string;
@@ -36,8 +35,8 @@ export interface AcmeOptions extends AcmeSettings {
   /** The directory for the account's private key. */
   readonly folder: string;
   /** Serves `response` at /.well-known/acme-challenge/TOKEN on the host name. Undefined stops serving it. */
-  readonly answerChallenge: (token: string, response: string | undefined) => Promise<void>;
-  readonly patience?: AcmeTimeouts;
+  readonly setChallenge: (token: string, response: string | undefined) => Promise<void>;
+  readonly timeouts?: AcmeTimeouts;
 }
 
 /** Orders certificates from an ACME authority, such as Let's Encrypt. The authority validates the host name over HTTP. */
@@ -62,9 +61,9 @@ export class CertificateAuthority {
    * `OrderError` if it requests a longer one.
    */
   async order(host: string, signal = new AbortController().signal): Promise<string> {
-    const { patience = TIMEOUTS, binding } = this.#options;
+    const { timeouts = TIMEOUTS, binding } = this.#options;
     try {
-      return await this.#order(host, new AcmeRequests(patience, signal));
+      return await this.#order(host, new AcmeRequests(timeouts, signal));
     } catch (error) {
       // Redact the HMAC key. The authority may quote it in an error message, and those messages are shown to users.
       if (binding === undefined || !(error instanceof OrderError)) throw error;
@@ -108,7 +107,7 @@ export class CertificateAuthority {
     const { server, email, binding, folder } = this.#options;
     const acme = await AcmeRequests.library();
     const path = join(folder, ACCOUNT_FILE);
-    if (!existsSync(path)) writePrivateFile(path, newKey());
+    if (!existsSync(path)) replaceFileSync(path, newKey());
     const client = new acme.Client({
       directoryUrl: server,
       accountKey: readFileSync(path, "utf8"),
@@ -130,17 +129,17 @@ export class CertificateAuthority {
     authorization: Authorization,
     again: () => Promise<Authorization>,
   ): Promise<void> {
-    const { answerChallenge } = this.#options;
+    const { setChallenge } = this.#options;
     const challenge = findChallenge(authorization);
-    await answerChallenge(challenge.token, await client.getChallengeKeyAuthorization(challenge));
+    await setChallenge(challenge.token, await client.getChallengeKeyAuthorization(challenge));
     try {
-      const answered = await requests.step(() => client.completeChallenge(challenge));
-      if (answered.status === "valid") return;
-      if (answered.status === "invalid") throw acmeProblemError(answered.error);
+      const responded = await requests.step(() => client.completeChallenge(challenge));
+      if (responded.status === "valid") return;
+      if (responded.status === "invalid") throw acmeProblemError(responded.error);
       const checked = await settled(requests, authorization, again, "validate the host name");
       if (checked.status !== "valid") throw acmeProblemError(findChallenge(checked).error);
     } finally {
-      await answerChallenge(challenge.token, undefined).catch(() => undefined);
+      await setChallenge(challenge.token, undefined).catch(() => undefined);
     }
   }
 }

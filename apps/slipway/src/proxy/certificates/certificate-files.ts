@@ -1,14 +1,12 @@
 import { X509Certificate, createPrivateKey, type KeyObject } from "node:crypto";
-import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 import { errorMessage } from "../../model/error-reason.ts";
-import type { Certificate } from "../certificate.ts";
+import type { Certificate } from "../edge-listener.ts";
 
 /** Larger files cannot be certificates or keys. */
 const FILE_BYTES_MAX = 262_144;
-/** Readable only by the owner. */
-const PRIVATE_MODE = 0o600;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]*PRIVATE KEY-----/g;
 
@@ -94,12 +92,6 @@ export function checkCertificate(text: string, host: string, at: number): void {
   if (!leaf.checkPrivateKey(createPrivateKey(key))) throw new Error("it does not match the private key");
   if (leaf.validToDate.getTime() <= at)
     throw new Error(`it is valid only until ${leaf.validToDate.toISOString()}`);
-}
-
-/** Writes a private file atomically. A crash leaves either the old or the complete new file. */
-export function writePrivateFile(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text, { mode: PRIVATE_MODE, flush: true });
-  renameSync(`${path}.new`, path);
 }
 
 function findProblem(leaf: X509Certificate, key: KeyObject | undefined, now: number): string | undefined {

@@ -6,7 +6,7 @@ import { setImmediate as turn } from "node:timers/promises";
 
 import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 
-import type { Certificate } from "../certificate.ts";
+import type { Certificate } from "../edge-listener.ts";
 import { CertificateRenewer } from "./certificate-renewer.ts";
 import { OrderError } from "./order-failures.ts";
 
@@ -254,15 +254,15 @@ describe("certificates", () => {
     assert.equal(harness.orders.length, 3);
   });
 
-  for (const [kind, askedMs, waitMs] of [
+  for (const [kind, afterMs, waitMs] of [
     ["later", 2 * DAY_MS, 2 * DAY_MS],
     ["later", 20 * MINUTE_MS, 20 * MINUTE_MS],
     ["later", 0, MINUTE_MS],
     ["later", Infinity, 7 * DAY_MS],
     ["outage", undefined, 5 * MINUTE_MS],
   ] as const) {
-    it(`wait ${waitMs} ms after "${kind}" with ${askedMs} ms, even across a restart`, async () => {
-      harness.instead = () => Promise.reject(new OrderError("No", { kind, hint: "Wait.", askedMs }));
+    it(`wait ${waitMs} ms after "${kind}" with ${afterMs} ms, even across a restart`, async () => {
+      harness.instead = () => Promise.reject(new OrderError("No", { kind, hint: "Wait.", afterMs }));
       await harness.open(["shop.example"]);
       await harness.open(["shop.example"]);
       assert.deepEqual(harness.renewer.stateOf("shop.example"), {

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { errorReason } from "../../model/error-reason.ts";
 import type { Certificates, CertificateState } from "../../model/interfaces/certificates.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
-import { findForHost, type Certificate } from "../certificate.ts";
+import { replaceFileSync } from "../../secrets/private-files.ts";
+import { findForHost, type Certificate } from "../edge-listener.ts";
 import {
   checkCertificate,
   readCertificates,
   folderFingerprint,
-  writePrivateFile,
   type FoundCertificates,
 } from "./certificate-files.ts";
 import { certificateState, type ServedCertificate } from "./certificate-state.ts";
@@ -28,7 +28,6 @@ const RENEWAL_MS_MAX = 30 * 86_400_000;
 const LIFE_MS_MIN = 1.5 * POLL_MS;
 /** The maximum number of concurrent orders. */
 const ORDERS_MAX = 8;
-const PRIVATE_FOLDER = 0o700;
 
 export interface RenewerOptions {
   readonly clock: Clock;
@@ -63,7 +62,6 @@ type Failures = Readonly<Record<string, AcmeFailure>>;
 export class CertificateRenewer implements Certificates {
   readonly #options: RenewerOptions;
   readonly #closing = new AbortController();
-  /** The host names with an order in flight. */
   readonly #ordering = new Set<string>();
   #state = "";
   /** The contents of the user's directory at the last successful read. */
@@ -82,7 +80,7 @@ export class CertificateRenewer implements Certificates {
 
   constructor(options: RenewerOptions) {
     this.#options = options;
-    mkdirSync(options.ownFolder, { recursive: true, mode: PRIVATE_FOLDER });
+    mkdirSync(options.ownFolder, { recursive: true, mode: 0o700 });
   }
 
   /** Runs periodic checks until `close` is called. */
@@ -238,7 +236,7 @@ export class CertificateRenewer implements Certificates {
         },
       );
     }
-    writePrivateFile(this.#hostFile(host), pem);
+    replaceFileSync(this.#hostFile(host), pem);
     utimesSync(this.#hostFile(host), new Date(now), new Date(now));
     if (this.#closing.signal.aborted) return;
     this.#state = "";
@@ -301,8 +299,8 @@ export class CertificateRenewer implements Certificates {
   }
 
   #recordFailure(host: string, failure: AcmeFailure | undefined): void {
-    const noted = failure && { ...failure, account: this.#options.authority?.account };
-    writePrivateFile(this.#failureFile, JSON.stringify({ ...this.#failures(), [host]: noted }));
+    const record = failure && { ...failure, account: this.#options.authority?.account };
+    replaceFileSync(this.#failureFile, JSON.stringify({ ...this.#failures(), [host]: record }));
   }
 }
 

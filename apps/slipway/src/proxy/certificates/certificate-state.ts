@@ -8,7 +8,6 @@ const BRING = "provide a certificate with --certificates DIR";
 export const DNS_HINT =
   "The domain's DNS record must point to this machine, and the authority must be able to reach port 80.";
 
-/** A certificate that the edge proxy serves. */
 export interface ServedCertificate {
   readonly issuer: string;
   /** The expiry time, in epoch milliseconds. */
@@ -33,7 +32,6 @@ export interface CertificateInfo {
   readonly now: number;
 }
 
-/** Returns the user-facing state of a host name's certificate. */
 export function certificateState(info: CertificateInfo): CertificateState {
   const { served, failure, now } = info;
   if (served?.isUsers === true) {
@@ -61,7 +59,6 @@ export function certificateState(info: CertificateInfo): CertificateState {
   };
 }
 
-/** Returns the reason why no certificate is ordered, if any. */
 function orderBlocker({
   fileProblem,
   isCheckable,

@@ -1,12 +1,10 @@
-/** Classifies failed certificate orders and computes the backoff before the next order. */
-
 import { errorReason } from "../../model/error-reason.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 /** The longest rate limit window of Let's Encrypt. A longer requested delay is assumed to be a mistake. */
-const ASKED_MS_MAX = 7 * DAY_MS;
+const RETRY_AFTER_MS_MAX = 7 * DAY_MS;
 const WAIT_MS_MIN = 30_000;
 const REASON_CHARACTERS_MAX = 500;
 
@@ -22,10 +20,9 @@ const WAITS = {
 
 interface OrderProblem {
   readonly kind: keyof typeof WAITS;
-  /** The suggested fix. */
   readonly hint: string;
   /** The delay that the authority requested. */
-  readonly askedMs?: number | undefined;
+  readonly afterMs?: number | undefined;
 }
 
 export class OrderError extends Error {
@@ -38,12 +35,10 @@ export class OrderError extends Error {
   }
 }
 
-/** The consecutive failed orders for one host name. */
 export interface AcmeFailure {
   readonly count: number;
   /** The time of the next attempt, in epoch milliseconds. */
   readonly retryAt: number;
-  /** The reason for the last failure. */
   readonly reason?: string;
   readonly hint?: string;
   /** The account that placed the orders. */
@@ -74,14 +69,14 @@ export function failedAcmeOrder(
   validUntil = Infinity,
 ): AcmeFailure {
   const problem = error instanceof OrderError ? error.trouble : undefined;
-  const usual = backoffMs(problem?.kind ?? "refused", failures + 1);
+  const fallback = backoffMs(problem?.kind ?? "refused", failures + 1);
   // If the current certificate expires soon, shorten the wait so that several attempts fit before it expires. These extra
   // attempts do not increase the backoff.
-  const wait = Math.min(usual, Math.max((validUntil - now) / 2, WAIT_MS_MIN));
+  const wait = Math.min(fallback, Math.max((validUntil - now) / 2, WAIT_MS_MIN));
   const text = errorReason(error).slice(0, REASON_CHARACTERS_MAX);
   return {
-    count: wait < usual ? failures : failures + 1,
-    retryAt: now + Math.ceil(Math.max(wait, Math.min(problem?.askedMs ?? 0, ASKED_MS_MAX))),
+    count: wait < fallback ? failures : failures + 1,
+    retryAt: now + Math.ceil(Math.max(wait, Math.min(problem?.afterMs ?? 0, RETRY_AFTER_MS_MAX))),
     reason: /[.!?]$/.test(text) ? text : `${text}.`,
     ...(problem && { hint: problem.hint }),
   };

@@ -1,6 +1,9 @@
+import { randomUUID } from "node:crypto";
+import { get } from "node:http";
 import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
 
-import type { EdgeResponse } from "../../model/interfaces/edge.ts";
+import type { EdgeResponse, Edge } from "../../model/interfaces/edge.ts";
+import type { TrafficSample } from "../../model/traffic-counts.ts";
 import { listen } from "../../network/listen.ts";
 import type { ProxyEnv } from "../../network/proxy-choice.ts";
 import { ClusterAccessSource } from "../../runtimes/kubernetes/cluster-access.ts";
@@ -8,20 +11,26 @@ import { ClusterApi } from "../../runtimes/kubernetes/cluster-api.ts";
 import type { ClusterSettings } from "../../runtimes/kubernetes/cluster-settings.ts";
 import {
   replicasInformer,
+  podAdminPort,
+  UP_TO_DATE_HEADER,
   type ReplicaReport,
   type EdgeSyncRequest,
   type SmokeTestRequest,
+  type DrainRequest,
+  type TrafficBatch,
 } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
 import type { RoutesDocument } from "../../runtimes/kubernetes/edge/routes-document.ts";
+import type { ClusterObject } from "../../runtimes/kubernetes/resource-kinds.ts";
 import type { ListenerSettings } from "../edge-listener.ts";
 import { PublicServer } from "../public-server.ts";
 import { EdgePublisher } from "../route-publisher.ts";
 import { createAdminServer, type AdminTarget } from "./admin-server.ts";
-import { whenApiServerLost } from "./detect-api-server-loss.ts";
-import { RemoteDrains } from "./remote-drains.ts";
 import { RoutingWatcher } from "./routing-watcher.ts";
-import { TrafficOutbox } from "./sample-outbox.ts";
 
+const CHECK_MS = 1_000;
+const REQUEST_MS_MAX = 2_000;
+/** Twice the longest delay with which a watch reconnects, so that the end of a general outage does not count as isolation. */
+const ISOLATED_MS = 10_000;
 const TICK_MS = 250;
 /** How long idle client connections stay open after the replica has stopped listening, in milliseconds. */
 const IDLE_CLOSE_MS = 5_000;
@@ -42,8 +51,6 @@ export interface EdgeReplicaOptions extends Pick<
   readonly shutdownDelayMs: number;
   readonly environment: ProxyEnv;
   readonly log: (message: string) => void;
-  /** See `whenApiServerLost`. */
-  readonly isolatedMs?: number;
 }
 
 /** A stateless edge proxy for one Kubernetes region. It needs neither Slipway nor its database to serve traffic. */
@@ -103,7 +110,7 @@ export class EdgeReplica implements AdminTarget {
    * down instead of only failing its readiness probe, because open connections would keep sending it requests.
    */
   async run(stop: AbortSignal): Promise<"stopped" | "isolated"> {
-    const { cluster, host, port, adminPort, isolatedMs, log } = this.#options;
+    const { cluster, host, port, adminPort, log } = this.#options;
     const { signal } = this.#closing;
     const admin = createAdminServer(this);
     const ticker = setInterval(() => this.#tick(), TICK_MS);
@@ -113,7 +120,7 @@ export class EdgeReplica implements AdminTarget {
       const peers = replicasInformer({ api: this.#api, name: cluster.namespace }, this.region);
       void Promise.all([this.#view.run(signal), peers.run(signal)]); // Neither promise rejects.
       const isStale = (): boolean => this.#view.routes !== undefined && !this.#view.isCurrent;
-      const isolation = { region: this.region, isStale, peers: () => peers.objects.values(), isolatedMs };
+      const isolation = { region: this.region, isStale, peers: () => peers.objects.values() };
       const isIsolated = await whenApiServerLost(isolation, stop);
       if (isIsolated) log("This replica has lost the API server, but other replicas have not.");
       await this.#shutDown();
@@ -200,4 +207,96 @@ export class EdgeReplica implements AdminTarget {
 
 function portInUse(port: number): Error {
   return new Error(`Port ${port} is in use or requires more privileges.`);
+}
+
+interface ApiServerLossOptions {
+  readonly region: string;
+  /** Returns true if this replica has routes, but its view of the cluster is not current. */
+  readonly isStale: () => boolean;
+  /** Returns the last known pods of the region's replicas. */
+  readonly peers: () => Iterable<ClusterObject>;
+}
+
+/**
+ * Resolves with true when this replica has lost the API server while another replica has not. Resolves with false when
+ * `signal` aborts. If all replicas have lost the API server, none is isolated, and all keep serving.
+ */
+async function whenApiServerLost(options: ApiServerLossOptions, signal: AbortSignal): Promise<boolean> {
+  const { region, isStale, peers } = options;
+  let since: number | undefined = undefined;
+  while (!signal.aborted) {
+    const isBehind =
+      isStale() && (await Promise.all([...peers()].map((pod) => isCurrent(pod, region)))).includes(true);
+    since = isBehind && isStale() ? (since ?? performance.now()) : undefined;
+    if (since !== undefined && performance.now() - since >= ISOLATED_MS) return true;
+    await sleep(CHECK_MS, undefined, { signal }).catch(() => undefined);
+  }
+  return false;
+}
+
+/** Relies on a header instead of the status, because the address of a deleted replica may now belong to another program. */
+function isCurrent(pod: ClusterObject, region: string): Promise<boolean> {
+  const host = pod.status?.podIP;
+  if (host === undefined) return Promise.resolve(false);
+  const signal = AbortSignal.timeout(REQUEST_MS_MAX);
+  return new Promise((resolve) => {
+    get({ host, port: podAdminPort(pod), path: "/live", agent: false, signal }, (response) => {
+      response.on("error", () => undefined).resume();
+      resolve(response.headers[UP_TO_DATE_HEADER] === region);
+    }).on("error", () => resolve(false));
+  });
+}
+
+export class RemoteDrains {
+  readonly #edge: Pick<Edge, "whenDrained">;
+  readonly #drains = new Map<string, { readonly cancel: AbortController; isDone: boolean }>();
+
+  constructor(edge: Pick<Edge, "whenDrained">) {
+    this.#edge = edge;
+  }
+
+  get completed(): readonly string[] {
+    return [...this.#drains].flatMap(([id, { isDone }]) => (isDone ? [id] : []));
+  }
+
+  /** Starts the requested drains and cancels all others. `version` is the version of the routes in use. */
+  follow(requests: readonly DrainRequest[], version: number): void {
+    for (const [id, { cancel }] of this.#drains) {
+      if (requests.some((request) => request.id === id)) continue;
+      cancel.abort();
+      this.#drains.delete(id);
+    }
+    for (const { id, deployment, options, version: required } of requests) {
+      // With older routes, the replica would send more requests to the deployment after the drain.
+      if (this.#drains.has(id) || version < required) continue;
+      const drain = { cancel: new AbortController(), isDone: false };
+      this.#drains.set(id, drain);
+      this.#edge.whenDrained(deployment, drain.cancel.signal, options).then(
+        () => (drain.isDone = true),
+        () => undefined, // The drain was cancelled.
+      );
+    }
+  }
+}
+
+/**
+ * Delivers traffic samples to Slipway at most once. A batch is repeated until the Slipway process acknowledges it, and that
+ * process ignores repetitions. A different process cannot know whether its predecessor stored the batch, so it never
+ * receives that batch.
+ */
+export class TrafficOutbox {
+  readonly #take: () => readonly TrafficSample[];
+  #sent: { readonly session: string; readonly batch: TrafficBatch } | undefined = undefined;
+
+  constructor(take: () => readonly TrafficSample[]) {
+    this.#take = take;
+  }
+
+  /** Returns the batch to send, or undefined if all samples have been delivered. */
+  next({ session, received }: Pick<EdgeSyncRequest, "session" | "received">): TrafficBatch | undefined {
+    if (this.#sent?.session === session && this.#sent.batch.id !== received) return this.#sent.batch;
+    const samples = this.#take();
+    this.#sent = samples.length === 0 ? undefined : { session, batch: { id: randomUUID(), samples } };
+    return this.#sent?.batch;
+  }
 }

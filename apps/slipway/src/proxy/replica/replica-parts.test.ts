@@ -6,8 +6,7 @@ import { setImmediate } from "node:timers/promises";
 import { hashAdminToken } from "../../runtimes/kubernetes/edge/routes-document.ts";
 import { InFlightTracker } from "../in-flight-tracker.ts";
 import { createAdminServer } from "./admin-server.ts";
-import { RemoteDrains } from "./remote-drains.ts";
-import { TrafficOutbox } from "./sample-outbox.ts";
+import { RemoteDrains, TrafficOutbox } from "./edge-replica.ts";
 
 describe("the sample outbox", () => {
   it("repeats a batch until it is acknowledged", () => {
@@ -37,9 +36,9 @@ it("completes a drain only with the required routes and after the last request",
     return drains.completed;
   };
   assert.deepEqual(await completedAt(6), []);
-  const passage = inFlight.begin("shop", "v1");
+  const tracked = inFlight.begin("shop", "v1");
   assert.deepEqual(await completedAt(7), []);
-  inFlight.end(passage);
+  inFlight.end(tracked);
   assert.deepEqual(await completedAt(7), ["drain"]);
   drains.follow([], 7);
   assert.deepEqual(drains.completed, []);

@@ -72,7 +72,7 @@ export class RoutingWatcher implements UpstreamSource {
   /** True if the view is current, has routes, and has checked every running pod at least once. */
   get isComplete(): boolean {
     const isChecked = (instance: PodInstance): boolean =>
-      instance.answeredAt > 0 ||
+      instance.respondedAt > 0 ||
       instance.misses > 0 ||
       podAddress(instance) === undefined ||
       appContainerStatus(instance.pod)?.state?.running === undefined;
@@ -97,7 +97,6 @@ export class RoutingWatcher implements UpstreamSource {
       : `${subject} is invalid, or requires a newer version of the edge replicas`;
   }
 
-  /** Starts the health checks that are due. */
   check(): void {
     this.#instances.check();
   }

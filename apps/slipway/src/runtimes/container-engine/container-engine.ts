@@ -1,22 +1,21 @@
 /** A client for the Docker API on a local socket. podman implements the same API. */
 
 import { request, type ClientRequest, type IncomingMessage } from "node:http";
-import type { Duplex } from "node:stream";
+import type { Duplex, Readable } from "node:stream";
 import { text } from "node:stream/consumers";
+
+import type { CommandOutput } from "../../model/interfaces/region.ts";
 
 /** The prefix of podman's own API. */
 export const PODMAN_API = "/v4.0.0/libpod";
 
-const SILENCE_MS = 120_000;
-const STATUS_ERROR = 400;
-const STATUS_NOT_FOUND = 404;
+const IDLE_MS = 120_000;
 
 /** Thrown if the container engine did not respond. The state of its containers is then unknown. */
 export class EngineGone extends Error {
   override readonly name = "EngineGone";
 }
 
-/** Thrown if the container engine responded with an error. */
 export class EngineRefusal extends Error {
   override readonly name = "EngineRefusal";
   readonly status: number;
@@ -28,15 +27,14 @@ export class EngineRefusal extends Error {
 }
 
 export function isNotFound(error: unknown): boolean {
-  return error instanceof EngineRefusal && error.status === STATUS_NOT_FOUND;
+  return error instanceof EngineRefusal && error.status === 404;
 }
 
 export interface DockerApiRequest {
-  /** Sent as JSON. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
   /** The idle timeout in milliseconds, or 0 for none. Defaults to two minutes. */
-  readonly silenceMs?: number;
+  readonly idleMs?: number;
   readonly signal?: AbortSignal;
 }
 
@@ -66,7 +64,7 @@ export class ContainerEngine {
   open(method: string, path: string, options: DockerApiRequest = {}): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       this.#send(method, path, options, reject).once("response", (response) => {
-        if ((response.statusCode ?? 0) < STATUS_ERROR) resolve(response);
+        if ((response.statusCode ?? 0) < 400) resolve(response);
         else this.#readBody(response).catch(reject);
       });
     });
@@ -109,7 +107,7 @@ export class ContainerEngine {
     options: DockerApiRequest,
     fail: (error: Error) => void,
   ): ClientRequest {
-    const { body, headers, silenceMs = SILENCE_MS, signal } = options;
+    const { body, headers, idleMs = IDLE_MS, signal } = options;
     const sent = request({
       socketPath: this.socket,
       method,
@@ -118,7 +116,7 @@ export class ContainerEngine {
       headers: { ...(body === undefined ? {} : { "content-type": "application/json" }), ...headers },
       ...(signal && { signal }),
     });
-    sent.setTimeout(silenceMs, () => sent.destroy(new Error(`timed out after ${silenceMs / 1_000} s`)));
+    sent.setTimeout(idleMs, () => sent.destroy(new Error(`timed out after ${idleMs / 1_000} s`)));
     sent.on("error", (error) => fail(this.#unavailable(error)));
     return sent.end(body === undefined ? undefined : JSON.stringify(body));
   }
@@ -126,7 +124,7 @@ export class ContainerEngine {
   async #readBody(response: IncomingMessage): Promise<string> {
     const body = await text(response).catch((error: Error) => Promise.reject(this.#unavailable(error)));
     const status = response.statusCode ?? 0;
-    if (status < STATUS_ERROR) return body;
+    if (status < 400) return body;
     throw new EngineRefusal(
       status,
       parseErrorMessage(body) ?? `the container engine returned status ${status}`,
@@ -150,4 +148,30 @@ function parseErrorMessage(body: string): string | undefined {
 export function ignoreMissing(error: unknown): undefined {
   if (isNotFound(error)) return undefined;
   throw error;
+}
+
+/** One byte for the stream type, three bytes of padding and four bytes for the length. */
+const HEADER_BYTES = 8;
+const LENGTH_AT = 4;
+const STDERR = 2;
+
+/**
+ * Yields a container's stdout and stderr, which the engine multiplexes over one connection. Ends when the connection closes
+ * or fails.
+ */
+export async function* demuxOutput(connection: Readable): AsyncGenerator<CommandOutput> {
+  let rest = Buffer.alloc(0);
+  try {
+    for await (const chunk of connection) {
+      rest = Buffer.concat([rest, chunk as Buffer]);
+      while (rest.length >= HEADER_BYTES) {
+        const end = HEADER_BYTES + rest.readUInt32BE(LENGTH_AT);
+        if (rest.length < end) break;
+        yield { kind: rest[0] === STDERR ? "stderr" : "stdout", data: rest.subarray(HEADER_BYTES, end) };
+        rest = rest.subarray(end);
+      }
+    }
+  } catch {
+    // The engine is unreachable. The code that waits for the container's exit handles that.
+  }
 }

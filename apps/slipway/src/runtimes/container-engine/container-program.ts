@@ -1,21 +1,21 @@
+import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
+import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { dirname, join } from "node:path";
-import type { Duplex, Readable } from "node:stream";
+import { pipeline, type Duplex, type Readable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
 
 import type { CommandOutput } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
 import { unsavedFilesText } from "../../model/unsaved-files-text.ts";
-import { findOwnedProcesses, killOrphans } from "../../processes/orphans.ts";
+import { findOwnedProcesses, killOrphans, signalProcess } from "../../processes/orphans.ts";
 import { toExitStatus, waitAtMost, type ExitStatus } from "../../processes/process-group.ts";
-import { signalProcess } from "../../processes/process-table.ts";
-import { ContainerEngine, EngineGone, EngineRefusal, isNotFound } from "./container-engine.ts";
+import { ContainerEngine, EngineGone, EngineRefusal, isNotFound, demuxOutput } from "./container-engine.ts";
 import type { ContainerSpec } from "./container-spec.ts";
 import { stopGracefully } from "./graceful-stop.ts";
-import { HostPortRelays } from "./host-port-relays.ts";
-import { demuxOutput } from "./output-frames.ts";
 import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
 
+const LINK = /^(\w+_URL)=http:\/\/127\.0\.0\.1:(\d+)$/;
 /** The delay between attempts to reach the engine, in milliseconds. */
 const PAUSE_MS = 500;
 /** How long to wait for an instance's remaining output after it exits, in milliseconds. */
@@ -164,7 +164,7 @@ export class ContainerProgram {
       try {
         this.#isVisible ||= this.#processes().length > 0;
         const { State: state, NetworkSettings } = await this.#engine.call<Inspected>("GET", `${path}/json`, {
-          silenceMs: RENEW_MS,
+          idleMs: RENEW_MS,
         });
         const wasCutOff = this.#isCutOff;
         [this.#isCutOff, deadline] = [false, undefined];
@@ -181,7 +181,7 @@ export class ContainerProgram {
         this.#isVisible ||= this.#processes().length > 0;
         const renew = this.#run.needsCode === true ? AbortSignal.timeout(RENEW_MS) : undefined;
         await this.#engine
-          .call("POST", `${path}/wait`, { silenceMs: 0, ...(renew && { signal: renew }) })
+          .call("POST", `${path}/wait`, { idleMs: 0, ...(renew && { signal: renew }) })
           .catch((error: unknown) => (renew?.aborted === true ? undefined : Promise.reject(error)));
       } catch (error) {
         const { message } = error as Error;
@@ -253,5 +253,68 @@ export class ContainerProgram {
   #processes(): readonly number[] {
     // On other systems, containers run in a virtual machine.
     return process.platform === "linux" ? findOwnedProcesses(this.#run.home) : [];
+  }
+}
+
+/**
+ * Lets a container on its own network reach other projects. Links point to the host's loopback interface, which the
+ * container cannot reach. Each link therefore gets a relay port on the container's gateway, which accepts only this
+ * container.
+ */
+class HostPortRelays {
+  readonly #gateway: string;
+  readonly #servers: Server[] = [];
+  readonly #guests = new Set<Socket>();
+  readonly #addresses = Promise.withResolvers<readonly string[]>();
+
+  constructor(gateway: string) {
+    this.#gateway = gateway;
+  }
+
+  /** Opens the relays. Takes variables as "NAME=value" and returns them with the link URLs rewritten for the container. */
+  open(variables: readonly string[]): Promise<readonly string[]> {
+    return Promise.all(
+      variables.map(async (variable) => {
+        const [, name, port] = LINK.exec(variable) ?? [];
+        if (port === undefined) return variable;
+        return `${name}=http://${this.#gateway}:${await this.#listen(Number(port))}`;
+      }),
+    );
+  }
+
+  /** Sets the container's addresses, which are known only after it starts. Connections wait until this is called. */
+  admit(addresses: readonly string[]): void {
+    this.#addresses.resolve(addresses);
+  }
+
+  close(): void {
+    for (const server of this.#servers) server.close();
+    for (const guest of this.#guests) guest.destroy();
+  }
+
+  async #listen(port: number): Promise<number> {
+    const server = createServer({ allowHalfOpen: true, noDelay: true }, (guest) => {
+      void this.#relay(guest, port); // `#relay` handles its own errors.
+    });
+    this.#servers.push(server);
+    try {
+      await once(server.listen(0, this.#gateway), "listening");
+    } catch {
+      // podman creates its bridge only when the first container starts.
+      await once(server.listen(0, "0.0.0.0"), "listening");
+    }
+    server.on("error", () => undefined); // For example, too many open files. The client sees the failure.
+    return (server.address() as AddressInfo).port;
+  }
+
+  async #relay(guest: Socket, port: number): Promise<void> {
+    this.#guests.add(guest);
+    guest.on("error", () => undefined).once("close", () => this.#guests.delete(guest));
+    if (!(await this.#addresses.promise).includes(guest.remoteAddress ?? "")) {
+      guest.destroy();
+      return;
+    }
+    const link = connect({ host: "127.0.0.1", port, allowHalfOpen: true, noDelay: true });
+    pipeline(guest, link, guest, () => undefined); // An error on either side closes both.
   }
 }

@@ -3,7 +3,6 @@
  * earlier Slipway.
  */
 export interface ContainerSpec {
-  /** The container engine's socket. */
   readonly socket: string;
   /** The container name. It is the same for every run of an instance, so the engine rejects a duplicate. */
   readonly name: string;

@@ -13,8 +13,7 @@
 import { readdirSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { findOwnedProcesses } from "../../processes/orphans.ts";
-import { readProcFile, signalProcess } from "../../processes/process-table.ts";
+import { findOwnedProcesses, readProcFile, signalProcess } from "../../processes/orphans.ts";
 
 const POLL_MS = 20;
 /** Matches init programs that forward signals to the whole process group. */

@@ -1,5 +1,3 @@
-/** Runs an image's HEALTHCHECK in the container of a web instance. */
-
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,8 +5,7 @@ import { join } from "node:path";
 import type { ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { findOwnedProcesses } from "../../processes/orphans.ts";
-import { EngineGone, type ContainerEngine } from "../container-engine/container-engine.ts";
-import { demuxOutput } from "../container-engine/output-frames.ts";
+import { EngineGone, demuxOutput, type ContainerEngine } from "../container-engine/container-engine.ts";
 
 /**
  * A marker file in an instance's directory that records that the current container has passed its health check. A new
@@ -55,12 +52,12 @@ export class ContainerHealthcheck {
   constructor(
     engine: ContainerEngine,
     settings: ImageHealthcheck,
-    place: { readonly name: string; readonly home: string },
+    location: { readonly name: string; readonly home: string },
   ) {
     this.settings = settings;
     this.#engine = engine;
-    this.#container = place.name;
-    this.#home = place.home;
+    this.#container = location.name;
+    this.#home = location.home;
   }
 
   get hasPassed(): boolean {
@@ -95,7 +92,7 @@ export class ContainerHealthcheck {
     const response = await this.#engine.open("POST", `/exec/${id}/start`, {
       body: {},
       signal: ended,
-      silenceMs: 0,
+      idleMs: 0,
     });
     const timeout = setTimeout(() => response.destroy(), timeoutMs);
     let output = "";

@@ -13,11 +13,12 @@ import type { PullResolver } from "../../model/interfaces/images.ts";
 import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
 import { OWNER_VARIABLE } from "../../processes/orphans.ts";
+import { readIfExists } from "../../secrets/private-files.ts";
 import { ContainerEngine, EngineGone, ignoreMissing } from "../container-engine/container-engine.ts";
 import type { ContainerSpec } from "../container-engine/container-spec.ts";
 import { UNSAVED_LIST_FILE, listUnsavedFiles } from "../container-engine/unsaved-files.ts";
 import { PersistentFiles } from "../files/persistent-files.ts";
-import { readIfExists, VersionFolder } from "../files/version-folder.ts";
+import { VersionFolder } from "../files/version-folder.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { COMMAND_HOLDER } from "./command-holder.ts";
 import { ContainerHealthcheck, healthcheckWarning, HEALTHY_MARKER } from "./container-healthcheck.ts";
@@ -44,7 +45,6 @@ const PIDS_MAX = 4_096;
 const SWEEP_AGAIN_MS = 2_000;
 
 export interface ContainerSettings {
-  /** The container engine's socket. */
   readonly socket: string;
   /** The name of one of the engine's networks, or "host". */
   readonly network: string;
@@ -84,12 +84,10 @@ interface EngineInfo {
  * instance's supervisor then runs.
  */
 export class Containers {
-  /** The module that runs a one-off command. */
   readonly commandHolder = COMMAND_HOLDER;
   readonly #options: ContainersOptions;
   readonly #engine: ContainerEngine;
   readonly #images: PulledImages;
-  /** Accounts by image id. */
   readonly #accounts = new Map<string, ImageUser>();
   /** The most recent volume operation of each environment. */
   readonly #mounting = new Map<string, Promise<unknown>>();
@@ -141,9 +139,8 @@ export class Containers {
       dirname(home) === folder && basename(home).endsWith(".0");
     const found = await findContainers(this.#engine, this.#options.dataDirectory, isFirst).catch(() => []);
     const running = await Promise.all(found.map(({ Id }) => listUnsavedFiles(this.#engine, Id)));
-    const exited = tryParseJson(Buffer.from(readIfExists(join(folder, UNSAVED_LIST_FILE)) ?? "")) as
-      | string[]
-      | undefined;
+    const list = readIfExists(join(folder, UNSAVED_LIST_FILE));
+    const exited = (list && tryParseJson(list)) as string[] | undefined;
     return [...new Set([...running.flat(), ...(exited ?? [])])];
   }
 
@@ -188,12 +185,12 @@ export class Containers {
       PORT: String(port),
       [OWNER_VARIABLE]: home,
     };
-    const [program, ...words] = containerCommand(commandLine, spec.imageConfig);
+    const [program, ...args] = containerCommand(commandLine, spec.imageConfig);
     if (splitCommandLine(commandLine)[0] === "/bin/sh" && !(await contents.has("/bin/sh"))) throw noShell();
     const published = { [`${port}/tcp`]: [{ HostIp: "127.0.0.1", HostPort: String(wish.port) }] };
     const definition = {
       Image: image.Id,
-      ...(program === undefined ? {} : { Entrypoint: [program], Cmd: words }),
+      ...(program === undefined ? {} : { Entrypoint: [program], Cmd: args }),
       Env: Object.entries(variables).map(([name, value]) => `${name}=${value}`),
       User: `${account.uid}:${account.gid}`,
       Labels: {

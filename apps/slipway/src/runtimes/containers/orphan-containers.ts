@@ -27,7 +27,6 @@ interface ListedContainer {
   readonly Mounts?: readonly { readonly Source: string }[] | null;
 }
 
-/** Returns the data directory's containers that satisfy `matches`. */
 export async function findContainers(
   engine: ContainerEngine,
   dataDirectory: string,
@@ -37,7 +36,7 @@ export async function findContainers(
   const containers = await engine.call<readonly Omit<ListedContainer, "home">[]>(
     "GET",
     `/containers/json?all=1&filters=${filters}`,
-    { silenceMs: LIST_MS },
+    { idleMs: LIST_MS },
   );
   return containers
     .map((each) => ({ ...each, home: each.Labels[HOME_LABEL] ?? "" }))

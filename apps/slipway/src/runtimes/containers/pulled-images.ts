@@ -5,6 +5,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { tryParseJson } from "../../images/manifests.ts";
 import { isLocalRegistry, storedImageName } from "../../model/image-name.ts";
 import type { PullResolver, ImagePull } from "../../model/interfaces/images.ts";
+import { readIfExists } from "../../secrets/private-files.ts";
 import {
   type ContainerEngine,
   EngineRefusal,
@@ -12,7 +13,7 @@ import {
   isNotFound,
   PODMAN_API,
 } from "../container-engine/container-engine.ts";
-import { readIfExists, replaceFile } from "../files/version-folder.ts";
+import { replaceFile } from "../files/version-folder.ts";
 
 /** Records the images that Slipway has pulled for this data directory. Only these images are ever pruned. */
 class PullRecord {
@@ -24,7 +25,7 @@ class PullRecord {
   constructor(dataDirectory: string) {
     this.#file = join(dataDirectory, "pulled-images.json");
     // A corrupt file counts as empty. At worst, some images are never pruned.
-    const stored = tryParseJson(Buffer.from(readIfExists(this.#file) ?? "")) as
+    const stored = tryParseJson(readIfExists(this.#file) ?? new Uint8Array()) as
       | Record<string, string>
       | undefined;
     this.#images = new Map(Object.entries(stored ?? {}));
@@ -54,14 +55,12 @@ class PullRecord {
 }
 
 /** The idle timeout for a pull, in milliseconds. It is long because podman reports no progress while it downloads a layer. */
-const PULL_SILENCE_MS = 600_000;
-const REFUSED = /unauthorized|authentication required|denied|invalid username|no basic auth/i;
+const PULL_IDLE_MS = 600_000;
+const DENIED = /unauthorized|authentication required|denied|invalid username|no basic auth/i;
 const UNKNOWN = /manifest unknown|name unknown|not found|no matching manifest|no image found/i;
 const NO_TLS = /HTTP response to HTTPS client/;
 const DISK_FULL = /no space left on device/;
-const STATUS_CONFLICT = 409;
 
-/** An image's runtime configuration. */
 interface EngineImageConfig {
   readonly User?: string;
   readonly Env?: readonly string[] | null;
@@ -75,7 +74,6 @@ export interface PulledImage {
   readonly Config: EngineImageConfig;
 }
 
-/** Pulls images into the engine and prunes them. */
 export class PulledImages {
   readonly #engine: ContainerEngine;
   readonly #images: PullResolver;
@@ -114,9 +112,9 @@ export class PulledImages {
   async prune(needed: () => Promise<ReadonlySet<string>>): Promise<void> {
     if (this.#record.entries().length === 0) return;
     this.#requested = new Set(this.#pulls.keys());
-    const kept = await needed();
+    const retained = await needed();
     for (const [reference, image] of this.#record.entries()) {
-      if (kept.has(image) || this.#requested.has(image)) continue;
+      if (retained.has(image) || this.#requested.has(image)) continue;
       const removal = this.#remove(reference);
       this.#removal = removal.catch(() => undefined);
       await removal;
@@ -130,7 +128,7 @@ export class PulledImages {
       try {
         await this.#engine.read("DELETE", `/images/${reference}`);
       } catch (error) {
-        if (error instanceof EngineRefusal && error.status === STATUS_CONFLICT) return;
+        if (error instanceof EngineRefusal && error.status === 409) return;
         if (!isNotFound(error)) throw error;
       }
     }
@@ -163,21 +161,21 @@ export class PulledImages {
     // Docker expects the URL-safe base64 alphabet, with padding.
     const auth = Buffer.from(login).toString("base64").replaceAll("+", "-").replaceAll("/", "_");
     const headers = credentials === undefined ? {} : { "x-registry-auth": auth };
-    const ask = (path: string, query: Record<string, string>): Promise<string | undefined> =>
+    const send = (path: string, query: Record<string, string>): Promise<string | undefined> =>
       this.#engine
         .read("POST", `${path}?${new URLSearchParams(query).toString()}`, {
           headers,
-          silenceMs: PULL_SILENCE_MS,
+          idleMs: PULL_IDLE_MS,
         })
         .then(findPullError, (error: Error) =>
           error instanceof EngineRefusal ? error.message : Promise.reject(error),
         );
     const [fromImage = "", tag = ""] = reference.split("@");
-    const reason = await ask("/images/create", { fromImage, tag });
+    const reason = await send("/images/create", { fromImage, tag });
     if (!isHere || !NO_TLS.test(reason ?? "")) return reason;
     // Unlike Docker, podman requires TLS even on loopback. Only its native API can turn that off.
     if (!(await this.#engine.isPodman())) return reason;
-    return ask(`${PODMAN_API}/images/pull`, { reference, tlsVerify: "false" });
+    return send(`${PODMAN_API}/images/pull`, { reference, tlsVerify: "false" });
   }
 
   async #find(reference: string): Promise<PulledImage | undefined> {
@@ -209,7 +207,7 @@ function pullFailure(reference: string, message: string): Error {
     return fail(
       "the registry does not use TLS, so it must be configured as insecure in the container engine",
     );
-  if (REFUSED.test(message)) return fail("the registry credentials are missing, invalid or expired");
+  if (DENIED.test(message)) return fail("the registry credentials are missing, invalid or expired");
   if (UNKNOWN.test(message)) return fail("the image was not found in the registry");
   return new Error(`${reference} cannot be pulled: ${reason}`);
 }

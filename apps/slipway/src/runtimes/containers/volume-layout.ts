@@ -8,8 +8,7 @@ import { lstat, realpath } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
 import { unescape } from "node:querystring";
 
-import { listEntries } from "../files/created-files.ts";
-import { hasFile } from "../files/walk-files.ts";
+import { listEntries, hasFile } from "../files/created-files.ts";
 
 /** The path of CONTAINER_DATA_DIR in a container, chosen so that it does not collide with an image's files. */
 export const CONTAINER_DATA_DIR = "/slipway/data";
@@ -112,8 +111,12 @@ export class VolumeLayout {
 export function volumeMetadataPaths(
   folder: string,
 ): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
-  const place = (kind: string): string => join(dirname(dirname(folder)), kind, basename(folder));
-  return { incoming: place("incoming"), userFile: place("volume-users"), seedFile: place("volume-seeds") };
+  const location = (kind: string): string => join(dirname(dirname(folder)), kind, basename(folder));
+  return {
+    incoming: location("incoming"),
+    userFile: location("volume-users"),
+    seedFile: location("volume-seeds"),
+  };
 }
 
 /** Returns true if the absolute path is a directory and none of its components is a symlink. */

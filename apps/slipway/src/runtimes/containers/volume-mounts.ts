@@ -20,9 +20,8 @@ import { basename, dirname, join, posix } from "node:path";
 import { promisify } from "node:util";
 
 import { FALLBACK_USER_ID, type ImageUser } from "../../model/image-user.ts";
-import { listEntries } from "../files/created-files.ts";
-import { readIfExists } from "../files/version-folder.ts";
-import { hasFile } from "../files/walk-files.ts";
+import { readIfExists } from "../../secrets/private-files.ts";
+import { listEntries, hasFile } from "../files/created-files.ts";
 import type { ImageContents } from "./image-contents.ts";
 import {
   CONTAINER_DATA_DIR,
@@ -78,7 +77,7 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
     }
     if (existsSync(incoming)) await request.withoutBackup(() => moveIn(incoming, folder));
     // Another version may have run as a different user, and backups do not preserve ownership.
-    if (readIfExists(userFile) === user && (await stat(folder)).uid === account.uid) continue;
+    if (readIfExists(userFile)?.toString() === user && (await stat(folder)).uid === account.uid) continue;
     await rm(userFile, DELETE);
     await chown("-fhR", user, folder);
     await writeFile(userFile, user);

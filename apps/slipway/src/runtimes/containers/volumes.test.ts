@@ -78,7 +78,13 @@ describe("volumes", { skip: needsPosix("file owners and modes") }, () => {
       mkdirSync(join(root, "files"));
       cpSync(files, join(root, "files/shop"), { recursive: true });
       write(root, { "files/shop/incoming/%2Fother.part/orders": "" });
-      const requested = { dataDirectory: root, environment: "shop", live: null, scratch: root, goOn() {} };
+      const requested = {
+        dataDirectory: root,
+        environment: "shop",
+        live: null,
+        scratch: root,
+        checkAbort() {},
+      };
       const entries = await Array.fromAsync((await snapshotFiles(requested)).entries());
       backups.push(entries.map(({ path }) => String(path)).filter((path) => path.endsWith("/orders")));
     }

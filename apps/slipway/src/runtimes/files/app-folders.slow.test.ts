@@ -445,7 +445,7 @@ describe("a crash while files are moving", () => {
 
 describe("the files of an environment", () => {
   it(
-    "have a size, are private, and are deleted only with the environment",
+    "are private, and are deleted only with the environment",
     { skip: needsPosix("file modes and symbolic links") },
     async (t) => {
       const { start, stop, app, folders, directory } = open(t);
@@ -453,13 +453,14 @@ describe("the files of an environment", () => {
       write(data, { "big.bin": "12345" });
       write(app("v1"), { "notes.db": "123" });
       symlinkSync("nowhere", join(app("v1"), "link"));
-      const size = await folders.sizeOf("shop");
-      assert.ok(size >= 8, String(size));
       for (const folder of ["apps", "files"]) assert.equal(statSync(join(directory, folder)).mode & 0o077, 0);
       await stop("v1");
-      assert.equal(await folders.sizeOf("shop"), size, "wherever they are");
+      const files = folders.environment("shop").path;
+      assert.equal(readFileSync(join(app("v1"), "notes.db"), "utf8"), "123");
+      assert.equal(readFileSync(join(data, "big.bin"), "utf8"), "12345");
       await folders.deleteFiles("shop");
-      assert.equal(await folders.sizeOf("shop"), 0);
+      assert.equal(existsSync(files), false);
+      assert.equal(existsSync(join(app("v1"), "notes.db")), false);
       await start("v2");
       assert.equal(existsSync(join(app("v2"), "notes.db")), false);
     },

@@ -7,10 +7,9 @@ import type { InstanceSpec, VersionSpec } from "../../model/interfaces/region.ts
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { findFileConflicts } from "./combine-files.ts";
-import { listEntries, findFileChanges, readFileStamps, movePath } from "./created-files.ts";
+import { listEntries, findFileChanges, readFileStamps, movePath, hasFile } from "./created-files.ts";
 import { versionFileChanges, createdPaths, PersistentFiles } from "./persistent-files.ts";
 import { VersionFolder } from "./version-folder.ts";
-import { walkFiles, hasFile } from "./walk-files.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 /**
@@ -21,7 +20,6 @@ const DELETE = { recursive: true, force: true, maxRetries: 5 };
 
 export interface AppFoldersOptions {
   readonly store: TreeStore;
-  /** The data directory. */
   readonly directory: string;
   /** The names of all regions. */
   readonly regions: readonly string[];
@@ -29,7 +27,6 @@ export interface AppFoldersOptions {
 
 /** The directories that an instance uses. */
 export interface AppFolder {
-  /** The unpacked artifact. */
   readonly root: string;
   /** The directory for files that persist across deployments. */
   readonly data: string | undefined;
@@ -258,17 +255,6 @@ export class AppFolders {
         if (await hasFile(join(version.app, path))) paths.add(path);
     }
     return [...new Set([...paths, ...(await this.environment(files).waiting())])];
-  }
-
-  /** Returns the total size of an environment's files in bytes, wherever they currently are. */
-  async sizeOf(files: string): Promise<number> {
-    const places = [this.environment(files).path];
-    for (const version of await this.#findVersions(files)) {
-      places.push(...(await createdPaths(version)).map((path) => join(version.app, path)));
-    }
-    let bytes = 0;
-    for (const place of places) for await (const { size } of walkFiles(place)) bytes += size;
-    return bytes;
   }
 
   /**

@@ -10,10 +10,11 @@
  * - A file that was data in the previous version remains data, even if the next artifact has its directory.
  */
 
-import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs";
-import { lstat, mkdir, readdir, rm, rmdir } from "node:fs/promises";
+import { closeSync, openSync, readSync, type Dirent, type Stats } from "node:fs";
+import { lstat, mkdir, readdir, rm, rmdir, opendir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
+import { ignoreMissingFile } from "../../secrets/private-files.ts";
 import { DS_STORE } from "../../storage/ds-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 
@@ -55,18 +56,17 @@ export type FileStamps = ReadonlyMap<string, string>;
 
 export async function readFileStamps(root: string): Promise<FileStamps> {
   const contents = new Map<string, string>();
-  const look = async (folder: string): Promise<void> => {
+  const check = async (folder: string): Promise<void> => {
     for (const entry of await listEntries(join(root, folder))) {
       const path = childPath(folder, entry);
       contents.set(path, entry.isDirectory() ? FOLDER : fileStamp(await lstat(join(root, path))));
-      if (entry.isDirectory() && !DEPENDENCIES.has(entry.name)) await look(path);
+      if (entry.isDirectory() && !DEPENDENCIES.has(entry.name)) await check(path);
     }
   };
-  await look("");
+  await check("");
   return contents;
 }
 
-/** What an application has changed in its directory. */
 export interface FileChanges {
   /** The files and directories that the application has created, or that otherwise count as data. */
   readonly created: readonly string[];
@@ -77,7 +77,7 @@ export interface FileChanges {
 export async function findFileChanges(root: string, contents: FileStamps): Promise<FileChanges> {
   const created = new Set<string>();
   const modified: string[] = [];
-  const look = async (folder: string): Promise<void> => {
+  const check = async (folder: string): Promise<void> => {
     const entries = await listEntries(join(root, folder));
     const shipped = entries.filter((entry) => contents.has(childPath(folder, entry)));
     const isWhole = contents.get(folder) === DATA_FOLDER || isToBeFilled(folder, shipped);
@@ -92,8 +92,8 @@ export async function findFileChanges(root: string, contents: FileStamps): Promi
         if (database !== undefined && contents.has(path.slice(0, -database.length)))
           created.add(path.slice(0, -database.length));
       }
-      const isLookedThrough = !DEPENDENCIES.has(entry.name) && !TOOLS_OWN.test(entry.name);
-      if (isFolder(stamp) && entry.isDirectory() && isLookedThrough) await look(path);
+      const isScanned = !DEPENDENCIES.has(entry.name) && !TOOLS_OWN.test(entry.name);
+      if (isFolder(stamp) && entry.isDirectory() && isScanned) await check(path);
       if (stamp === undefined || isFolder(stamp) || !entry.isFile()) continue;
       if (stamp === fileStamp(await lstat(join(root, path)))) continue;
       const database = SQLITE_SUFFIXES.find((ending) => path.endsWith(ending));
@@ -103,7 +103,7 @@ export async function findFileChanges(root: string, contents: FileStamps): Promi
       else if (!path.split("/").some(isRegenerable)) modified.push(path);
     }
   };
-  await look("");
+  await check("");
   return { created: [...created], modified: modified.filter((path) => !created.has(path)) };
 }
 
@@ -118,12 +118,12 @@ export async function planFileMove(
 ): Promise<{ readonly replaced: readonly string[]; readonly contents: FileStamps }> {
   const contents = new Map(before);
   const replaced: string[] = [];
-  const look = async (folder: string): Promise<void> => {
+  const check = async (folder: string): Promise<void> => {
     for (const entry of await listEntries(join(from, folder))) {
       const path = childPath(folder, entry);
       const stamp = before.get(path);
       if (isFolder(stamp) && entry.isDirectory()) {
-        await look(path);
+        await check(path);
         continue;
       }
       if (folder !== "" && isRegenerable(entry.name)) contents.set(folder, DATA_FOLDER);
@@ -132,7 +132,7 @@ export async function planFileMove(
         if (contents.delete(path + ending)) replaced.push(path + ending);
     }
   };
-  await look("");
+  await check("");
   return { replaced, contents };
 }
 
@@ -155,12 +155,8 @@ export async function movePath(from: string, to: string): Promise<void> {
 
 /** Returns a directory's entries without `DS_STORE`, or an empty list if it does not exist. */
 export async function listEntries(folder: string): Promise<readonly Dirent[]> {
-  try {
-    return (await readdir(folder, { withFileTypes: true })).filter(({ name }) => name !== DS_STORE);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-    throw error;
-  }
+  const entries = await readdir(folder, { withFileTypes: true }).catch(ignoreMissingFile);
+  return (entries ?? []).filter(({ name }) => name !== DS_STORE);
 }
 
 function childPath(folder: string, { name }: Dirent): string {
@@ -203,4 +199,22 @@ function isDatabase(path: string): boolean {
     closeSync(file);
   }
   return new TextDecoder().decode(start) === SQLITE_MAGIC;
+}
+
+/** Yields the stats of every file at or below `path`, excluding directories. Yields nothing if the path does not exist. */
+export async function* walkFiles(path: string): AsyncGenerator<Stats> {
+  const stats = await lstat(path).catch(() => undefined);
+  if (stats === undefined) return; // Programs may delete their files at any time.
+  if (!stats.isDirectory()) {
+    yield stats;
+    return;
+  }
+  const entries = (await opendir(path).catch(ignoreMissingFile)) ?? [];
+  for await (const { name } of entries) if (name !== DS_STORE) yield* walkFiles(join(path, name));
+}
+
+export async function hasFile(path: string): Promise<boolean> {
+  // Returning from the loop closes the generator's open directories.
+  for await (const _ of walkFiles(path)) return true;
+  return false;
 }

@@ -21,11 +21,19 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { SetAsideFiles } from "../../model/interfaces/region.ts";
+import { readIfExists } from "../../secrets/private-files.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { findFileConflicts, moveWithoutReplacing } from "./combine-files.ts";
-import { listEntries, findFileChanges, movePath, planFileMove, type FileChanges } from "./created-files.ts";
-import { readIfExists, replaceFile, type PendingFileMove, type VersionFolder } from "./version-folder.ts";
-import { walkFiles, hasFile } from "./walk-files.ts";
+import {
+  listEntries,
+  findFileChanges,
+  movePath,
+  planFileMove,
+  walkFiles,
+  hasFile,
+  type FileChanges,
+} from "./created-files.ts";
+import { replaceFile, type PendingFileMove, type VersionFolder } from "./version-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true };
@@ -122,12 +130,13 @@ export class PersistentFiles {
    */
   async moveOutOf(version: VersionFolder, isPassedOn: boolean, live: string | undefined): Promise<void> {
     const { created, modified } = await versionFileChanges(version);
-    const isKept = isPassedOn && created.length > 0 && (await this.#resolveConflict(version, created, live));
-    if (isKept) {
+    const isRetained =
+      isPassedOn && created.length > 0 && (await this.#resolveConflict(version, created, live));
+    if (isRetained) {
       if (version.deployment === live || !(await hasFile(this.#app))) await this.#setOwner(version);
       await this.#move(version, { paths: created, to: APP });
     }
-    await this.#moveAside(version, isKept ? modified : [...created, ...modified]);
+    await this.#moveAside(version, isRetained ? modified : [...created, ...modified]);
     // Node cannot address a file whose name is not valid UTF-8, and that must not block the next version.
     // Only the original paths count, because a log can look like data once the shipped files next to it have moved.
     const left = new Set(await createdPaths(version));
@@ -199,7 +208,7 @@ export class PersistentFiles {
   }
 
   get owner(): string | undefined {
-    return readIfExists(join(this.path, "owner"));
+    return readIfExists(join(this.path, "owner"))?.toString();
   }
 
   async #setOwner({ deployment }: VersionFolder): Promise<void> {

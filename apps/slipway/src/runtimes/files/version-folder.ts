@@ -1,11 +1,11 @@
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { readIfExists } from "../../secrets/private-files.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { type FileStamps, listEntries } from "./created-files.ts";
 
-const PRIVATE_MODE = 0o600;
 const CONTENTS = "contents.json";
 const APP = "app";
 /**
@@ -24,11 +24,9 @@ export interface PendingFileMove {
   readonly to: string;
 }
 
-/** Metadata about a deployment's unpacked artifact. */
 export interface UnpackedArtifact {
   /** The environment whose files the deployment uses. */
   readonly files: string | undefined;
-  /** The files that belong to the artifact. */
   readonly contents: FileStamps;
 }
 
@@ -47,7 +45,7 @@ export class VersionFolder {
 
   /** Reads the artifact's metadata. Returns undefined until the artifact is fully unpacked. */
   read(): UnpackedArtifact | undefined {
-    const text = readIfExists(join(this.path, CONTENTS));
+    const text = readIfExists(join(this.path, CONTENTS))?.toString();
     if (text === undefined) return undefined;
     const { files, contents } = JSON.parse(text) as { files?: string; contents: [string, string][] };
     return { files, contents: new Map(contents) };
@@ -62,7 +60,7 @@ export class VersionFolder {
   }
 
   markNew(): Promise<void> {
-    return writeFile(join(this.path, NEW_MARK), "", { mode: PRIVATE_MODE });
+    return writeFile(join(this.path, NEW_MARK), "", { mode: 0o600 });
   }
 
   /** Removes the not-yet-live marker. This is synchronous, so that the marker is gone before the version can be stopped. */
@@ -81,11 +79,11 @@ export class VersionFolder {
 
   /** Synchronous, so that the marker exists before the version receives a request. Throws if it cannot be written. */
   markHoldsData(): void {
-    if (!this.mayHoldData) writeFileSync(join(this.path, DATA_MARK), "", { mode: PRIVATE_MODE });
+    if (!this.mayHoldData) writeFileSync(join(this.path, DATA_MARK), "", { mode: 0o600 });
   }
 
   get pendingMove(): PendingFileMove | undefined {
-    const text = readIfExists(join(this.path, PENDING_MOVE));
+    const text = readIfExists(join(this.path, PENDING_MOVE))?.toString();
     return text === undefined ? undefined : (JSON.parse(text) as PendingFileMove);
   }
 
@@ -104,17 +102,8 @@ export class VersionFolder {
   }
 }
 
-export function readIfExists(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error; // For example, too many open files. That must not be mistaken for a missing file.
-  }
-}
-
 /** Replaces a file atomically, so that it is complete even after a power failure. */
 export async function replaceFile(path: string, text: string): Promise<void> {
-  await writeFile(`${path}.new`, text, { mode: PRIVATE_MODE, flush: true });
+  await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
   await renameWithRetry(`${path}.new`, path);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { CapacityPlanner, planReservation } from "./capacity.ts";
-import { resizePatch, withReplicas } from "./scaling.ts";
+import { resizePatch, withReplicas } from "./reconciler.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
 
 const terms = (count, min, max) => ({ count, autoscaler: max && { min, max }, minReadyMs: 0 });

@@ -18,7 +18,6 @@ const RESERVED_AFTER_SWITCH_MS = 60_000;
 export interface LivePodCount {
   readonly environment: string;
   readonly deployment: string;
-  /** The configured number of instances. */
   readonly count: number;
   readonly isAutoscaled: boolean;
   readonly replicas: number;

@@ -9,7 +9,7 @@ import type { ClusterAccessSource } from "./cluster-access.ts";
 import { FIELD_MANAGER, type ClusterObject } from "./resource-kinds.ts";
 
 /** The idle timeout while waiting for a response from the API server, in milliseconds. */
-const SILENCE_MS = 20_000;
+const IDLE_MS = 20_000;
 const MESSAGE_LETTERS = 600;
 const DETAILS_LETTERS = 4_000;
 const PAGE_ITEMS = 500;
@@ -50,9 +50,8 @@ export interface ClusterRequest {
   /** If true, the body of a PATCH is a merge patch instead of a server-side apply. */
   readonly isMerge?: boolean;
   /** The idle timeout in milliseconds, or 0 for none. */
-  readonly silenceMs?: number;
+  readonly idleMs?: number;
   readonly signal?: AbortSignal;
-  /** Called with the text of each Warning header in the response. */
   readonly onWarning?: (text: string) => void;
 }
 
@@ -107,7 +106,6 @@ export class ClusterApi {
     return (await this.#send(path, call)).response;
   }
 
-  /** Opens a WebSocket. */
   async upgrade(path: string, call: ClusterRequest, protocol: string): Promise<WebSocket> {
     const { response, socket } = await this.#send(path, call, protocol);
     if (socket !== undefined) return socket;
@@ -136,7 +134,7 @@ export class ClusterApi {
   }
 
   async #sendOnce(path: string, call: ClusterRequest, protocol?: string) {
-    const { method = "GET", query = {}, body, silenceMs = SILENCE_MS } = call;
+    const { method = "GET", query = {}, body, idleMs = IDLE_MS } = call;
     const patchType = call.isMerge === true ? "application/merge-patch+json" : "application/apply-patch+yaml";
     const access = await this.#source.get();
     const { server, token } = access;
@@ -145,7 +143,7 @@ export class ClusterApi {
     const options = {
       method,
       signal: call.signal ?? this.#closing,
-      timeout: SILENCE_MS,
+      timeout: IDLE_MS,
       headers: {
         ...access.headers,
         ...call.headers,
@@ -161,7 +159,7 @@ export class ClusterApi {
       protocol === undefined
         ? awaitResponse(
             outboundRequest(url, access, options).end(body && Buffer.from(JSON.stringify(body))),
-            silenceMs,
+            idleMs,
           )
         : openWebSocket(url, protocol, withOutboundAgent(url, access, options) as ClientOptions);
     const response = await pending.catch((error: NodeJS.ErrnoException) => {
@@ -173,8 +171,8 @@ export class ClusterApi {
     ))
       call.onWarning?.(quoted.replaceAll(/\\(.)/g, "$1").replace(/[. ]+$/, ""));
     if (status < 300) return response;
-    const said = await text(response.response).catch(() => "");
-    const message = parseErrorMessage(said) ?? `the API server returned status ${status}`;
+    const reported = await text(response.response).catch(() => "");
+    const message = parseErrorMessage(reported) ?? `the API server returned status ${status}`;
     // Replace the server's permission error with a generic message, because the original names a different resource for each
     // request.
     const [, who, where] = /User (".*") cannot \w+ resource .* in the namespace (".*")/.exec(message) ?? [];
@@ -197,12 +195,12 @@ interface Exchange {
   readonly socket?: WebSocket;
 }
 
-function awaitResponse(request: ClientRequest, silenceMs: number): Promise<Exchange> {
+function awaitResponse(request: ClientRequest, idleMs: number): Promise<Exchange> {
   return new Promise((resolve, reject) => {
     request.on("error", reject);
     request.on("timeout", () => request.destroy(new Error("timed out")));
     request.once("response", (response) => {
-      request.setTimeout(silenceMs);
+      request.setTimeout(idleMs);
       resolve({ response });
     });
   });
@@ -213,7 +211,7 @@ function openWebSocket(url: URL, protocol: string, options: ClientOptions): Prom
   return new Promise((resolve, reject) => {
     const socket = new WebSocket(url, protocol, {
       ...options,
-      handshakeTimeout: SILENCE_MS,
+      handshakeTimeout: IDLE_MS,
       perMessageDeflate: false,
     });
     socket.on("error", reject);

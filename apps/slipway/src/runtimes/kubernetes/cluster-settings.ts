@@ -8,7 +8,6 @@ import { closestName } from "../../model/closest-name.ts";
 import type { ResourceRequests } from "../../model/interfaces/region.ts";
 
 export interface ClusterSettings {
-  /** The region's name. */
   readonly name: string;
   readonly namespace: string;
   /** If undefined, Slipway uses the cluster that it runs in, with its pod's service account. */
@@ -84,7 +83,6 @@ export function parseClusterSettings(value: unknown, from: string): readonly Clu
   });
 }
 
-/** Serializes the settings in the format of the flag and the environment variable. */
 export function serializeClusters(clusters: readonly ClusterSettings[]): string {
   return JSON.stringify(Object.fromEntries(clusters.map(({ name, ...others }) => [name, others])));
 }

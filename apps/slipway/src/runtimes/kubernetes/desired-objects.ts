@@ -55,7 +55,6 @@ const LOST_NODE_S = 30;
 const NAME_LETTERS = 44;
 const PORTS = { from: 20_000, count: 10_000 };
 
-/** Settings shared by all objects of a region. */
 export interface RegionConfig {
   readonly region: string;
   /**
@@ -167,7 +166,9 @@ function buildSecrets(site: RegionConfig, spec: InstanceSpec, { reference, crede
   const { deployment } = spec;
   const variables = withServiceLinks(spec.variables ?? {}, spec.cluster?.discovery, site.region);
   const secret = (name: string, type: string, texts: Readonly<Record<string, string>>): DesiredObject => {
-    const data = Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]));
+    const data = Object.fromEntries(
+      Object.entries(texts).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),
+    );
     return buildObject("Secret", { name, labels: buildLabels(site, deployment) }, { type, data });
   };
   const auth = pullSecretLogin(credentials);
@@ -186,10 +187,6 @@ function buildSecrets(site: RegionConfig, spec: InstanceSpec, { reference, crede
   };
 }
 
-function base64(text: string): string {
-  return Buffer.from(text).toString("base64");
-}
-
 function buildTemplate(
   site: RegionConfig,
   program: Workload,
@@ -197,7 +194,7 @@ function buildTemplate(
   secrets: ReturnType<typeof buildSecrets>,
 ) {
   const { name, role, spec } = program;
-  const isLasting = role === "web" || role === "worker";
+  const isPersistent = role === "web" || role === "worker";
   const labels = {
     ...(usesDiscovery(spec.cluster?.discovery, site.region) && standardLabels(role, spec)),
     ...buildLabels(site, spec.deployment),
@@ -219,7 +216,7 @@ function buildTemplate(
       },
     ],
     ...(secrets.pull && { imagePullSecrets: [{ name: secrets.pull.metadata.name }] }),
-    restartPolicy: isLasting ? "Always" : "Never",
+    restartPolicy: isPersistent ? "Always" : "Never",
     terminationGracePeriodSeconds: Math.max(1, Math.ceil((spec.graceMs ?? site.graceMs) / 1_000)),
     // Keeps the program from being PID 1, which ignores SIGTERM unless it has a handler.
     shareProcessNamespace: true,
@@ -232,7 +229,7 @@ function buildTemplate(
         sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }],
       }),
     },
-    ...(isLasting && {
+    ...(isPersistent && {
       tolerations: ["not-ready", "unreachable"].map((state) => ({
         key: `node.kubernetes.io/${state}`,
         operator: "Exists",
@@ -299,16 +296,16 @@ function buildWorkload(
   // A failed pod is not retried, because the command may have done part of its work.
   if (role === "release") return [patched("Job", { backoffLimit: 0, template: withStopDelay(template) })];
   const selector = { matchLabels: { [LABELS.program]: name } };
-  const ifWanted = (kind: PatchDocument["kind"], content: object): readonly DesiredObject[] =>
+  const ifNeeded = (kind: PatchDocument["kind"], content: object): readonly DesiredObject[] =>
     documents(kind).length > 0 && count > 0 ? [patched(kind, content)] : [];
   const strategy = role === "worker" ? { type: "Recreate" } : { rollingUpdate: { maxUnavailable: 0 } };
   return [
     patched("Deployment", { replicas: count, selector, strategy, revisionHistoryLimit: 0, template }),
-    ...ifWanted("HorizontalPodAutoscaler", {
+    ...ifNeeded("HorizontalPodAutoscaler", {
       scaleTargetRef: { apiVersion: RESOURCE_KINDS.Deployment[0], kind: "Deployment", name },
       minReplicas: count,
     }),
-    ...ifWanted("PodDisruptionBudget", { selector }),
+    ...ifNeeded("PodDisruptionBudget", { selector }),
   ];
 }
 

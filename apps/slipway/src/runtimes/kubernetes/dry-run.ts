@@ -51,7 +51,6 @@ export interface DryRunOptions {
    */
   readonly hasRival: () => boolean;
   readonly signal: AbortSignal;
-  /** Called with the reason for each wait. */
   readonly onWait: (note: string) => void;
   readonly onWarning: (message: string) => void;
 }
@@ -125,7 +124,7 @@ async function attempt(
     for (const warning of warnings) findings.warnings.set(warning, []);
   }
   const lacksAccount = missing.some(({ kind }) => kind === "ServiceAccount");
-  const mayGetRoom = replacesLive || options.hasRival();
+  const mayGetCapacity = replacesLive || options.hasRival();
   const submitted = new Set<string>();
   for (const [{ role, spec }, objects] of desired) {
     const owner = role === "release" ? "the release command" : (spec.worker ?? "web");
@@ -135,7 +134,7 @@ async function attempt(
       const key = `${object.kind} ${object.metadata.name}`;
       if (submitted.has(key)) continue;
       submitted.add(key);
-      const report = reporter(findings, object, owner, role === "web" && !mayGetRoom);
+      const report = reporter(findings, object, owner, role === "web" && !mayGetCapacity);
       const verdict = await submit(object, options);
       report(object.kind, verdict);
       // Do not submit a sample pod if the object is invalid or already exists. The pod of an invalid object would repeat its
@@ -173,10 +172,10 @@ async function budgetWarnings(
 }
 
 /**
- * Returns a function that adds a dry-run result to `findings`. If `needsRoom` is true, the pods must fit into the quota now.
+ * Returns a function that adds a dry-run result to `findings`. If `needsCapacity` is true, the pods must fit into the quota now.
  * If it is false, they can use the quota that is freed by the pods they replace.
  */
-function reporter(findings: Findings, { metadata }: DesiredObject, owner: string, needsRoom: boolean) {
+function reporter(findings: Findings, { metadata }: DesiredObject, owner: string, needsCapacity: boolean) {
   return (kind: string, { errors, warnings }: Verdict): void => {
     const add = (messages: Messages, message: string): void => {
       const general = message
@@ -187,7 +186,7 @@ function reporter(findings: Findings, { metadata }: DesiredObject, owner: string
     for (const warning of warnings) add(findings.warnings, warning);
     for (const error of errors) {
       if (NOT_SET_UP.test(error)) add(findings.delays, error);
-      else if (QUOTA.test(error)) add(needsRoom ? findings.delays : findings.warnings, error);
+      else if (QUOTA.test(error)) add(needsCapacity ? findings.delays : findings.warnings, error);
       else add(findings.problems, error);
     }
   };

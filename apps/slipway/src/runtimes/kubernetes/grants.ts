@@ -34,9 +34,9 @@ function parseGrantees(grant: string | undefined): readonly string[] {
   return grant?.match(/[^\s,]+/g) ?? [];
 }
 
-export function isGranted(grant: string | undefined, place: string): boolean {
-  const [project] = place.split("/");
-  return parseGrantees(grant).some((each) => [place, project, "*"].includes(each));
+export function isGranted(grant: string | undefined, target: string): boolean {
+  const [project] = target.split("/");
+  return parseGrantees(grant).some((each) => [target, project, "*"].includes(each));
 }
 
 export async function checkGrants(

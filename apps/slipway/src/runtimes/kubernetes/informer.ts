@@ -31,7 +31,6 @@ export class Informer {
   objects: Map<string, ClusterObject>;
   /** True if the objects have been listed and no request has failed since. */
   isCurrent = false;
-  /** The reason the last list request failed. */
   failure: string | undefined = undefined;
   readonly #options: InformerOptions;
 
@@ -78,7 +77,7 @@ export class Informer {
     const pause = sleep(PAUSE_MS); // Avoids a busy loop if a proxy ends each watch immediately.
     let version = from;
     for await (const line of responseLines(
-      await api.stream(path, { query, silenceMs: 1.5 * watchMs, signal }),
+      await api.stream(path, { query, idleMs: 1.5 * watchMs, signal }),
     )) {
       const { type, object } = JSON.parse(line.toString()) as WatchEvent;
       if (type === "ERROR") throw new ApiError(object.code, object.message);

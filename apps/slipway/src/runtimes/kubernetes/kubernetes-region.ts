@@ -20,7 +20,7 @@ import type {
 import { patchReferences } from "../../model/patch/kubernetes-references.ts";
 import { imageRequiredError } from "../../model/run-plan.ts";
 import { workerLabel, workerLogName } from "../../model/workers.ts";
-import { readLogTail } from "../local/log-tail.ts";
+import { readLogTail } from "../local/log-reader.ts";
 import { STOP_GRACE_MS } from "../local/open-regions.ts";
 import { CapacityPlanner } from "./capacity.ts";
 import { ClusterAccessSource } from "./cluster-access.ts";
@@ -34,7 +34,6 @@ import { jobFailure } from "./interruptions.ts";
 import { hasPodEnded, NamespaceCache } from "./namespace-cache.ts";
 import { listPodEvents, probeFailures } from "./pod-events.ts";
 import {
-  podHasVersion,
   instanceStatus,
   podAddress,
   type PodInstance,
@@ -101,7 +100,7 @@ export class KubernetesRegion implements Region {
     waitOf: (program) => this.#waitReason(program),
     isEarly: (program) => this.#isEarly(program),
     minReadyMsOf: (program) => rolloutSettings(this.#site, program).minReadyMs,
-    patience: () => this.#newWaitTimer(),
+    waitTimer: () => this.#newWaitTimer(),
   });
   /** One entry for each call of `whenHealthy` in flight. */
   readonly #awaited = new Set<{ readonly deployment: string }>();
@@ -118,7 +117,7 @@ export class KubernetesRegion implements Region {
   /** The start time of the last reconciler pass. Reset to 0 when something changes. */
   #passedAt = 0;
   #isPassing = false;
-  #shown = "";
+  #displayed = "";
   #warned: ReadonlySet<string> = new Set();
 
   constructor(name: string, options: KubernetesRegionOptions) {
@@ -150,7 +149,7 @@ export class KubernetesRegion implements Region {
       sizeOf: (program) => this.#capacity.sizeOf(program),
       isInUse: (deployment) => this.edge?.isInUse(deployment) === true,
       onWarning,
-      onPlaced: () => this.#saveState(),
+      onAssigned: () => this.#saveState(),
     });
     this.#instances = new PodInstances(namespace, instances, () => this.#refresh());
     this.#logs = new PodLogs(namespace, logs);
@@ -191,9 +190,9 @@ export class KubernetesRegion implements Region {
       const wait = this.#waitReason(program);
       const serving = this.#currentInstances(program).find(({ isServing }) => isServing);
       if (wait === undefined) return serving && podAddress(serving);
-      const reason = waitTimer.judge(wait, Date.now());
+      const reason = waitTimer.check(wait, Date.now());
       const isLeftOut =
-        wait.stage === "cluster" && waitTimer.awayMs > DISPENSABLE_MS && isDispensable?.() === true;
+        wait.stage === "cluster" && waitTimer.outageMs > DISPENSABLE_MS && isDispensable?.() === true;
       return reason === undefined && !isLeftOut ? undefined : { ...wait, reason: reason ?? wait.reason };
     }, signal).finally(() => this.#awaited.delete(call));
     if (!("stage" in result)) return result;
@@ -251,7 +250,7 @@ export class KubernetesRegion implements Region {
     const notes = new Map<string, readonly string[]>();
     const add = (deployment: string, note: string): void =>
       void notes.set(deployment, [...new Set([...(notes.get(deployment) ?? []), `${this.name}: ${note}.`])]);
-    const away = this.#namespace.failure ?? this.#reconciler.failure;
+    const outage = this.#namespace.failure ?? this.#reconciler.failure;
     for (const program of [...this.#programs, ...this.#commands.keys()]) {
       const { deployment, worker } = program.spec;
       const wait = this.#waitReason(program);
@@ -264,7 +263,7 @@ export class KubernetesRegion implements Region {
       else if (wait?.stage === "cluster") add(deployment, `${whose}waiting for the cluster: ${wait.reason}`);
       else if (wait !== undefined && wait.stage !== "health")
         add(deployment, `${whose}waiting: ${wait.reason}`);
-      else if (away !== undefined) add(deployment, `existing pods keep running, but ${away}`);
+      else if (outage !== undefined) add(deployment, `existing pods keep running, but ${outage}`);
       if (program.role === "release" || program.role === "run") continue;
       const replicas = this.#capacity.replicaCount(program);
       const ofPods = podNotes(this.#site, program, this.#instances.of(program), replicas);
@@ -272,8 +271,8 @@ export class KubernetesRegion implements Region {
       for (const note of [...ofPods, ...ofEdge]) add(deployment, note);
     }
     for (const deployment of this.#reconciler.placed)
-      if (away !== undefined && !notes.has(deployment))
-        add(deployment, `its removal is waiting for the cluster: ${away}`);
+      if (outage !== undefined && !notes.has(deployment))
+        add(deployment, `its removal is waiting for the cluster: ${outage}`);
     for (const [deployment, note] of this.#checkNotes) add(deployment, note);
     for (const [change, deployment] of this.#reconciler.changes) add(deployment, change);
     return notes;
@@ -298,7 +297,7 @@ export class KubernetesRegion implements Region {
         const known = this.#releases.outcomeOf(program.name, this.#reconciler.hasLost(program), Date.now());
         if (known !== undefined) return known;
         const wait = this.#waitReason(program);
-        const reason = waitTimer.judge(wait, Date.now());
+        const reason = waitTimer.check(wait, Date.now());
         return wait === undefined || reason === undefined ? undefined : { ...wait, reason };
       }, signal);
       if ("stage" in reported) {
@@ -344,9 +343,9 @@ export class KubernetesRegion implements Region {
         if (pod === undefined && (!this.#commands.has(program) || this.#reconciler.hasLost(program)))
           return null;
         const wait = this.#waitReason(program);
-        const reason = waitTimer.judge(wait, Date.now());
+        const reason = waitTimer.check(wait, Date.now());
         // A user is waiting for this command, so fail if the cluster stays unreachable.
-        if (reason !== undefined || (pod === undefined && waitTimer.awayMs > DISPENSABLE_MS))
+        if (reason !== undefined || (pod === undefined && waitTimer.outageMs > DISPENSABLE_MS))
           throw new Error(reason ?? wait?.reason);
         return undefined;
       })) ?? undefined;
@@ -357,7 +356,7 @@ export class KubernetesRegion implements Region {
       name,
       until,
       dismiss,
-      isWanted: () => this.#commands.has(program),
+      isNeeded: () => this.#commands.has(program),
     });
     this.#commands.set(program, command.exited);
     this.#changed();
@@ -426,7 +425,7 @@ export class KubernetesRegion implements Region {
 
   #currentInstances(program: Workload) {
     const version = specVersion(this.#site, program.spec);
-    return this.#instances.of(program).filter((instance) => podHasVersion(instance, version));
+    return this.#instances.of(program).filter(({ pod }) => getAnnotation(pod, "version") === version);
   }
 
   #isAwaited(deployment: string): boolean {
@@ -446,13 +445,13 @@ export class KubernetesRegion implements Region {
 
   #waitReason(program: Workload): WaitReason | undefined {
     const { name, role, spec } = program;
-    const rejection = this.#reconciler.refusals.get(name);
+    const rejection = this.#reconciler.rejections.get(name);
     if (role === "release" || role === "run")
       return commandWaitReason(this.#namespace, this.#namespace.listPods(name)[0], rejection);
     // Apply `minReadySeconds` only before a traffic switch. On a restart of the live version, it would only delay requests.
     const isBeforeSwitch =
       role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
-    const blocker = rejection ?? (role === "web" ? this.edge?.obstacle : undefined);
+    const blocker = rejection ?? (role === "web" ? this.edge?.blocker : undefined);
     return instancesWaitReason(this.#namespace, program, this.#currentInstances(program), blocker, {
       pods: this.#capacity.requiredPods(program),
       minReadyMs: isBeforeSwitch ? rolloutSettings(this.#site, program).minReadyMs : 0,
@@ -505,14 +504,14 @@ export class KubernetesRegion implements Region {
     });
   }
 
-  /** Calls `ask` after every namespace change, so that it misses no pod state. Resolves with its first defined result. */
-  #until<Answer>(ask: () => Answer | undefined, signal?: AbortSignal): Promise<Answer> {
+  /** Calls `query` after every namespace change, so that it misses no pod state. Resolves with its first defined result. */
+  #until<Answer>(query: () => Answer | undefined, signal?: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const notify = (): void => {
         try {
           signal?.throwIfAborted();
           if (this.#closing.signal.aborted) throw new Error(`${this.name} has been closed.`);
-          const result = ask();
+          const result = query();
           if (result === undefined) return;
           resolve(result);
         } catch (error) {
@@ -582,9 +581,9 @@ export class KubernetesRegion implements Region {
           this.#logs.copy(pod, logPath(this.name, spec.deployment));
     this.#logs.keep(this.#namespace.all("Pod"));
     for (const notify of this.#waiters) notify();
-    const shown = JSON.stringify([this.list(), [...this.notes()], this.#namespace.failure]);
-    if (shown === this.#shown) return;
-    this.#shown = shown;
+    const displayed = JSON.stringify([this.list(), [...this.notes()], this.#namespace.failure]);
+    if (displayed === this.#displayed) return;
+    this.#displayed = displayed;
     this.#saveState();
     this.#warn();
     for (const listener of this.#listeners) listener();

@@ -1,5 +1,3 @@
-/** Evaluates Kubernetes label selectors. */
-
 import { objectAt, objectItems } from "../../model/patch/cluster-patch.ts";
 import type { JsonObject } from "./resource-kinds.ts";
 

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readImageSettings } from "../../builders/image-settings.ts";
+import { readImageSettings } from "../../builders/dockerfile/image-build.ts";
 import { parseSettings } from "../../model/app-settings.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
 import { patchDocumentSchema } from "../../model/patch/allowed-fields.ts";
@@ -530,16 +530,16 @@ describe("the table of accepted fields", () => {
   const template = shapeOf(specs.Deployment.template);
   const pod = shapeOf(template.spec);
   const shapes = { ...specs, metadata: shapeOf(template.metadata), pod, container: shapeOf(pod.containers) };
-  const accepted = Object.entries(shapes).flatMap(([place, shape]) =>
-    Object.keys(shape).flatMap((field) => (field === "template" ? [] : [[place, field]])),
+  const accepted = Object.entries(shapes).flatMap(([target, shape]) =>
+    Object.keys(shape).flatMap((field) => (field === "template" ? [] : [[target, field]])),
   );
 
   it("lists exactly the fields that a patch may set", () => {
     const rows = readFileSync(PAGE, "utf8")
       .split("## Accepted fields")[1]
       .matchAll(/^\| (\w+) \| (`.*?) \|/gm);
-    const listed = [...rows].flatMap(([, place, fields]) =>
-      fields.match(/\w+/g).map((field) => `${place} ${field}`),
+    const listed = [...rows].flatMap(([, target, fields]) =>
+      fields.match(/\w+/g).map((field) => `${target} ${field}`),
     );
     assert.deepEqual(listed.toSorted(), accepted.map((each) => each.join(" ")).toSorted());
   });
@@ -556,7 +556,7 @@ describe("the table of accepted fields", () => {
       { stopSignal: mark },
       { runAsUser: 17 },
     ];
-    const documentWith = (place, fields) =>
+    const documentWith = (target, fields) =>
       ({
         metadata: { kind: "Deployment", spec: { template: { metadata: fields } } },
         pod: ofPods({
@@ -567,15 +567,15 @@ describe("the table of accepted fields", () => {
           "image" in fields || "name" in fields
             ? ofPods({ containers: [{ name: "b", image: "b", ...fields }] })
             : inApp(fields),
-        HorizontalPodAutoscaler: { kind: place, spec: { maxReplicas: 2, ...fields } },
-      })[place] ?? { kind: place, spec: fields };
-    for (const [place, field] of accepted) {
-      const value = samples.find((each) => shapes[place][field].safeParse(each).success);
-      const plan = planWith([documentWith(place, { [field]: value })]);
+        HorizontalPodAutoscaler: { kind: target, spec: { maxReplicas: 2, ...fields } },
+      })[target] ?? { kind: target, spec: fields };
+    for (const [target, field] of accepted) {
+      const value = samples.find((each) => shapes[target][field].safeParse(each).success);
+      const plan = planWith([documentWith(target, { [field]: value })]);
       const { metadata, spec } = podOf(plan);
-      const inPod = { metadata, pod: spec, container: spec.containers.at(-1) }[place];
-      const holder = inPod ?? objects(plan, place === "Job" ? "release" : "web")[place].spec;
-      assert.notEqual(value, undefined, `${place} ${field}`);
+      const inPod = { metadata, pod: spec, container: spec.containers.at(-1) }[target];
+      const holder = inPod ?? objects(plan, target === "Job" ? "release" : "web")[target].spec;
+      assert.notEqual(value, undefined, `${target} ${field}`);
       assert.partialDeepStrictEqual({ [field]: holder[field] }, { [field]: value });
     }
   });

@@ -5,28 +5,29 @@ import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import type { DesiredObject } from "./desired-objects.ts";
 import { type ClusterObject, FIELD_MANAGER, getAnnotation, type JsonObject } from "./resource-kinds.ts";
 
-const FIELDS_SHOWN = 4;
+const LISTED_FIELDS_MAX = 4;
 /** Field managers whose changes are not manual: Slipway and the Kubernetes controllers, including the autoscaler. */
 const CONTROLLERS = new Set([FIELD_MANAGER, "kube-controller-manager", "k3s"]);
 
 /** Describes the manual changes to an object. The cluster records who set each field, but not who removed one. */
 export function findManualChanges(desired: DesiredObject, existing: ClusterObject): readonly string[] {
   const { kind, metadata } = desired;
-  const say = (action: string, fields: readonly string[]): readonly string[] => {
+  const print = (action: string, fields: readonly string[]): readonly string[] => {
     if (fields.length === 0) return [];
-    const shown = [...fields.slice(0, FIELDS_SHOWN), ...(fields.length > FIELDS_SHOWN ? ["…"] : [])].join(
-      ", ",
-    );
+    const displayed = [
+      ...fields.slice(0, LISTED_FIELDS_MAX),
+      ...(fields.length > LISTED_FIELDS_MAX ? ["…"] : []),
+    ].join(", ");
     const home = kind === "Secret" ? "its variables" : `slipway.json and ${PATCH_FILE}`;
     const exception = fields.includes("spec.replicas") ? ", but it inherits the number of replicas" : "";
     return [
-      `${action} ${shown} of the ${kind} ${metadata.name}. The change lasts until this version stops. The next version uses only ${home}${exception}`,
+      `${action} ${displayed} of the ${kind} ${metadata.name}. The change lasts until this version stops. The next version uses only ${home}${exception}`,
     ];
   };
   const set = (existing.metadata.managedFields ?? []).flatMap(({ manager, subresource, fieldsV1 = {} }) =>
     CONTROLLERS.has(manager) || subresource === "status"
       ? []
-      : say(
+      : print(
           `${manager} changed`,
           fieldPaths({ "f:spec": fieldsV1["f:spec"], "f:data": fieldsV1["f:data"] }, ""),
         ),
@@ -36,7 +37,7 @@ export function findManualChanges(desired: DesiredObject, existing: ClusterObjec
     ...missingFieldPaths(existing.spec, desired.spec, "spec"),
     ...missingFieldPaths(existing.data, desired.data, "data"),
   ];
-  return [...set, ...say("a manual change removed", removed)];
+  return [...set, ...print("a manual change removed", removed)];
 }
 
 /**

@@ -90,12 +90,12 @@ function mergeTolerations(base: readonly unknown[], patch: readonly unknown[]): 
     isJsonObject(earlier) &&
     isDeepStrictEqual([item["key"], item["value"]], [earlier["key"], earlier["value"]]) &&
     (item["effect"] ?? earlier["effect"]) === earlier["effect"];
-  const kept = base.filter((earlier) => !patch.some((item) => overrides(item, earlier)));
+  const retained = base.filter((earlier) => !patch.some((item) => overrides(item, earlier)));
   const added = patch.map((item) => {
     const isTimed = isJsonObject(item) && item["tolerationSeconds"] !== undefined;
     return mergePatch(isTimed ? base.find((earlier) => overrides(item, earlier)) : undefined, item);
   });
-  return [...kept, ...added];
+  return [...retained, ...added];
 }
 
 const LEGACY_KEYS: ReadonlyMap<string, string> = new Map([

@@ -12,7 +12,6 @@ import {
 export interface NamespaceOptions {
   readonly api: ClusterApi;
   readonly name: string;
-  /** The label selector of the objects. */
   readonly selector: string;
   /** The kinds to watch. Default: all. */
   readonly kinds?: readonly ResourceKind[];
@@ -21,7 +20,6 @@ export interface NamespaceOptions {
   readonly onChange: () => void;
 }
 
-/** A region's cached view of its objects in the namespace. */
 export class NamespaceCache {
   readonly api: ClusterApi;
   readonly name: string;

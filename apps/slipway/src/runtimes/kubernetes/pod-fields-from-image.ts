@@ -74,7 +74,6 @@ export function withPreStopDelay(preStop: unknown, seconds: number): unknown {
     : preStop;
 }
 
-/** Returns the user fields of the pod's security context. */
 export function podUserFields({ user = "", account }: ImageConfig = {}): object {
   if (account !== undefined) return { runAsUser: account.uid, runAsGroup: account.gid, runAsNonRoot: true };
   if (/^(root|0+)?(:|$)/.test(user))

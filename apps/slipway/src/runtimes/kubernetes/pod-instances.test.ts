@@ -182,9 +182,9 @@ describe("the wait for a new pod", () => {
   function failureOf(containers) {
     const { report, wait } = open();
     report(pod("new", containers));
-    const patience = new WaitTimer({ rollout: 600_000, health: 60_000 });
-    patience.judge(wait(), 0);
-    return patience.judge(wait(), 3_600_000);
+    const waitTimer = new WaitTimer({ rollout: 600_000, health: 60_000 });
+    waitTimer.check(wait(), 0);
+    return waitTimer.check(wait(), 3_600_000);
   }
   const starting = {
     ready: false,
@@ -275,17 +275,17 @@ describe("the wait for a new pod", () => {
   });
 
   it("times out even if the cluster keeps replacing the pod", () => {
-    const patience = new WaitTimer({ rollout: 600_000, health: 60_000 });
+    const waitTimer = new WaitTimer({ rollout: 600_000, health: 60_000 });
     const results = Array.from({ length: 15 }, (_, index) =>
-      patience.judge({ stage: "health", pod: String(index), reason: "unready" }, 50_000 * index),
+      waitTimer.check({ stage: "health", pod: String(index), reason: "unready" }, 50_000 * index),
     );
     assert.deepEqual(results.filter(Boolean), [results.at(-1)]);
     assert.match(results.at(-1), /^timed out after 660 s, during which its pods were replaced: unready$/);
   });
 
   it("gives each pod its own timeout", () => {
-    const patience = new WaitTimer({ rollout: 600_000, health: 60_000 });
-    const at = (seconds, uid) => patience.judge({ stage: "health", pod: uid, reason: uid }, 1_000 * seconds);
+    const waitTimer = new WaitTimer({ rollout: 600_000, health: 60_000 });
+    const at = (seconds, uid) => waitTimer.check({ stage: "health", pod: uid, reason: uid }, 1_000 * seconds);
     assert.deepEqual(
       [at(0, "a"), at(50, "b"), at(100, "b"), at(110, "b")],
       [undefined, undefined, undefined, "timed out after 60 s: b"],

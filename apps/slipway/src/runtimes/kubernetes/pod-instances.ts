@@ -7,7 +7,6 @@ import type { NamespaceCache } from "./namespace-cache.ts";
 import { listPodEvents, findRestartCause } from "./pod-events.ts";
 import { areContainersReady, hasRestartingProbe, suspectProbes } from "./probes.ts";
 import {
-  getAnnotation,
   getCondition,
   CONTAINER,
   appContainerStatus,
@@ -39,14 +38,12 @@ const ENDS_MAX = 3;
 /** Earlier exits are forgotten after a program has run for this many milliseconds, as in Kubernetes. */
 const FORGIVEN_MS = 600_000;
 
-/** A pod of the web process or of a worker. */
 export interface PodInstance {
   readonly program: Workload;
   readonly index: number;
   pod: ClusterObject;
   /** True if the pod passes Slipway's health checks. */
   isAnswering: boolean;
-  /** True if the pod receives traffic. */
   isServing: boolean;
   /** The start of the current uninterrupted period of serving, in epoch milliseconds. */
   servingSince: number | undefined;
@@ -61,14 +58,13 @@ export interface PodInstance {
   misses: number;
   /** The start time of the first check in the current series of unanswered checks. */
   silentSince: number | undefined;
-  answeredAt: number;
+  respondedAt: number;
   /** When the next check is due. Infinity while a check is in flight. */
   checkAt: number;
   /** The most recent exit for which the pod's events were fetched, and the cause that those events report. */
   examined?: { readonly finishedAt: string | undefined; cause?: string | undefined };
 }
 
-/** The result of an edge replica's health checks of a pod. */
 export type PodHealth = Pick<PodInstance, "isAnswering"> &
   Partial<Pick<PodInstance, "reason" | "isListening" | "silentSince">>;
 
@@ -140,7 +136,6 @@ export class PodInstances {
     this.#instances = next;
   }
 
-  /** Starts the health checks that are due. */
   check(): void {
     for (const instance of this.#instances.values()) {
       const { program, pod, checkAt, hasServed } = instance;
@@ -222,7 +217,7 @@ export class PodInstances {
     const before = stateOf();
     const now = Date.now();
     const isDoubtful =
-      !this.#namespace.isCurrent && !instance.isAnswering && now - instance.answeredAt > DOUBT_MS;
+      !this.#namespace.isCurrent && !instance.isAnswering && now - instance.respondedAt > DOUBT_MS;
     if (result.kind !== "healthy") {
       instance.misses += 1;
       if (result.kind === "absent" || instance.misses >= MISSES_MAX) instance.isAnswering = false;
@@ -232,7 +227,7 @@ export class PodInstances {
       instance.isAnswering = appContainerStatus(instance.pod)?.state?.running !== undefined;
       instance.reason = undefined;
       instance.misses = 0;
-      instance.answeredAt = now;
+      instance.respondedAt = now;
     }
     // Only a check without any response counts as silent. An error status or a closed port shows that the pod is alive, so
     // the pod might still finish its requests.
@@ -313,7 +308,7 @@ function newInstance(
     isListening: false,
     misses: 0,
     silentSince: undefined,
-    answeredAt: isAnswering ? Date.now() : 0,
+    respondedAt: isAnswering ? Date.now() : 0,
     checkAt: 0,
   };
 }
@@ -326,10 +321,6 @@ export function podAddress({ program: { role, spec }, pod }: PodInstance): Addre
 
 export function podHealth({ isAnswering, reason, isListening, silentSince }: PodInstance): PodHealth {
   return isAnswering ? { isAnswering } : { isAnswering, reason, isListening, silentSince };
-}
-
-export function podHasVersion({ pod }: PodInstance, version: string): boolean {
-  return getAnnotation(pod, "version") === version;
 }
 
 /**

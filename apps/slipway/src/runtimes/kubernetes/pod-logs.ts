@@ -125,7 +125,7 @@ export class PodLogs {
     const path = `${this.#namespace.pathOf("Pod", name)}/log`;
     const response = await this.#namespace.api.stream(path, {
       query,
-      silenceMs: QUIET_MS,
+      idleMs: QUIET_MS,
       signal: stop.signal,
     });
     // `sinceTime` has one-second resolution, so skip lines that were already copied. Skip only at the start, because stdout
@@ -137,10 +137,10 @@ export class PodLogs {
       isNew = true;
       if (time > copy.cursor) copy.cursor = time;
       const at = Date.parse(time) || undefined;
-      const words = line.subarray(time.length + 1);
+      const args = line.subarray(time.length + 1);
       this.#files
         .get(copy.path)
-        ?.write(words.at(-1) === 10 ? words : Buffer.concat([words, Buffer.from("\n")]), at);
+        ?.write(args.at(-1) === 10 ? args : Buffer.concat([args, Buffer.from("\n")]), at);
     }
   }
 }

@@ -133,7 +133,7 @@ function scopedTo({ role, spec }: Program, document: PatchDocument): PatchDocume
  * before the command and stops after it.
  */
 function forCommand(pod: JsonObject, documents: readonly PatchDocument[]): JsonObject {
-  const lasting = new Set<unknown>(
+  const persistent = new Set<unknown>(
     documents
       .flatMap(({ kind, spec }) => (kind === "Deployment" ? (spec?.template?.spec?.containers ?? []) : []))
       .map(({ name }) => name)
@@ -141,12 +141,12 @@ function forCommand(pod: JsonObject, documents: readonly PatchDocument[]): JsonO
   );
   const all = objectItems(pod["containers"]);
   const sidecars = all
-    .filter(({ name }) => lasting.has(name))
+    .filter(({ name }) => persistent.has(name))
     .map((each) => ({ ...each, restartPolicy: "Always" }));
   const hasLabels = documents.some(({ spec }) => spec?.template?.metadata?.labels !== undefined);
   return {
     ...pod,
-    containers: all.filter(({ name }) => !lasting.has(name)),
+    containers: all.filter(({ name }) => !persistent.has(name)),
     ...(sidecars.length > 0 && { initContainers: [...objectItems(pod["initContainers"]), ...sidecars] }),
     ...(hasLabels && { readinessGates: [NEVER_READY] }),
   };

@@ -1,7 +1,7 @@
 import { errorReason } from "../../model/error-reason.ts";
 import type { PullResolver, ImagePull } from "../../model/interfaces/images.ts";
 import { withPlaceholderRefs, type ObjectReference } from "../../model/patch/kubernetes-references.ts";
-import type { WorkloadSize } from "./capacity.ts";
+import { replicaCount, type WorkloadSize } from "./capacity.ts";
 import { ApiError, isApiStatus } from "./cluster-api.ts";
 import { buildManifests, type Workload, type RegionConfig, type DesiredObject } from "./desired-objects.ts";
 import { checkGrants } from "./grants.ts";
@@ -12,10 +12,10 @@ import {
   getAnnotation,
   FIELD_MANAGER,
   getLabel,
+  ANNOTATIONS,
   type ClusterObject,
   type ResourceKind,
 } from "./resource-kinds.ts";
-import { resizePatch, withReplicas } from "./scaling.ts";
 import type { StartBlocker } from "./start-blockers.ts";
 import type { SavedRegionState } from "./state-file.ts";
 
@@ -58,7 +58,7 @@ export interface ReconcilerOptions {
   /** Returns true if an edge replica might still send requests to the deployment. Its web pods are then kept. */
   readonly isInUse?: (deployment: string) => boolean;
   /** Called after `placed` grows, before any object is created. Also called after `begun` grows. */
-  readonly onPlaced: () => void;
+  readonly onAssigned: () => void;
   readonly onWarning: (message: string) => void;
 }
 
@@ -70,14 +70,13 @@ class NotGranted extends Error {}
  */
 export class Reconciler {
   /** Rejections by program name. */
-  readonly refusals = new Map<string, ApplyRejection>();
+  readonly rejections = new Map<string, ApplyRejection>();
   /** Deployments that may have objects in the namespace. */
   readonly placed: Set<string>;
   /** See `SavedRegionState`. */
   readonly begun: Map<string, string>;
   /** Maps the description of each manual change to its deployment. */
   changes: ReadonlyMap<string, string> = new Map();
-  /** The reason the last deletion failed. */
   failure: string | undefined = undefined;
   readonly #options: ReconcilerOptions;
   readonly #pulls = new Map<string, { readonly pull: Promise<ImagePull>; readonly at: number }>();
@@ -132,7 +131,7 @@ export class Reconciler {
     this.changes = changes;
     const names = new Set(programs.map(({ name }) => name));
     const desired = new Set(programs.map(({ spec }) => spec.deployment));
-    const isKept = (kind: ResourceKind, object: ClusterObject): boolean => {
+    const isRetained = (kind: ResourceKind, object: ClusterObject): boolean => {
       const deployment = getLabel(object, "deployment");
       if (releasing.has(deployment) && (kind === "Secret" || getLabel(object, "role") === "release"))
         return true;
@@ -146,10 +145,10 @@ export class Reconciler {
       for (const key of this.#applied.keys()) if (!keys.has(key)) this.#applied.delete(key);
     for (const [name, deployment] of this.begun)
       if (!names.has(name) && !releasing.has(deployment)) this.begun.delete(name);
-    for (const name of this.refusals.keys()) if (!names.has(name)) this.refusals.delete(name);
+    for (const name of this.rejections.keys()) if (!names.has(name)) this.rejections.delete(name);
     for (const [image, { at }] of this.#pulls) if (Date.now() - at > PULL_MS) this.#pulls.delete(image);
     try {
-      await this.#sweep(isKept, new Set([...releasing, ...desired]));
+      await this.#sweep(isRetained, new Set([...releasing, ...desired]));
     } catch (error) {
       this.failure = errorReason(error);
     }
@@ -157,7 +156,7 @@ export class Reconciler {
 
   /** Applies a program's objects and returns them. Returns undefined if they cannot be determined. */
   async #applyObjects(program: Workload, isEarly: boolean): Promise<readonly DesiredObject[] | undefined> {
-    const { site, onPlaced, namespace } = this.#options;
+    const { site, onAssigned, namespace } = this.#options;
     const { name, spec } = program;
     let objects: readonly DesiredObject[] | undefined;
     try {
@@ -167,22 +166,22 @@ export class Reconciler {
       const due = objects.filter((object) => this.#isDue(object));
       const resizes = objects.flatMap((object) => this.#planResize(object, size) ?? []);
       const isDone = due.length + resizes.length === 0;
-      if (isDone) this.refusals.delete(name);
-      const isPausing = Date.now() - (this.refusals.get(name)?.at ?? 0) < AGAIN_MS;
+      if (isDone) this.rejections.delete(name);
+      const isPausing = Date.now() - (this.rejections.get(name)?.at ?? 0) < AGAIN_MS;
       if (isDone || isEarly || isPausing || !namespace.isCurrent) return objects;
       const makesPods = due.some(({ kind }) => kind === "Deployment" || kind === "Job" || kind === "Pod");
       const absent = makesPods ? await this.#requireGrants(program) : [];
       this.placed.add(spec.deployment);
-      onPlaced();
+      onAssigned();
       for (const resize of resizes) await resize();
       for (const object of due) await this.#apply(withPlaceholderRefs(object, absent));
-      this.refusals.delete(name);
+      this.rejections.delete(name);
     } catch (error) {
       const rejection =
         objects === undefined
           ? ({ code: "image_pull_failed", reason: errorReason(error) } as const)
           : toRejection(error);
-      this.refusals.set(name, { ...rejection, at: Date.now() });
+      this.rejections.set(name, { ...rejection, at: Date.now() });
     }
     return objects;
   }
@@ -250,7 +249,7 @@ export class Reconciler {
     this.#applied.set(key, { at: Date.now(), wasThere: false });
     if (kind !== "Job") return;
     this.begun.set(metadata.name, getLabel(desired, "deployment"));
-    this.#options.onPlaced();
+    this.#options.onAssigned();
   }
 
   /** Throws if a grant is missing. Returns the optional objects that do not exist. */
@@ -264,7 +263,7 @@ export class Reconciler {
   }
 
   async #sweep(
-    isKept: (kind: ResourceKind, object: ClusterObject) => boolean,
+    isRetained: (kind: ResourceKind, object: ClusterObject) => boolean,
     desired: ReadonlySet<string>,
   ): Promise<void> {
     const { namespace } = this.#options;
@@ -274,7 +273,7 @@ export class Reconciler {
     for (const kind of MANAGED_KINDS.toReversed()) {
       for (const object of namespace.all(kind)) {
         existing.add(getLabel(object, "deployment"));
-        if (namespace.isCurrent && !isKept(kind, object))
+        if (namespace.isCurrent && !isRetained(kind, object))
           await this.#delete(kind, object).catch((error: unknown) => failures.push(error));
       }
     }
@@ -327,5 +326,43 @@ function toRejection(error: unknown): Omit<ApplyRejection, "at"> {
     code: "cluster_refused",
     reason: `the cluster rejected it: ${reason}`,
     isFinal: isInvalid || FOR_GOOD.test(reason),
+  };
+}
+
+/** Applies a program's `WorkloadSize` to its objects. The digests stay the same, because a size is not part of a version. */
+export function withReplicas(object: DesiredObject, { replicas, isReserved }: WorkloadSize): DesiredObject {
+  const { kind, metadata, spec } = object;
+  if (kind === "Deployment") return { ...object, spec: { ...spec, replicas } };
+  if (kind !== "HorizontalPodAutoscaler" || !isReserved) return object;
+  const annotations = { ...metadata.annotations, [ANNOTATIONS.reserved]: String(replicas) };
+  return { ...object, metadata: { ...metadata, annotations }, spec: { ...spec, minReplicas: replicas } };
+}
+
+/**
+ * Returns the merge patch that gives an existing object the size of `desired`, if it needs one. A server-side apply would
+ * conflict with the autoscaler and with manual changes. The patch includes the resource version, so it fails if the object
+ * has changed since.
+ */
+export function resizePatch(
+  desired: DesiredObject,
+  existing: ClusterObject,
+  size: WorkloadSize,
+): object | undefined {
+  const metadata = { ...existing.metadata, managedFields: undefined };
+  if (metadata.deletionTimestamp !== undefined) return undefined;
+  if (desired.kind === "Deployment")
+    return size.isScaledUp && (replicaCount(existing) ?? 0) < size.replicas
+      ? { metadata, spec: { ...existing.spec, replicas: size.replicas } }
+      : undefined;
+  const reserved = getAnnotation(desired, "reserved") ?? null;
+  if (reserved === (getAnnotation(existing, "reserved") ?? null)) return undefined;
+  // An operator may have lowered the maximum.
+  const minReplicas = Math.min(
+    Number(desired.spec?.["minReplicas"] ?? 1),
+    Number(existing.spec?.["maxReplicas"]),
+  );
+  return {
+    metadata: { ...metadata, annotations: { ...metadata.annotations, [ANNOTATIONS.reserved]: reserved } },
+    spec: { ...existing.spec, minReplicas },
   };
 }

@@ -14,7 +14,6 @@ const OVERDUE_MS = 10_000;
 const INCOMPLETE = "so it may have done only part of its work";
 
 export interface ReleaseRecord {
-  /** The pod's UID. */
   readonly uid: string;
   readonly interruption?: PodInterruption;
   /** Set once the command has exited without an interruption. Later events do not change the result. */

@@ -77,7 +77,6 @@ export interface TerminatedState {
 export interface ContainerStatus {
   readonly name: string;
   readonly ready?: boolean;
-  /** True once the container's startup probe has succeeded. */
   readonly started?: boolean;
   readonly restartCount: number;
   readonly state?: {

@@ -24,7 +24,7 @@ function commandBehindProxy() {
   const command = startPodCommand({
     namespace: { api, pathOf: () => "/pod" },
     name: "run",
-    isWanted: () => true,
+    isNeeded: () => true,
     until: async (isSo) => (isSo(running) ? running : ended.promise),
     dismiss: () => end(0),
   });

@@ -35,8 +35,7 @@ export interface CommandPod {
    */
   readonly until: (isSo: (pod: ClusterObject) => boolean) => Promise<ClusterObject | undefined>;
   /** False once Slipway itself has asked the command to stop. */
-  readonly isWanted: () => boolean;
-  /** Requests the pod's deletion. */
+  readonly isNeeded: () => boolean;
   readonly dismiss: () => void;
 }
 
@@ -71,7 +70,7 @@ export function startPodCommand(pod: CommandPod): RunningCommand {
 }
 
 async function run(
-  { namespace, name, until, isWanted, dismiss }: CommandPod,
+  { namespace, name, until, isNeeded, dismiss }: CommandPod,
   {
     input,
     output,
@@ -104,7 +103,7 @@ async function run(
   try {
     const log = await namespace.api.stream(`${path}/log`, {
       query: { container: CONTAINER, follow: true },
-      silenceMs: 0,
+      idleMs: 0,
       signal,
     });
     const outputs = new Writable({
@@ -118,7 +117,7 @@ async function run(
   const last = await ended.finally(() => void attached.then(detach));
   if (isInputLost) return TERMINATED;
   const end = endOf(last);
-  const interruption = last && isWanted() ? podInterruption(last) : undefined;
+  const interruption = last && isNeeded() ? podInterruption(last) : undefined;
   if (last !== undefined && interruption !== undefined && !exitedBeforeInterrupt(last, interruption)) {
     say(`The command was interrupted: ${interruption.reason}`);
     if (end?.exitCode === 0) return TERMINATED;

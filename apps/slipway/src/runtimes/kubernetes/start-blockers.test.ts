@@ -12,13 +12,13 @@ const waiting = (reason, message, uid = "1") => ({
 
 describe("a problem reported by a cluster", () => {
   it("is final for a denied pull only after the kubelet has retried it", () => {
-    const patience = new WaitTimer({ rollout: 600_000, health: 5_000 });
-    const judge = (reason, uid) =>
-      patience.judge({ ...podBlocker(waiting(reason, "401 Unauthorized", uid)), stage: "rollout" }, 0);
+    const waitTimer = new WaitTimer({ rollout: 600_000, health: 5_000 });
+    const check = (reason, uid) =>
+      waitTimer.check({ ...podBlocker(waiting(reason, "401 Unauthorized", uid)), stage: "rollout" }, 0);
     for (const reason of ["ErrImagePull", "ErrImagePull", "ImagePullBackOff", "ImagePullBackOff"])
-      assert.equal(judge(reason, "1"), undefined);
-    assert.equal(judge("ErrImagePull", "2"), undefined, "the first attempt of another pod");
-    assert.equal(judge("ErrImagePull", "1"), "its image cannot be pulled: 401 Unauthorized");
+      assert.equal(check(reason, "1"), undefined);
+    assert.equal(check("ErrImagePull", "2"), undefined, "the first attempt of another pod");
+    assert.equal(check("ErrImagePull", "1"), "its image cannot be pulled: 401 Unauthorized");
   });
 
   it("is final for a missing image, but not for an unavailable registry", () => {
@@ -81,8 +81,8 @@ describe("a problem reported by a cluster", () => {
   });
 
   it("does not count toward any timeout while the cluster is unreachable", () => {
-    const patience = new WaitTimer({ rollout: 10_000, health: 5_000 });
-    const at = (seconds, stage) => patience.judge({ stage, reason: stage }, 1_000 * seconds);
+    const waitTimer = new WaitTimer({ rollout: 10_000, health: 5_000 });
+    const at = (seconds, stage) => waitTimer.check({ stage, reason: stage }, 1_000 * seconds);
     const verdicts = [
       at(0, "rollout"),
       at(6, "cluster"),

@@ -21,7 +21,7 @@ const NEVER_PULLED =
   /not ?found|manifest unknown|no match for platform|HTTP response to HTTPS|couldn't parse image/i;
 const DENIED = /denied|authoriz|no basic auth/i;
 const TRANSIENT = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
-const ON_ITS_WAY = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
+const IN_PROGRESS = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
 
 /** The reason a program is not running. */
 export interface StartBlocker {
@@ -30,7 +30,6 @@ export interface StartBlocker {
   readonly reason: string;
   /** True if waiting would not help. */
   readonly isFinal?: boolean;
-  /** True if the pod is waiting for an init container. */
   readonly isInitializing?: boolean;
   readonly pull?: FailedPull;
   /** The init container or sidecar whose output may explain the obstacle. */
@@ -47,7 +46,6 @@ interface FailedPull {
   readonly container: string;
   /** True if the registry rejected the credentials, or the kubelet sent none. */
   readonly isDenied: boolean;
-  /** True if the kubelet is backing off before its next attempt. */
   readonly isBackingOff: boolean;
 }
 
@@ -61,8 +59,8 @@ export function podBlocker(pod: ClusterObject): StartBlocker | undefined {
     };
   const { containerStatuses = [], initContainerStatuses = [], phase, message } = pod.status ?? {};
   for (const { name, state, lastState, restartCount } of [...initContainerStatuses, ...containerStatuses]) {
-    const { reason = "", message: said = reason } = state?.waiting ?? {};
-    if (PULLING.has(reason)) return pullBlocker(`${pod.metadata.uid} ${name}`, reason, said);
+    const { reason = "", message: reported = reason } = state?.waiting ?? {};
+    if (PULLING.has(reason)) return pullBlocker(`${pod.metadata.uid} ${name}`, reason, reported);
     const ended = state?.terminated ?? (state?.waiting && lastState?.terminated);
     if (name !== appContainerStatus(pod)?.name && ended !== undefined && ended.exitCode !== 0)
       return {
@@ -71,10 +69,10 @@ export function podBlocker(pod: ClusterObject): StartBlocker | undefined {
         isFinal: restartCount >= 2 || phase === "Failed",
         culprit: { pod, name },
       };
-    if (reason !== "" && !ON_ITS_WAY.has(reason) && lastState?.terminated === undefined)
+    if (reason !== "" && !IN_PROGRESS.has(reason) && lastState?.terminated === undefined)
       return {
         code: "region_unhealthy",
-        reason: `its container "${name}" cannot be created: ${trimMessage(said)}`,
+        reason: `its container "${name}" cannot be created: ${trimMessage(reported)}`,
       };
   }
   const own = appContainerStatus(pod);

@@ -1,5 +1,3 @@
-/** Determines what a program is still waiting for, based on the known state of its objects. */
-
 import { portGuessText } from "../../model/image-ports.ts";
 import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import { antiAffinityAdvice } from "./anti-affinity.ts";
@@ -35,7 +33,6 @@ const STAGES = {
   stable: "rollout",
 } as const;
 
-/** Describes what a program is waiting for. */
 export interface WaitReason extends StartBlocker {
   readonly stage: keyof typeof STAGES;
   /** The pod's UID, if the stage's time is counted per pod. */
@@ -46,7 +43,6 @@ export interface WaitReason extends StartBlocker {
   readonly lastLines?: readonly string[];
 }
 
-/** The criteria for a program to count as healthy. */
 export interface HealthGoal {
   readonly pods: number;
   /** How long each pod must have been serving without interruption. */
@@ -224,12 +220,12 @@ export class WaitTimer {
   }
 
   /** The time spent waiting for the cluster, in milliseconds. */
-  get awayMs(): number {
+  get outageMs(): number {
     return this.#spent.get("cluster") ?? 0;
   }
 
   /** Returns the reason to stop waiting, or undefined to keep waiting. */
-  judge(wait: WaitReason | undefined, now: number): string | undefined {
+  check(wait: WaitReason | undefined, now: number): string | undefined {
     const last = this.#last;
     const spentIn = (key: string): number => this.#spent.get(key) ?? 0;
     if (last !== undefined) for (const key of last.keys) this.#spent.set(key, spentIn(key) + now - last.at);

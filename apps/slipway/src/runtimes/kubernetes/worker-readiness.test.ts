@@ -19,7 +19,7 @@ function open() {
     waitOf: () => current.wait,
     isEarly: () => current.isEarly,
     minReadyMsOf: () => 40_000,
-    patience: () => new WaitTimer({ rollout: 600_000, health: 60_000 }),
+    waitTimer: () => new WaitTimer({ rollout: 600_000, health: 60_000 }),
   });
   return (seconds, wait, isEarly = false) => {
     current = { wait, isEarly };

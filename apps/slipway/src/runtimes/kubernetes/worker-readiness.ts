@@ -12,7 +12,7 @@ import { stabilityWaitReason, type WaitTimer, type WaitReason } from "./wait-rea
  * How long to wait for an unreachable cluster, in milliseconds. Other waits for the cluster have no timeout. This one does,
  * because a user is waiting for the result.
  */
-const AWAY_MS_MAX = 30_000;
+const OUTAGE_MS_MAX = 30_000;
 const PENDING: WorkerReadiness = { status: "pending" };
 
 export interface WorkerQueries {
@@ -21,12 +21,12 @@ export interface WorkerQueries {
   /** Returns whether the previous version's workers are still stopping. That wait is bounded by their grace period. */
   readonly isEarly: (program: Workload) => boolean;
   readonly minReadyMsOf: (program: Workload) => number;
-  readonly patience: () => WaitTimer;
+  readonly waitTimer: () => WaitTimer;
 }
 
 interface Entry {
   readonly spec: Workload["spec"];
-  readonly patience: WaitTimer;
+  readonly waitTimer: WaitTimer;
   readySince: number | undefined;
   state: WorkerReadiness;
 }
@@ -58,7 +58,7 @@ export class WorkerReadinessTracker {
       if (known === undefined && readinessFields(spec.cluster?.patch, spec.worker).length === 0) continue;
       const entry = known ?? {
         spec,
-        patience: this.#info.patience(),
+        waitTimer: this.#info.waitTimer(),
         readySince: undefined,
         state: PENDING,
       };
@@ -78,8 +78,8 @@ export class WorkerReadinessTracker {
     if (entry.readySince !== undefined && now - entry.readySince >= minReadyMs) return { status: "ready" };
     const wait = blocker ?? stabilityWaitReason(minReadyMs);
     const isOverdue =
-      entry.patience.judge(wait, now) !== undefined ||
-      (wait.stage === "cluster" && entry.patience.awayMs > AWAY_MS_MAX);
+      entry.waitTimer.check(wait, now) !== undefined ||
+      (wait.stage === "cluster" && entry.waitTimer.outageMs > OUTAGE_MS_MAX);
     return { status: isOverdue ? "overdue" : entry.state.status, reason: wait.reason };
   }
 }

@@ -12,15 +12,10 @@ import {
 } from "../../network/http2-probe.ts";
 
 const PROBE_TIMEOUT_MS = 2_000;
-const STATUS_OK = 200;
-const STATUS_CLIENT_ERROR = 400;
-const STATUS_NOT_FOUND = 404;
-const STATUS_UNSUPPORTED_TYPE = 415;
-const STATUS_SERVER_ERROR = 500;
 /** The statuses with which Django, Rails and others reject an unknown host name. */
 const HOST_REJECTIONS = [400, 403, 421];
 /** The statuses with which a gRPC-only server responds to a GET. They do not indicate its health. */
-const GRPC_ONLY_STATUSES = [405, STATUS_UNSUPPORTED_TYPE];
+const GRPC_ONLY_STATUSES = [405, 415];
 /** A server that listens on "localhost" may have bound either address. */
 const LOOPBACKS = ["127.0.0.1", "::1"];
 /** Hints for the errors caused by a mismatch between HTTP/1.1 and HTTP/2. */
@@ -37,7 +32,7 @@ export type ProbeResult =
   | { readonly kind: "healthy"; readonly address: Address }
   /** The instance responds, but not successfully. */
   | { readonly kind: "unhealthy"; readonly reason: string }
-  | { readonly kind: "silent"; readonly reason: string }
+  | { readonly kind: "silent"; readonly code: string; readonly reason: string }
   /** Nothing is listening on the instance's port. */
   | { readonly kind: "absent" };
 
@@ -66,7 +61,7 @@ export async function probeHealth(
         kind: "unhealthy",
         reason: `it requires TLS on port ${port}. Slipway terminates TLS at the edge proxy, so the application must serve plain HTTP`,
       };
-    if (typeof status === "number" && status >= STATUS_OK && isHealthyStatus(status, path)) {
+    if (typeof status === "number" && status >= 200 && isHealthyStatus(status, path)) {
       return { kind: "healthy", address };
     }
     if (typeof status === "number") {
@@ -75,17 +70,15 @@ export async function probeHealth(
         reason: `its health check${path === undefined ? "" : ` ${path}`} returned ${status}${HOST_REJECTIONS.includes(status) ? `. If the application validates host names, it must allow ${hostHeader}` : ""}`,
       };
     } else if (status !== "ECONNREFUSED" && host === hosts[0]) {
+      const hint = protocol === "h2c" && status === "ECONNRESET" ? "" : (HINTS[status] ?? "");
       result = {
         kind: "silent",
-        reason: `it did not respond to its health check (${status})${errorHint(status, protocol)}`,
+        code: status,
+        reason: `it did not respond to its health check (${status})${hint}`,
       };
     }
   }
   return result;
-}
-
-function errorHint(code: string, protocol: Address["protocol"]): string {
-  return protocol === "h2c" && code === "ECONNRESET" ? "" : (HINTS[code] ?? "");
 }
 
 /**
@@ -94,7 +87,7 @@ function errorHint(code: string, protocol: Address["protocol"]): string {
  */
 async function requiresTls(address: Address, hostHeader: string, status: number | string): Promise<boolean> {
   const isSuspect =
-    status === STATUS_CLIENT_ERROR
+    status === 400
       ? /\b(HTTPS|TLS|SSL)\b/.test(await readBodyPrefix(address, hostHeader))
       : TLS_ERRORS.has(String(status));
   return isSuspect && acceptsTls(address);
@@ -140,16 +133,16 @@ async function sendProbe(
   path: string | undefined,
 ): Promise<number | string> {
   if (path !== undefined) return get(address, path, hostHeader);
-  const askGrpc = (): Promise<GrpcHealth | string | undefined> =>
+  const probeGrpc = (): Promise<GrpcHealth | string | undefined> =>
     checkGrpcHealth(toHttp2Request(address, hostHeader)).catch(errorCode);
-  let grpc = address.protocol === "h2c" ? await askGrpc() : undefined;
+  let grpc = address.protocol === "h2c" ? await probeGrpc() : undefined;
   if (typeof grpc === "object" && grpc.isKnown) return grpc.status;
   const first = await get(address, "/healthz", hostHeader, true);
-  const status = first === STATUS_NOT_FOUND ? await get(address, "/", hostHeader, true) : first;
+  const status = first === 404 ? await get(address, "/", hostHeader, true) : first;
   // A gRPC-only server may reset other requests. Use its response to the gRPC call.
   if (typeof status === "string") return typeof grpc === "object" ? grpc.status : status;
   // If the gRPC call failed, repeat it. The server might have started listening since then.
-  if (typeof grpc === "string") grpc = await askGrpc();
+  if (typeof grpc === "string") grpc = await probeGrpc();
   if (typeof grpc === "string") return GRPC_ONLY_STATUSES.includes(status) ? grpc : status;
   return grpc?.isKnown === true ? grpc.status : status;
 }
@@ -174,7 +167,7 @@ function get(
   if (protocol === "h2c")
     return getWithHttp2(toHttp2Request(address, hostHeader), path).then(
       // Some gRPC servers respond to every request with 200, and report the error in a header.
-      ({ status, headers }) => (mapsGrpcTo415 && "grpc-status" in headers ? STATUS_UNSUPPORTED_TYPE : status),
+      ({ status, headers }) => (mapsGrpcTo415 && "grpc-status" in headers ? 415 : status),
       errorCode,
     );
   return new Promise((resolve) => {
@@ -191,7 +184,7 @@ function get(
     outgoing.once("response", (response) => {
       response.on("error", () => undefined); // The status has arrived, and the body does not matter.
       response.resume();
-      resolve(response.statusCode ?? STATUS_SERVER_ERROR);
+      resolve(response.statusCode ?? 500);
     });
     // Neither an error nor a response arrived, for example because the server switched protocols.
     outgoing.once("close", () => resolve("connection closed"));

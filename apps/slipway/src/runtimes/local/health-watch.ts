@@ -1,10 +1,15 @@
+import { readdirSync, readlinkSync } from "node:fs";
+
 import { portGuessText } from "../../model/image-ports.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type { Address, InstanceSpec } from "../../model/interfaces/region.ts";
+import { findOwnedProcesses, listPids, processGroup, readProcFile } from "../../processes/orphans.ts";
+import { portsWithLsof } from "../../processes/ps-and-lsof.ts";
 import type { ContainerHealthcheck } from "../containers/container-healthcheck.ts";
 import { probeHealth } from "./health-probe.ts";
-import { portsOfContainer, portsOfGroup } from "./listening-ports.ts";
 
+const LISTENING = "0A";
+const HEX = 16;
 const PROBE_INTERVAL_MS = 25;
 /**
  * The delay between startup checks, as a fraction of the elapsed startup time. It is small because requests may be held
@@ -20,7 +25,7 @@ const SILENT_CHECKS_MAX = 3;
 const WORKER_START_MS = 1_000;
 /** The interval between runs of an image's HEALTHCHECK until it first passes, in milliseconds. */
 const FIRST_PASS_MS = 2_000;
-const DROPPED = /ECONNRESET|EPIPE/;
+const DROPPED = ["ECONNRESET", "EPIPE"];
 
 export interface HealthTimings {
   /** The interval between health checks once an instance has been healthy, in milliseconds. */
@@ -38,7 +43,6 @@ interface WatchOptions {
 export interface WatchedProgram {
   readonly spec: InstanceSpec;
   readonly port: number;
-  /** The value of the program's PORT variable. */
   readonly ownPort: number;
   /** The leader of the program's process group. Undefined for a container. */
   readonly pid: number | undefined;
@@ -89,12 +93,13 @@ async function untilHealthy(
   { clock, times, ended, sleep }: WatchOptions & Pace,
 ): Promise<void> {
   const { onHealthy, onReason } = listener;
-  const { portGuess } = program.spec;
+  const { pid, home, spec } = program;
+  const { portGuess } = spec;
   const advice = portGuess?.port === program.ownPort ? `. ${portGuessText(portGuess)}` : "";
   let elsewhereSince: number | undefined = undefined;
   let others: readonly number[] = [];
-  const begunAt = clock.now();
-  for (let searchedAt = begunAt; !ended.aborted;) {
+  const startedAt = clock.now();
+  for (let searchedAt = startedAt; !ended.aborted;) {
     const result = await check(program, true);
     if (ended.aborted) return;
     if (result.kind === "healthy") {
@@ -105,16 +110,19 @@ async function untilHealthy(
     }
     // The engine's port proxy accepts every connection, and drops it if nothing is listening in the container.
     const isDropped =
-      program.spec.image !== undefined && result.kind === "silent" && DROPPED.test(result.reason);
+      program.spec.image !== undefined && result.kind === "silent" && DROPPED.includes(result.code);
     if (result.kind === "absent" || isDropped) {
       if (clock.now() - searchedAt >= PORTS_INTERVAL_MS)
-        [others, searchedAt] = [await listeningPorts(program), clock.now()];
+        [others, searchedAt] = [
+          await (pid === undefined ? portsOfContainer(home) : portsOfGroup(pid)),
+          clock.now(),
+        ];
       if (ended.aborted) return;
       elsewhereSince = others.length === 0 ? undefined : (elsewhereSince ?? clock.now());
       const isHopeless = elsewhereSince !== undefined && clock.now() - elsewhereSince >= times.otherPortMs;
       onReason(portProblem(program.ownPort, others) + advice, isHopeless);
     } else onReason(result.reason + advice, false);
-    const wait = (clock.now() - begunAt) * PROBE_INTERVAL_SHARE;
+    const wait = (clock.now() - startedAt) * PROBE_INTERVAL_SHARE;
     await sleep(Math.min(Math.max(wait, PROBE_INTERVAL_MS), PROBE_INTERVAL_MS_MAX));
   }
 }
@@ -169,10 +177,6 @@ function check({ spec, port }: WatchedProgram, isStarting = false): ReturnType<t
   return probeHealth({ port, host: spec.host, path: spec.health, protocol: spec.protocol, isStarting });
 }
 
-async function listeningPorts({ pid, home }: WatchedProgram): Promise<readonly number[]> {
-  return pid === undefined ? portsOfContainer(home) : portsOfGroup(pid);
-}
-
 function portProblem(port: number, others: readonly number[]): string {
   if (others.includes(port))
     return `it is listening on port ${port}, but not on the address in the HOST environment variable`;
@@ -180,4 +184,50 @@ function portProblem(port: number, others: readonly number[]): string {
     return `nothing is listening on port ${port}, the value of the PORT environment variable`;
   const list = others.join(" and ");
   return `it is listening on port ${list}. It must listen on the port in the PORT environment variable, which is ${port}`;
+}
+
+/** Returns the ports that any process in the group listens on, in ascending order. Finds none on Windows. */
+async function portsOfGroup(leader: number): Promise<readonly number[]> {
+  if (process.platform === "darwin") return portsWithLsof(leader);
+  if (process.platform !== "linux") return [];
+  return listeningPorts(listPids().filter((pid) => processGroup(pid) === leader));
+}
+
+/** Returns the ports that an instance's container listens on, as seen from inside the container. Finds none on macOS. */
+function portsOfContainer(home: string): readonly number[] {
+  if (process.platform !== "linux") return [];
+  return listeningPorts(findOwnedProcesses(home).map(String).filter(isInContainer));
+}
+
+/** Excludes the supervisor, which has the same directory in its environment but runs outside the container. */
+function isInContainer(pid: string): boolean {
+  return readLink(`/proc/${pid}/ns/pid`) !== readLink("/proc/self/ns/pid");
+}
+
+function listeningPorts(pids: readonly string[]): readonly number[] {
+  const sockets = new Set(pids.flatMap(listSockets));
+  const ports = ["net/tcp", "net/tcp6"].flatMap((table) =>
+    readProcFile(pids[0] ?? "self", table)
+      .split("\n")
+      .map((line) => line.trim().split(/\s+/))
+      .filter((fields) => fields[3] === LISTENING && sockets.has(`socket:[${fields[9]}]`))
+      .map((fields) => Number.parseInt(fields[1]?.split(":")[1] ?? "", HEX)),
+  );
+  return [...new Set(ports)].toSorted((one, other) => one - other);
+}
+
+function listSockets(pid: string): readonly string[] {
+  try {
+    return readdirSync(`/proc/${pid}/fd`).map((file) => readLink(`/proc/${pid}/fd/${file}`));
+  } catch {
+    return []; // The process has exited, or belongs to another user.
+  }
+}
+
+function readLink(path: string): string {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return ""; // The file was closed in the meantime.
+  }
 }

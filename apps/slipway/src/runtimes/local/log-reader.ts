@@ -3,6 +3,7 @@
 import { closeSync, fstatSync, openSync, readSync, statSync } from "node:fs";
 
 import { readLogTimes, logTimesPath, type LogTime } from "../../processes/log-times.ts";
+import { SLIPWAY_LOG_PREFIX } from "../../processes/rotating-log.ts";
 
 const LINE_END = 10;
 /** The maximum number of bytes that a page reads from one file, regardless of line length. */
@@ -54,7 +55,10 @@ export function readLog(path: string, linesMax: number, before?: LogPosition): L
       lines = [...part.lines, ...lines];
       end ??= { file: log.file, offset };
       const next = files[index + 1];
-      older = part.start > 0 ? { file: log.file, offset: part.start } : next && toPosition(next);
+      older =
+        part.start > 0
+          ? { file: log.file, offset: part.start }
+          : next && { file: next.file, offset: next.offset };
       if (part.start > 0 || lines.length >= linesMax) break;
     }
     return { lines, older, end };
@@ -188,6 +192,18 @@ function splitLines({ file, times }: LogFile, from: number, bytes: Uint8Array): 
   }));
 }
 
-function toPosition({ file, offset }: LogFile): LogPosition {
-  return { file, offset };
+const LINES_MAX = 20;
+/** Matches a native stack frame. Node prints a page of them after the actual error, such as running out of memory. */
+const NATIVE_FRAME = /^\s*\d+: 0x[0-9a-f]+ /;
+const LINES_READ = 3 * LINES_MAX;
+
+/** Returns the last lines that a program wrote to its log, excluding those of earlier runs. */
+export function readLogTail(log: string): readonly string[] {
+  const lines = readLog(log, LINES_READ)
+    .lines.map(({ text }) => text)
+    .filter((line) => !NATIVE_FRAME.test(line));
+  const last = lines.findLastIndex((line) => !line.startsWith(SLIPWAY_LOG_PREFIX));
+  // Slipway writes its own line each time a program exits, so the previous such line marks the start of this run.
+  const before = lines.findLastIndex((line, index) => index < last && line.startsWith(SLIPWAY_LOG_PREFIX));
+  return lines.slice(before + 1, last + 1).slice(-LINES_MAX);
 }

@@ -5,7 +5,7 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readLogTail } from "./log-tail.ts";
+import { readLogTail } from "./log-reader.ts";
 
 const END = "[slipway] 2026-01-01T00:00:00.000Z its process exited with code 1";
 

@@ -50,21 +50,21 @@ export async function startCommand(
     );
   const port = await reserveFreePort();
   try {
-    const place = await acquireAppFolder(spec, { name, commandLine, port, hasInput: true }, options);
+    const location = await acquireAppFolder(spec, { name, commandLine, port, hasInput: true }, options);
     const graceMs = spec.graceMs ?? options.graceMs;
-    const [program, words] =
-      place.container === undefined
+    const [program, args] =
+      location.container === undefined
         ? ["/bin/sh", ["-c", guard(graceMs) + commandLine, "sh"]]
         : [process.execPath, [requireContainerEngine(options).commandHolder, String(graceMs)]];
-    const child = spawn(program, words, {
-      cwd: place.directory,
-      env: place.environment,
+    const child = spawn(program, args, {
+      cwd: location.directory,
+      env: location.environment,
       stdio: ["pipe", "pipe", "pipe", "pipe"],
       detached: true,
     });
     await once(child, "spawn");
     for (const stream of child.stdio) stream?.on("error", () => undefined); // The command has exited, which `exited` reports.
-    if (place.container !== undefined) sendJson(child.stdio[3] as Socket, place.container);
+    if (location.container !== undefined) sendJson(child.stdio[3] as Socket, location.container);
     const exited = new Promise<number>((resolve) => {
       child.once("exit", (code, signal) => {
         signalGroup(child.pid, "SIGKILL"); // Kill its remaining children and the guard.

@@ -3,16 +3,16 @@ import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { LINGER_MS } from "../../processes/lifeline.ts";
 import type { Containers } from "../containers/containers.ts";
 import { AppFolders } from "../files/app-folders.ts";
-import { ProcessRegion } from "./process-region.ts";
+import type { HealthTimings } from "./health-watch.ts";
+import { ProcessRegion, StoppingPrograms } from "./process-region.ts";
 import { RestartQueue } from "./restart-queue.ts";
-import { StoppingPrograms } from "./stopping-programs.ts";
 
 /** The default grace period for stopping an instance, in milliseconds. */
 export const STOP_GRACE_MS = 30_000;
 const CHECK_MS = 10_000;
 const OTHER_PORT_MS = 15_000;
 
-export interface RegionsOptions {
+export interface RegionsOptions extends Partial<HealthTimings> {
   readonly names: readonly string[];
   readonly clock: Clock;
   readonly store: TreeStore;
@@ -28,10 +28,6 @@ export interface RegionsOptions {
   readonly lingerMs?: number;
   /** The grace period for stopping an instance, in milliseconds. Defaults to 30 seconds. */
   readonly graceMs?: number;
-  /** The interval between health checks of an instance in service, in milliseconds. */
-  readonly checkMs?: number;
-  /** A program that listens on other ports but not on its assigned port counts as broken after this many milliseconds. */
-  readonly otherPortMs?: number;
 }
 
 /**
@@ -42,27 +38,17 @@ export function openRegions(options: RegionsOptions): {
   readonly regions: readonly ProcessRegion[];
   readonly folders: AppFolders;
 } {
-  const { names, clock, store, dataDirectory, environment, healthTimeoutMs, logPath } = options;
-  const {
-    lingerMs = LINGER_MS,
-    graceMs = STOP_GRACE_MS,
-    checkMs = CHECK_MS,
-    otherPortMs = OTHER_PORT_MS,
-  } = options;
+  const { names, store, dataDirectory, checkMs = CHECK_MS, otherPortMs = OTHER_PORT_MS, ...rest } = options;
   const folders = new AppFolders({ store, directory: dataDirectory, regions: names });
   const shared = {
-    clock,
+    ...rest,
     folders,
-    containers: options.containers,
+    containers: rest.containers,
     departures: new StoppingPrograms(),
-    logPath,
-    turns: new RestartQueue(clock),
-    environment,
-    healthTimeoutMs,
-    lingerMs,
-    graceMs,
+    restartQueue: new RestartQueue(rest.clock),
+    lingerMs: rest.lingerMs ?? LINGER_MS,
+    graceMs: rest.graceMs ?? STOP_GRACE_MS,
     times: { checkMs, otherPortMs },
   };
-  const regions = names.map((name) => new ProcessRegion(name, shared));
-  return { regions, folders };
+  return { regions: names.map((name) => new ProcessRegion(name, shared)), folders };
 }

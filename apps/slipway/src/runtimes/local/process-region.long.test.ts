@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { readLogTail } from "./log-tail.ts";
+import { readLogTail } from "./log-reader.ts";
 import { regionContract } from "./region.contract.ts";
 import { get, openHarness as open } from "./testing/region-harness.ts";
 

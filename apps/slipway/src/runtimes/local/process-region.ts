@@ -22,11 +22,10 @@ import { diskFullError, isDiskFull } from "../../storage/free-space.ts";
 import { EngineGone } from "../container-engine/container-engine.ts";
 import { VolumeLayout } from "../containers/volume-layout.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
-import { readLogTail } from "./log-tail.ts";
+import { readLogTail } from "./log-reader.ts";
 import { runOneOffCommand, startCommand } from "./one-off-command.ts";
 import { whenAborted } from "./restart-queue.ts";
 import { requireContainerEngine } from "./start-program.ts";
-import type { ProgramRef, StoppingPrograms } from "./stopping-programs.ts";
 import { instanceName, SupervisedInstance, type InstanceOptions, specDigest } from "./supervised-instance.ts";
 
 /**
@@ -55,7 +54,6 @@ export class ProcessRegion implements Region {
   readonly #running = new Map<string, SupervisedInstance>();
   /** Commands that this region has not asked to stop. */
   readonly #commands = new Set<Command>();
-  /** Deployments whose release command is running. */
   readonly #releasing = new Set<string>();
   readonly #watchers = new Set<() => void>();
   /** Resolves once the region has decided which instances of the previous Slipway process to keep. */
@@ -98,9 +96,9 @@ export class ProcessRegion implements Region {
     const { clock } = this.#options;
     // Start the timeout only when the instance is allowed to start, because it might first have to wait up to 30 seconds for
     // the previous version's workers to stop.
-    let begunAt = Number.POSITIVE_INFINITY;
+    let startedAt = Number.POSITIVE_INFINITY;
     void Promise.allSettled(this.#webInstances(deployment).map(({ mayStart }) => mayStart)).then(
-      () => (begunAt = clock.now()),
+      () => (startedAt = clock.now()),
     );
     for (;;) {
       signal.throwIfAborted();
@@ -121,7 +119,7 @@ export class ProcessRegion implements Region {
           throw this.#unhealthy(deployment, `it was started ${failures} times, and ${reason}`);
       }
       const { healthTimeoutMs } = instances[0] ?? this.#options;
-      const left = begunAt + healthTimeoutMs - clock.now();
+      const left = startedAt + healthTimeoutMs - clock.now();
       if (left <= 0) {
         const late = instances.find(({ view }) => view.status !== "healthy");
         throw this.#unhealthy(
@@ -360,19 +358,19 @@ export class ProcessRegion implements Region {
   /** Resolves when any instance changes or after `ms`, whichever comes first. */
   async #nextChange(ms: number, signal: AbortSignal): Promise<void> {
     const controller = new AbortController();
-    const look = (): void => controller.abort();
-    this.#watchers.add(look);
+    const listener = (): void => controller.abort();
+    this.#watchers.add(listener);
     try {
       await this.#options.clock
         .sleep(ms, AbortSignal.any([controller.signal, signal]))
         .catch(() => undefined);
     } finally {
-      this.#watchers.delete(look);
+      this.#watchers.delete(listener);
     }
   }
 
   #changed(): void {
-    for (const look of this.#watchers) look();
+    for (const listener of this.#watchers) listener();
   }
 
   #unhealthy(deployment: string, reason: string, isEngineGone = false): TerminalError {
@@ -393,4 +391,30 @@ function logOfInstance(first: string, index: number): string {
 
 function instanceKey(deployment: string, name: string): string {
   return `${deployment} ${name}`;
+}
+
+/** Identifies a program in a deployment's directory. */
+interface ProgramRef {
+  readonly deployment: string;
+  /** The program's name in that directory. */
+  readonly name: string;
+}
+
+/**
+ * Tracks the programs on this machine that have been asked to stop and have not exited yet. All regions share it, because
+ * they share files.
+ */
+export class StoppingPrograms {
+  readonly #ends = new Map<Promise<void>, ProgramRef>();
+
+  add(departure: ProgramRef, ended: Promise<void>): void {
+    const end = ended.finally(() => this.#ends.delete(end));
+    this.#ends.set(end, departure);
+    end.catch(() => undefined); // Callers that await it receive the error.
+  }
+
+  /** Returns the exit promises of the programs that match `matches`. */
+  of(matches: (departure: ProgramRef) => boolean): readonly Promise<void>[] {
+    return [...this.#ends].filter(([, departure]) => matches(departure)).map(([end]) => end);
+  }
 }

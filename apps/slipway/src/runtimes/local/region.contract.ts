@@ -156,7 +156,7 @@ function withoutSlipway(open: Open, it: It): void {
     );
     const life = await get(before, "/");
     await region.close({ keep: true });
-    assert.equal(await get(before, "/"), life, "visitors notice nothing");
+    assert.equal(await get(before, "/"), life, "clients notice nothing");
     assert.equal(await get(old, "/?tell=$COLOUR"), "");
 
     const next = openRegion();

@@ -5,11 +5,11 @@ import { systemClock } from "../../platform/system-clock.ts";
 import { RestartQueue } from "./restart-queue.ts";
 
 it("instances of a deployment restart one at a time, and do not wait for other deployments", async () => {
-  const turns = new RestartQueue(systemClock);
+  const restartQueue = new RestartQueue(systemClock);
   const { signal } = new AbortController();
   const order: string[] = [];
   const restart = async (deployment: string, name: string): Promise<void> => {
-    const end = await turns.take(deployment, signal);
+    const end = await restartQueue.take(deployment, signal);
     order.push(`${name} begins`);
     await systemClock.sleep(20);
     order.push(`${name} is healthy`);
@@ -24,10 +24,10 @@ it("instances of a deployment restart one at a time, and do not wait for other d
 });
 
 it("an instance that is no longer wanted stops waiting to restart", async () => {
-  const turns = new RestartQueue(systemClock);
+  const restartQueue = new RestartQueue(systemClock);
   const stop = new AbortController();
-  const end = await turns.take("shop", stop.signal);
-  const waiting = turns.take("shop", stop.signal);
+  const end = await restartQueue.take("shop", stop.signal);
+  const waiting = restartQueue.take("shop", stop.signal);
   stop.abort();
   (await waiting)();
   end();

@@ -1,7 +1,7 @@
 import type { Clock } from "../../model/interfaces/clock.ts";
 
 /** How long other instances wait for a restarted instance to become healthy, in milliseconds. */
-const TURN_MS_MAX = 5_000;
+const SLOT_MS_MAX = 5_000;
 
 /**
  * Restarts a program's instances one at a time. A shared cause, such as a database outage, often crashes all of them at the
@@ -18,15 +18,15 @@ export class RestartQueue {
 
   /**
    * Waits for earlier restarts to finish, or until the signal aborts. This restart finishes when the returned function is
-   * called, or after `TURN_MS_MAX`.
+   * called, or after `SLOT_MS_MAX`.
    */
   async take(program: string, signal: AbortSignal): Promise<() => void> {
     const before = this.#last.get(program);
     const over = new AbortController();
-    const turn = this.#after(before, over.signal);
-    this.#last.set(program, turn);
-    void turn.then(() => {
-      if (this.#last.get(program) === turn) this.#last.delete(program);
+    const slot = this.#after(before, over.signal);
+    this.#last.set(program, slot);
+    void slot.then(() => {
+      if (this.#last.get(program) === slot) this.#last.delete(program);
     });
     await Promise.race([before, whenAborted(signal)]);
     return () => over.abort();
@@ -34,7 +34,7 @@ export class RestartQueue {
 
   async #after(before: Promise<void> | undefined, over: AbortSignal): Promise<void> {
     await before;
-    await this.#clock.sleep(TURN_MS_MAX, over).catch(() => undefined);
+    await this.#clock.sleep(SLOT_MS_MAX, over).catch(() => undefined);
   }
 }
 

@@ -49,17 +49,17 @@ export async function startProgram(
   options: StartOptions,
 ): Promise<SupervisedProcess> {
   const { folders, lingerMs } = options;
-  const { ownPort, ...place } = await acquireAppFolder(
+  const { ownPort, ...location } = await acquireAppFolder(
     spec,
     { name, commandLine, port, needsCode, hasInput: false },
     options,
   );
   const home = folders.instanceHome(spec.deployment, name);
   const graceMs = spec.graceMs ?? options.graceMs;
-  const command = { commandLine, environment: place.environment };
+  const command = { commandLine, environment: location.environment };
   return SupervisedProcess.start(home, {
-    ...place,
-    ...(isWindowsShell ? applyStartFile(place.directory, command) : command),
+    ...location,
+    ...(isWindowsShell ? applyStartFile(location.directory, command) : command),
     log,
     lingerMs,
     graceMs,
@@ -80,8 +80,8 @@ export async function acquireAppFolder(
   const { root, data } = await folders.enter(spec, program.name);
   const directory = join(root, spec.folder ?? "");
   const home = folders.instanceHome(deployment, program.name);
-  const place = { owner: home, directory, root };
-  const supervisorEnvironment = childEnvironment(environment, place, {});
+  const location = { owner: home, directory, root };
+  const supervisorEnvironment = childEnvironment(environment, location, {});
   const own = { ...variables, REGION: region, DEPLOYMENT: deployment };
   if (spec.image !== undefined) {
     const graceMs = spec.graceMs ?? options.graceMs;
@@ -107,7 +107,7 @@ export async function acquireAppFolder(
     ...own,
     PORT: String(program.port),
   };
-  const programEnvironment = childEnvironment(environment, place, additions);
+  const programEnvironment = childEnvironment(environment, location, additions);
   return { directory, environment: programEnvironment, supervisorEnvironment, ownPort: program.port };
 }
 

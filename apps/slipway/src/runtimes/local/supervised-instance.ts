@@ -16,7 +16,7 @@ import { EngineGone } from "../container-engine/container-engine.ts";
 import { SupervisedProcess, type ProgramExit, readExit } from "../supervisor/supervised-process.ts";
 import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
 import { watchHealth, type WatchedProgram, type HealthTimings } from "./health-watch.ts";
-import { readLogTail } from "./log-tail.ts";
+import { readLogTail } from "./log-reader.ts";
 import { type RestartQueue, whenAborted } from "./restart-queue.ts";
 import { startProgram, type StartOptions } from "./start-program.ts";
 
@@ -39,7 +39,7 @@ const HANGING_GRACE_MS = 2_000;
 
 export interface InstanceOptions extends StartOptions {
   readonly clock: Clock;
-  readonly turns: RestartQueue;
+  readonly restartQueue: RestartQueue;
   readonly times: HealthTimings;
   /** Called whenever the instance's `Instance` view changes. */
   readonly onChange: () => void;
@@ -82,8 +82,8 @@ export class SupervisedInstance {
   readonly #options: InstanceOptions;
   readonly #stopping = new AbortController();
   readonly #finished: Promise<void>;
-  #isKept = false;
-  #hasLookedBack = false;
+  #isDetached = false;
+  #hasTriedTakeOver = false;
   #status: InstanceStatus = "starting";
   #address: Address | undefined = undefined;
   #startedAt: number | undefined = undefined;
@@ -140,7 +140,6 @@ export class SupervisedInstance {
     return this.#slot.mayStart;
   }
 
-  /** The instance's name in its deployment's directory. */
   get name(): string {
     return instanceName(this.#options.region, this.spec, this.#slot.index);
   }
@@ -154,25 +153,25 @@ export class SupervisedInstance {
 
   /** Leaves the instance running for the next Slipway process. */
   async detach(): Promise<void> {
-    this.#isKept = true;
+    this.#isDetached = true;
     this.#stopping.abort();
     await this.#finished;
   }
 
   async #supervise(): Promise<void> {
-    const { clock, turns } = this.#options;
+    const { clock, restartQueue } = this.#options;
     const { signal } = this.#stopping;
     await Promise.race([this.#slot.isFree, whenAborted(signal)]);
-    let endTurn = (): void => undefined;
+    let releaseSlot = (): void => undefined;
     // Always run the loop body once. A program left by the previous Slipway process must be stopped even if the instance is
     // no longer wanted.
     do {
-      const healthyMs = await this.#runOnce(endTurn).catch((error: unknown) => {
+      const healthyMs = await this.#runOnce(releaseSlot).catch((error: unknown) => {
         const reason = `it could not be started: ${errorReason(error).replace(/\.$/, "")}`;
         this.#recordExit(clock.now(), reason, error instanceof EngineGone);
         return 0;
       });
-      endTurn();
+      releaseSlot();
       if (signal.aborted) return;
       this.#backoffs = healthyMs >= STABLE_MS ? 0 : this.#backoffs + 1;
       if (healthyMs >= STABLE_MS) this.failures = 0;
@@ -182,19 +181,19 @@ export class SupervisedInstance {
       this.#setStatus("restarting", undefined);
       const wait = this.#backoffs === 0 ? 0 : BACKOFF_MS * 2 ** (this.#backoffs - 1);
       await clock.sleep(Math.min(wait, BACKOFF_MS_MAX), signal).catch(() => undefined);
-      endTurn = await turns.take(`${this.spec.deployment} ${this.spec.worker ?? ""}`, signal);
+      releaseSlot = await restartQueue.take(`${this.spec.deployment} ${this.spec.worker ?? ""}`, signal);
     } while (!signal.aborted);
   }
 
   /** Runs the program once. Resolves with how long it was healthy. */
-  async #runOnce(endTurn: () => void): Promise<number> {
+  async #runOnce(releaseSlot: () => void): Promise<number> {
     const { clock, times } = this.#options;
     const graceMs = this.spec.graceMs ?? this.#options.graceMs;
     const { signal } = this.#stopping;
     const program = (await this.#takeOver()) ?? (await this.#start());
     if (program === undefined) return 0;
     const ended = new AbortController();
-    const leave = (): void => (this.#isKept ? program.detach() : program.stop(graceMs));
+    const leave = (): void => (this.#isDetached ? program.detach() : program.stop(graceMs));
     signal.addEventListener("abort", leave, { once: true });
     if (signal.aborted) leave();
     this.#startedAt = program.startedAt;
@@ -212,7 +211,7 @@ export class SupervisedInstance {
       healthySince = clock.now();
       void later(WELL_MS, () => (this.#crashes = 0));
       this.#setStatus("healthy", address);
-      endTurn();
+      releaseSlot();
     };
     const onReason = (reason: string, isHopeless: boolean, isEngineGone = false): void => {
       this.reason = reason;
@@ -262,9 +261,9 @@ export class SupervisedInstance {
   async #takeOver(): Promise<SupervisedProcess | undefined> {
     const { folders, graceMs } = this.#options;
     const home = folders.instanceHome(this.spec.deployment, this.name);
-    if (this.#hasLookedBack || !existsSync(home)) return undefined;
+    if (this.#hasTriedTakeOver || !existsSync(home)) return undefined;
     const program = await SupervisedProcess.takeOver(home);
-    this.#hasLookedBack = true;
+    this.#hasTriedTakeOver = true;
     if (program === undefined) {
       const exit = readExit(home);
       if (exit === undefined || exit.wasAsked) return undefined;
@@ -341,7 +340,6 @@ export class SupervisedInstance {
   }
 }
 
-/** Returns an instance's name in its deployment's directory. */
 export function instanceName(region: string, { worker }: InstanceSpec, index: number): string {
   return worker === undefined ? `${region}.${index}` : `${region}.${worker}.${index}`;
 }

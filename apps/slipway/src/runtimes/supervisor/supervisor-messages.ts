@@ -7,7 +7,6 @@ export interface ProgramSpec extends Omit<ProgramOptions, "onOutput"> {
   /** A container to run instead of the command line. */
   readonly container?: ContainerSpec;
   readonly log: string;
-  /** The file in which the program's exit is recorded. */
   readonly exitFile: string;
   /** The time that the program gets to exit when the supervisor stops it without a request from Slipway, in milliseconds. */
   readonly graceMs: number;
@@ -18,7 +17,6 @@ export interface ProgramSpec extends Omit<ProgramOptions, "onOutput"> {
 export interface ProgramExit extends ExitStatus {
   /** The exit time, in epoch milliseconds. */
   readonly at: number;
-  /** Whether the program was asked to stop. */
   readonly wasAsked: boolean;
   readonly note: unknown;
 }

@@ -34,7 +34,6 @@ const EXIT_DELAY_MS = 5_000;
 /** The delay before a restart, in milliseconds. It doubles after each run that is shorter than the maximum delay. */
 const BACKOFF_MS = 200;
 const BACKOFF_MS_MAX = 10_000;
-const PRIVATE_MODE = 0o600;
 
 const holders = new Set<Socket>();
 let lifeline: Lifeline | undefined = undefined;
@@ -119,7 +118,7 @@ async function runOnce(run: ProgramSpec, revivals: UnattendedRestarts | undefine
   if (!isEnding) log.note(`${new Date(exit.at).toISOString()} ${end.reason}`);
   log.close();
   // Write the exit file before sending the message. If Slipway dies in between, it finds the file at its next start.
-  ignoreErrors(() => writeFileSync(exitFile, JSON.stringify(exit), { mode: PRIVATE_MODE }));
+  ignoreErrors(() => writeFileSync(exitFile, JSON.stringify(exit), { mode: 0o600 }));
   broadcast({ kind: "exited", exit });
   return exit;
 }

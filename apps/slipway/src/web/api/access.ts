@@ -1,6 +1,7 @@
+import type { ServerResponse } from "node:http";
+
 import type { Secrets } from "../../model/interfaces/secrets.ts";
-import { includesRole, type Role } from "../../model/roles.ts";
-import type { TokenScope } from "../../model/token-scope.ts";
+import { includesRole, type Role, type TokenScope } from "../../model/token-scope.ts";
 import type { Tokens, TokenView } from "../../operations/tokens.ts";
 import { ApiError } from "./problem-details.ts";
 
@@ -161,7 +162,6 @@ function cookie(value: string, maxAgeS: number, isSecure: boolean): string {
 
 /** The header with the pid of the intended Slipway process. It is optional, to allow handwritten requests. */
 const PID_HEADER = "x-slipway-pid";
-const STATUS_MISDIRECTED = 421;
 
 /**
  * Rejects requests from cross-origin web pages. A page in the user's browser can reach this machine, but cannot hide its
@@ -196,8 +196,34 @@ function rejectOtherProcess(headers: Headers): void {
   const pid = headers.get(PID_HEADER);
   if (pid === null || pid === String(process.pid)) return;
   throw new ApiError(
-    STATUS_MISDIRECTED,
+    421,
     "other_process",
     `The request is for Slipway process ${pid}, but this is process ${process.pid}.`,
   );
+}
+
+/** Closes a token's open connections when the token is removed: event streams, logs, commands, pushes and downloads. */
+export class TokenConnections {
+  readonly #byToken = new Map<string, Set<ServerResponse>>();
+  /**
+   * The ids of removed tokens. They are remembered because a token can be removed after a request is authenticated and
+   * before the request is passed to `add`.
+   */
+  readonly #removed = new Set<string>();
+
+  /** Returns false if the token has been removed. */
+  add(tokenId: string, response: ServerResponse): boolean {
+    if (this.#removed.has(tokenId)) return false;
+    if (response.closed) return true;
+    const open = this.#byToken.get(tokenId) ?? new Set();
+    this.#byToken.set(tokenId, open.add(response));
+    response.once("close", () => open.delete(response));
+    return true;
+  }
+
+  closeAll(tokenId: string): void {
+    this.#removed.add(tokenId);
+    for (const response of this.#byToken.get(tokenId) ?? []) response.destroy();
+    this.#byToken.delete(tokenId);
+  }
 }

@@ -50,14 +50,14 @@ describe("the API", () => {
     await using harness = await ApiHarness.open();
     const { client, world } = harness;
     const id = await world.deploy();
-    const place = { project: "shop" };
+    const target = { project: "shop" };
     await client.stopDeployment(id);
     assert.equal((await world.production()).isStopped, true);
     await client.wakeDeployment(id);
     assert.equal((await world.production()).isStopped, false);
-    await client.stop(place);
-    await client.wake(place);
-    await client.unpin(place);
+    await client.stop(target);
+    await client.wake(target);
+    await client.unpin(target);
     const { dueAt, isOld } = await client.deleteProject("shop", { after: "1h", reason: "a test" });
     assert.deepEqual([dueAt, isOld], [world.engine.clock.now() + 3_600_000, false]);
     await client.restoreProject("shop");

@@ -4,29 +4,22 @@ import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { Hono, type Context } from "hono";
 
 import { DatabaseError } from "../../database/database-error.ts";
-import type { Role } from "../../model/roles.ts";
-import type { TokenScope } from "../../model/token-scope.ts";
+import type { Role, TokenScope } from "../../model/token-scope.ts";
 import { listenOnFreePort } from "../../network/listen.ts";
-import { AccessControl, unknownTokenError, type Principal } from "./access.ts";
+import { AccessControl, unknownTokenError, TokenConnections, type Principal } from "./access.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
-import { eventRoutes } from "./event-routes.ts";
 import { toLegacyResponse, LEGACY_ROUTES } from "./legacy-routes.ts";
 import { logRoutes } from "./log-routes.ts";
-import { monitoringRoutes } from "./monitoring-routes.ts";
 import { commandRoutes } from "./one-off-command-routes.ts";
 import { ApiError, toProblemDetails } from "./problem-details.ts";
-import { previewRoutes, projectRoutes } from "./project-routes.ts";
+import { previewRoutes, projectRoutes, trafficRoutes } from "./project-routes.ts";
 import { readInput } from "./read-input.ts";
 import { requireHostAccess, requireRouteScope } from "./route-scope.ts";
 import type { ApiBackend, ApiRoute } from "./route.ts";
-import { openApiRoute, serverRoutes } from "./server-routes.ts";
-import { domainRoutes, variableRoutes } from "./settings-routes.ts";
-import { TokenConnections } from "./token-connections.ts";
-import { tokenRoutes } from "./token-routes.ts";
-import { trafficRoutes } from "./traffic-routes.ts";
+import { eventRoutes, openApiRoute, serverRoutes, monitoringRoutes } from "./server-routes.ts";
+import { domainRoutes, variableRoutes, tokenRoutes } from "./settings-routes.ts";
 import { uploadRoutes } from "./upload-routes.ts";
 
-const STATUS_NO_CONTENT = 204;
 /** The request timeout. It must allow for uploading a source or an image layer. */
 const REQUEST_MS = 3_600_000;
 const LOOPBACK = "127.0.0.1";
@@ -166,7 +159,7 @@ export class ApiServer {
       bytes: body,
     } as never);
     if (result instanceof Response) return result;
-    if (result === undefined) return new Response(null, { status: STATUS_NO_CONTENT });
+    if (result === undefined) return new Response(null, { status: 204 });
     return json(result, route.status ?? 200);
   }
 

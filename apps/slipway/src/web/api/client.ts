@@ -1,22 +1,21 @@
 /** A client for Slipway's API, for programs and web pages. It uses only `fetch`. */
 
 import type { ActivationResult } from "../../database/activate.ts";
-import type { DeploymentStatus } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
 import type { WithPlan } from "../../model/environment-plan.ts";
 import type { ExternalImage } from "../../model/interfaces/images.ts";
 import type { LogSource } from "../../model/log-sources.ts";
-import type { Role } from "../../model/roles.ts";
+import type { Role } from "../../model/token-scope.ts";
 import type { AuditEntryView } from "../../operations/audit.ts";
 import type { CanaryResult } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
 import type { PlannedDeletion } from "../../operations/deletions.ts";
+import type { RevisionGuard } from "../../operations/dependencies.ts";
 import type { DomainPrecondition, DomainView } from "../../operations/domains.ts";
 import type { RollbackRequest } from "../../operations/environments.ts";
 import type { EventView } from "../../operations/events.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
 import type { MachineView } from "../../operations/machine-view.ts";
-import type { RevisionGuard } from "../../operations/revision-guard.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
 import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
 import type { NewUpload } from "../../operations/upload-requests.ts";
@@ -26,6 +25,7 @@ import type {
   DeploymentDetail,
   DeploymentView,
   ProjectView,
+  DeploymentFilter,
 } from "../../operations/views.ts";
 import { followStream, parseEvents, type FollowStreamOptions } from "./follow-stream.ts";
 import type { CommandEvent } from "./one-off-command-routes.ts";
@@ -34,7 +34,7 @@ import type { ProblemDetails } from "./problem-details.ts";
 export interface ClientOptions {
   /** The API's URL, such as "http://127.0.0.1:7070". Defaults to the page's origin. */
   readonly url?: string;
-  readonly token?: string;
+  readonly token?: string | undefined;
   /**
    * The pid of the intended Slipway process. If a different Slipway process has taken over the port, that process rejects
    * the request.
@@ -54,7 +54,6 @@ export class SlipwayError extends Error {
   /** A machine-readable error code. See docs/slipway/api.md. */
   readonly code: string;
   readonly hint: string | undefined;
-  /** The last lines of the relevant log. */
   readonly lines: readonly string[];
 
   constructor({ detail, status, code, hint, lines = [] }: Omit<ProblemDetails, "title">) {
@@ -66,41 +65,31 @@ export class SlipwayError extends Error {
   }
 }
 
-/** Identifies an environment by name. */
 export interface EnvironmentName {
   readonly project: string;
   /** Default: "production". */
   readonly environment?: string;
 }
 
-export interface DeploymentQuery {
-  readonly project?: string;
-  readonly environment?: string;
-  readonly status?: readonly DeploymentStatus[];
-  /** The `createdAt` of the last deployment on the previous page. */
-  readonly before?: number;
-  readonly limit?: number;
-}
+/** For the next page, set `before` to the `createdAt` of the last deployment. */
+export type DeploymentQuery = Omit<DeploymentFilter, "environmentId">;
 
 /** A time range: either `last`, such as "15m" or "7d", or `from` and `to` in epoch milliseconds. Default: the last hour. */
 export interface TrafficQuery {
   readonly last?: string;
   readonly from?: number;
   readonly to?: number;
-  /** The maximum number of intervals. */
   readonly points?: number;
 }
 
 export interface LogQuery {
   /** The name of a `LogSource`, or "*" for all instances and workers, merged by time. Default: "build". */
   readonly source?: string;
-  /** The maximum number of lines in a page. */
   readonly lines?: number;
   /** Selects the lines that contain this text, ignoring case. */
   readonly search?: string;
 }
 
-/** A source archive that is uploaded from another machine. */
 export interface UploadedSource {
   readonly upload: string;
   /** The name that the application declares. */
@@ -223,7 +212,6 @@ export class SlipwayClient {
     return this.#call("POST", path`/v1/deployments/${deployment}/promote`, { body });
   }
 
-  /** Promotes, pauses, resumes or aborts the canary rollout of a deployment. */
   canary(deployment: string, action: CanaryAction, body: ActionBody = {}): Promise<WithPlan<CanaryResult>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/canary/${action}`, { body });
   }
@@ -331,7 +319,6 @@ export class SlipwayClient {
     return this.#call("PUT", `${envPath(target)}${path`/variables/${name}`}`, { body, query: { ...guard } });
   }
 
-  /** Imports variables from the contents of a `.env` file. */
   importVariables(
     target: EnvironmentName,
     body: { readonly file: string; readonly isSecret?: boolean },
@@ -410,11 +397,7 @@ export class SlipwayClient {
   }
 
   /** Creates a token. Its value appears only in this response. */
-  createToken(body: {
-    readonly name: string;
-    readonly role: Role;
-    readonly projects?: readonly string[];
-  }): Promise<NewToken> {
+  createToken(body: Pick<TokenView, "name" | "role" | "projects">): Promise<NewToken> {
     return this.#call("POST", "/v1/tokens", { body });
   }
 
@@ -427,7 +410,6 @@ export class SlipwayClient {
     return this.#call("GET", "/v1/session");
   }
 
-  /** Signs a browser in by setting a session cookie. */
   signIn(token: string): Promise<void> {
     return this.#call("POST", "/v1/session", { body: { token } });
   }
@@ -464,7 +446,6 @@ export class SlipwayClient {
     return this.#send("POST", "/v1/backups", {});
   }
 
-  /** Returns the list in one field of a response. */
   async #list<Item, Field extends string>(field: Field, to: string, query?: Request["query"]) {
     return (await this.#call<Record<Field, readonly Item[]>>("GET", to, { query }))[field];
   }

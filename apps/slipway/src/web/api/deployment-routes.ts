@@ -4,16 +4,25 @@ import { parseSettings, parseRawSettings } from "../../model/app-settings.ts";
 import { DEPLOYMENT_STATUSES, type DeploymentStatus } from "../../model/deployment-status.ts";
 import type { WithPlan } from "../../model/environment-plan.ts";
 import { formatImageName, parseImageName } from "../../model/image-name.ts";
-import { includesRole } from "../../model/roles.ts";
-import type { TokenScope } from "../../model/token-scope.ts";
+import { includesRole, type TokenScope } from "../../model/token-scope.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
 import { unknownDeployment } from "../../operations/dependencies.ts";
 import type { StartedDeployment, NewDeployment } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
-import { countSchema, ifRevisionBody, ifRevision, limitSchema, nameSchema, reason } from "./field-schemas.ts";
 import { ApiError } from "./problem-details.ts";
 import { requireHostAccess, requireUnscoped } from "./route-scope.ts";
-import { type ApiBackend, type ApiRequest, type ApiRoute, route } from "./route.ts";
+import {
+  countSchema,
+  ifRevisionBody,
+  ifRevision,
+  limitSchema,
+  nameSchema,
+  reason,
+  route,
+  type ApiBackend,
+  type ApiRequest,
+  type ApiRoute,
+} from "./route.ts";
 
 /** Parses a comma-separated list of statuses. */
 const statusesSchema = z.string().transform((text, context) => {
@@ -30,7 +39,7 @@ const skipCanary = z
   .exactOptional()
   .describe("If true, the deployment goes live without a canary rollout.");
 
-const place = {
+const target = {
   project: nameSchema.exactOptional().describe("Default: the application's name."),
   environment: nameSchema.exactOptional().describe('Default: "production".'),
   skipCanary,
@@ -39,7 +48,7 @@ const place = {
 const newDeployment = z.union([
   z.strictObject({
     directory: z.string().min(1).describe("The absolute path of a directory on the Slipway server."),
-    ...place,
+    ...target,
   }),
   z.strictObject({
     upload: z
@@ -49,7 +58,7 @@ const newDeployment = z.union([
     name: z.string().min(1).describe("The application's name."),
     origin: z.string().min(1).describe("A human-readable description of where the source came from."),
     folder: z.string().min(1).exactOptional().describe("The application's directory within the source."),
-    ...place,
+    ...target,
   }),
   z.strictObject({
     image: z.string().min(1).describe("An image reference with a digest or a tag. A tag is resolved once."),
@@ -57,7 +66,7 @@ const newDeployment = z.union([
       .record(z.string(), z.unknown())
       .exactOptional()
       .describe("Settings for the image, in the format of slipway.json."),
-    ...place,
+    ...target,
   }),
 ]);
 
@@ -66,7 +75,6 @@ const DIRECTORY_NEEDS_ADMIN =
 
 const intent = z.strictObject({ ifRevision, reason });
 
-/** Routes for deployments. */
 export function deploymentRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [...beginRoutes(product), ...actionRoutes(product), ...canaryRoutes(product)];
 }

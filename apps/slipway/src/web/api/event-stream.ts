@@ -6,14 +6,12 @@ const MISSED_MAX = 2;
 export interface StreamedEvent {
   /** The id that a client sends to resume after this event. */
   readonly id?: string;
-  readonly kind?: string;
   readonly data: unknown;
 }
 
 export interface StreamOptions {
   /** The id that a client sends to resume if it has not received any event. */
   readonly firstId?: string;
-  readonly heartbeatMs?: number;
 }
 
 const encoder = new TextEncoder();
@@ -24,7 +22,7 @@ const encoder = new TextEncoder();
  */
 export function eventStream(
   follow: (signal: AbortSignal) => AsyncGenerator<StreamedEvent>,
-  { firstId, heartbeatMs = HEARTBEAT_MS }: StreamOptions = {},
+  { firstId }: StreamOptions = {},
 ): Response {
   const end = new AbortController();
   const events = follow(end.signal);
@@ -43,7 +41,7 @@ export function eventStream(
         if (missed < MISSED_MAX) return;
         finish();
         controller.error(new Error("The client is reading the event stream too slowly."));
-      }, heartbeatMs).unref();
+      }, HEARTBEAT_MS).unref();
     },
     pull: async (controller) => {
       missed = 0;
@@ -67,7 +65,6 @@ export function eventStream(
 }
 
 /** Formats a server-sent event. Serialized JSON contains no line breaks, so the data always fits on one line. */
-function formatEvent({ id, kind, data }: StreamedEvent): string {
-  const head = `${id === undefined ? "" : `id: ${id}\n`}${kind === undefined ? "" : `event: ${kind}\n`}`;
-  return `${head}data: ${JSON.stringify(data)}\n\n`;
+function formatEvent({ id, data }: StreamedEvent): string {
+  return `${id === undefined ? "" : `id: ${id}\n`}data: ${JSON.stringify(data)}\n\n`;
 }

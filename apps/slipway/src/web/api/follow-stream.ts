@@ -42,17 +42,17 @@ export async function* followStream(
   let lastId = lastEventId;
   let lostAt: number | undefined;
   for (let waitMs = WAIT_MS; !signal.aborted; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
-    const silence = new AbortController();
+    const idle = new AbortController();
     let failure: unknown;
-    let timer = setTimeout(() => silence.abort(), IDLE_MS_MAX);
+    let timer = setTimeout(() => idle.abort(), IDLE_MS_MAX);
     try {
       const headers = lastId === undefined ? {} : { "Last-Event-ID": lastId };
-      const { body } = await open(headers, AbortSignal.any([signal, silence.signal]));
+      const { body } = await open(headers, AbortSignal.any([signal, idle.signal]));
       if (body === null) return;
       onConnection(true);
       for await (const { id, kind, data } of parseEvents(body)) {
         clearTimeout(timer);
-        timer = setTimeout(() => silence.abort(), IDLE_MS_MAX);
+        timer = setTimeout(() => idle.abort(), IDLE_MS_MAX);
         lostAt = undefined;
         waitMs = WAIT_MS;
         lastId = id ?? lastId;

@@ -13,10 +13,6 @@ import { validateInput, readJson } from "./read-input.ts";
 import { requireHostAccess } from "./route-scope.ts";
 import type { ApiBackend } from "./route.ts";
 
-const INDENT = 2;
-const STATUS_FORBIDDEN = 403;
-const STATUS_FAILED = 422;
-
 const deployBody = z.object({ directory: z.string().optional() });
 const rollBackBody = z.object({ app: z.string().optional() });
 
@@ -26,13 +22,12 @@ export const LEGACY_ROUTES = [
   { method: "POST", path: "/rollback", role: "deploy", scope: "body", handle: rollBack },
 ] as const;
 
-/** Converts the result or failure of a legacy route to a response. */
 export async function toLegacyResponse(result: Promise<object>): Promise<Response> {
   try {
     return json(200, await result);
   } catch (error) {
     const isDenied = error instanceof RefusedError && error.code === "project_denied";
-    const status = error instanceof ApiError ? error.status : isDenied ? STATUS_FORBIDDEN : STATUS_FAILED;
+    const status = error instanceof ApiError ? error.status : isDenied ? 403 : 422;
     const { message, lines } = describeFailure(error);
     return json(status, { error: message, ...(lines.length > 0 ? { lastLines: lines } : {}) });
   }
@@ -128,7 +123,7 @@ function toOutcome({ outcome, from, to, routeVersion: version }: ActivationResul
 }
 
 function json(status: number, body: unknown): Response {
-  return new Response(`${JSON.stringify(body, null, INDENT)}\n`, {
+  return new Response(`${JSON.stringify(body, null, 2)}\n`, {
     status,
     headers: { "Content-Type": "application/json", "X-Content-Type-Options": "nosniff" },
   });

@@ -5,8 +5,7 @@ import { workerLabels, workerLogName } from "../../model/workers.ts";
 import { RefusedError, unknownDeployment } from "../../operations/dependencies.ts";
 import type { LogEntries, LogView } from "../../operations/logs.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
-import { limitSchema } from "./field-schemas.ts";
-import { type ApiBackend, type ApiRoute, route } from "./route.ts";
+import { limitSchema, route, type ApiBackend, type ApiRoute } from "./route.ts";
 
 const LINES = 200;
 const SEARCH_CHARACTERS_MAX = 1_000;
@@ -35,7 +34,6 @@ const logQuery = z.strictObject({
   follow: z.enum(["true", "false"]).default("false"),
 });
 
-/** Routes for build and instance logs. */
 export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
   return [
     route("GET", "/v1/deployments/{deployment}/logs", {

@@ -18,7 +18,7 @@ const command = z
   .array(z.string().refine((word) => !word.includes("\0"), "Arguments must not contain a null byte."))
   .refine(([program = ""]) => program !== "", "The first element must be a program name.")
   .refine(
-    (words) => Buffer.byteLength(words.join(" ")) <= COMMAND_BYTES_MAX,
+    (args) => Buffer.byteLength(args.join(" ")) <= COMMAND_BYTES_MAX,
     `The command must not exceed ${COMMAND_BYTES_MAX} bytes.`,
   )
   .describe("A program and its arguments. They are not interpreted by a shell.");

@@ -10,13 +10,10 @@ import { RefusedError } from "../../operations/dependencies.ts";
 export interface ProblemDetails {
   readonly title: string;
   readonly status: number;
-  /** A human-readable message. */
   readonly detail: string;
   /** A machine-readable code. Codes are never renamed. */
   readonly code: string;
-  /** A suggested fix. */
   readonly hint?: string;
-  /** The last lines of the relevant log. */
   readonly lines?: readonly string[];
 }
 
@@ -25,7 +22,6 @@ export interface ApiErrorOptions {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** A rejection by the API layer itself. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly status: number;

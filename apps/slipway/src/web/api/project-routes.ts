@@ -1,7 +1,18 @@
 import { z } from "zod";
 
-import { durationSchema, ifRevisionBody, ifRevision, nameSchema, reason } from "./field-schemas.ts";
-import { type ApiBackend, type ApiRoute, ENVIRONMENT_PATH, resolveEnvId, route } from "./route.ts";
+import {
+  durationSchema,
+  ifRevisionBody,
+  ifRevision,
+  nameSchema,
+  reason,
+  countSchema,
+  ENVIRONMENT_PATH,
+  resolveEnvId,
+  route,
+  type ApiBackend,
+  type ApiRoute,
+} from "./route.ts";
 
 const rollBackBody = z.strictObject({
   /** The deployment that was live when the user requested the rollback. It ensures that repeated clicks roll back only once. */
@@ -23,7 +34,6 @@ const rollBackBody = z.strictObject({
   reason,
 });
 
-/** Routes for projects and their environments. */
 export function projectRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { views, deletions } = product;
   return [
@@ -131,7 +141,6 @@ function environmentRoutes({ views, environments }: ApiBackend): readonly ApiRou
   ];
 }
 
-/** Routes for preview environments. */
 export function previewRoutes({ views, environments }: ApiBackend): readonly ApiRoute[] {
   return [
     route("DELETE", ENVIRONMENT_PATH, {
@@ -143,6 +152,40 @@ export function previewRoutes({ views, environments }: ApiBackend): readonly Api
         const environmentId = await resolveEnvId(views, params, scope);
         await environments.removePreview(environmentId, actor);
       },
+    }),
+  ];
+}
+
+function rangeQuery(points: number, pointsMax: number) {
+  return z.strictObject({
+    last: durationSchema
+      .exactOptional()
+      .describe('The length of a range that ends now, such as "15m" or "7d". Default: "1h".'),
+    from: countSchema.exactOptional().describe("The start of the range, instead of `last`."),
+    to: countSchema.exactOptional().describe("The end of the range. Default: now."),
+    points: countSchema
+      .min(2)
+      .max(pointsMax)
+      .default(points)
+      .describe(`The maximum number of intervals. Default: ${points}.`),
+  });
+}
+
+export function trafficRoutes({ views, traffic }: ApiBackend): readonly ApiRoute[] {
+  return [
+    route("GET", `${ENVIRONMENT_PATH}/traffic`, {
+      summary: "Returns the environment's requests, errors and latency over time, and its traffic switches.",
+      role: "read",
+      scope: "project",
+      query: rangeQuery(120, 1_000),
+      handle: async ({ params, query, scope }) => traffic.of(await resolveEnvId(views, params, scope), query),
+    }),
+    route("GET", "/v1/traffic", {
+      summary: "Returns a short series of requests, errors and latency for every environment.",
+      role: "read",
+      scope: "list",
+      query: rangeQuery(25, 100),
+      handle: ({ query, scope }) => traffic.overview(scope, query),
     }),
   ];
 }

@@ -7,7 +7,6 @@ import type { ApiRoute } from "./route.ts";
 /** The size limit of a JSON body. Variables are the largest bodies in practice. */
 const BODY_BYTES_MAX = 1024 * 1024;
 
-/** Reads and validates a request's query and body. */
 export async function readInput(
   { query, body, bodyField }: Pick<ApiRoute, "query" | "body" | "bodyField">,
   request: Request,

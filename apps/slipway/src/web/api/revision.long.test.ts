@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import type { RevisionGuard } from "../../operations/revision-guard.ts";
+import type { RevisionGuard } from "../../operations/dependencies.ts";
 import type { SlipwayClient } from "./client.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
@@ -131,9 +131,9 @@ describe("conditional actions", () => {
 });
 
 describe("the body of stop, wake and unpin", () => {
-  const PLACE = "/v1/projects/shop/environments/production";
+  const ENVIRONMENT = "/v1/projects/shop/environments/production";
   const pathsOf = (live: string): readonly string[] => [
-    ...["stop", "wake", "unpin"].map((action) => `${PLACE}/${action}`),
+    ...["stop", "wake", "unpin"].map((action) => `${ENVIRONMENT}/${action}`),
     ...["stop", "wake"].map((action) => `/v1/deployments/${live}/${action}`),
   ];
   const post = async ({ url }: ApiHarness, path: string, body: string): Promise<number> => {

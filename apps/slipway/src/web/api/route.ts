@@ -1,6 +1,7 @@
-import type { z } from "zod";
+import { parseDuration } from "@holdfast/sdk";
+import { z } from "zod";
 
-import type { Role } from "../../model/roles.ts";
+import type { Role } from "../../model/token-scope.ts";
 import type { Operations } from "../../operations/operations.ts";
 import type { Platform } from "../../platform/platform.ts";
 import type { Principal } from "./access.ts";
@@ -8,12 +9,10 @@ import type { RouteScope } from "./route-scope.ts";
 
 type NoFields = Readonly<Record<never, never>>;
 
-/** Maps each `{name}` in a path to its string value. */
 export type PathParameters<Path extends string> = Path extends `${string}{${infer Name}}${infer Rest}`
   ? { readonly [Key in Name]: string } & PathParameters<Rest>
   : NoFields;
 
-/** A validated and authorized request. */
 export interface ApiRequest<Parameters, Query, Body> extends Principal {
   readonly params: Parameters;
   readonly query: Query;
@@ -67,7 +66,6 @@ export function route<const Path extends string, Query = NoFields, Body = undefi
 
 export const ENVIRONMENT_PATH = "/v1/projects/{project}/environments/{environment}";
 
-/** Returns the ID of the environment that a path names. */
 export async function resolveEnvId(
   views: ApiBackend["views"],
   { project, environment }: PathParameters<typeof ENVIRONMENT_PATH>,
@@ -79,3 +77,33 @@ export async function resolveEnvId(
 /** Everything that the API exposes: the operations, plus the features that need a running Slipway. */
 export type ApiBackend = Operations &
   Pick<Platform, "acceptUpload" | "backups" | "urlOf" | "machine" | "deploy" | "traffic">;
+
+const REASON_CHARACTERS_MAX = 1_000;
+const NAME_CHARACTERS_MAX = 191;
+const LIMIT_MAX = 500;
+
+export const nameSchema = z.string().min(1).max(NAME_CHARACTERS_MAX);
+export const reason = z.string().max(REASON_CHARACTERS_MAX).exactOptional();
+
+export const ifRevision = nameSchema
+  .exactOptional()
+  .describe(
+    "The environment's `revision` from `GET /v1/projects`. If it has changed, the request is rejected with 409.",
+  );
+
+/**
+ * The route options of an action whose only field is `ifRevision`. Earlier releases ignored the bodies of these actions, so
+ * a client may send anything. A body that names the field must be valid, because ignoring it would drop the condition.
+ */
+export const ifRevisionBody = { body: z.object({ ifRevision }), bodyField: "ifRevision" };
+
+/** A non-negative integer in a query parameter. The value is coerced, because query parameters arrive as strings. */
+export const countSchema = z.coerce.number().int().min(0);
+export const limitSchema = z.coerce.number().int().min(1).max(LIMIT_MAX);
+
+/** Parses a duration such as "72h" to milliseconds. */
+export const durationSchema = z.string().transform((text, context) => {
+  const ms = parseDuration(text);
+  if (ms === undefined) context.addIssue('Expected a duration with a unit, such as "72h".');
+  return ms ?? 0;
+});

@@ -1,10 +1,31 @@
 import { z } from "zod";
 
-import { countSchema, limitSchema } from "./field-schemas.ts";
-import { buildOpenApi } from "./openapi.ts";
-import { type ApiBackend, type ApiRoute, route } from "./route.ts";
+import type { TokenScope } from "../../model/token-scope.ts";
+import { eventStream, type StreamedEvent } from "./event-stream.ts";
+import { metricsText } from "./metrics.ts";
+import { ROUTE_SCOPES } from "./route-scope.ts";
+import { countSchema, limitSchema, route, type ApiBackend, type ApiRoute } from "./route.ts";
 
-/** Server-wide routes. */
+const PROBLEM = {
+  description: "The request was rejected or failed.",
+  content: {
+    "application/problem+json": {
+      schema: {
+        type: "object",
+        required: ["title", "status", "detail", "code"],
+        properties: {
+          title: { type: "string" },
+          status: { type: "integer" },
+          detail: { type: "string", description: "A human-readable error message." },
+          code: { type: "string", description: "A machine-readable error code." },
+          hint: { type: "string", description: "A suggested fix." },
+          lines: { type: "array", items: { type: "string" }, description: "The last lines of the log." },
+        },
+      },
+    },
+  },
+};
+
 export function serverRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [
     route("GET", "/v1/machine", {
@@ -52,4 +73,128 @@ export function openApiRoute(others: readonly ApiRoute[]): ApiRoute {
     handle: () => Promise.resolve(buildOpenApi([...others, own])),
   });
   return own;
+}
+
+/** The route for the live event stream. */
+export function eventRoutes({ events, presence }: ApiBackend): readonly ApiRoute[] {
+  /**
+   * Yields events until the database becomes unavailable. The client then reconnects and receives an error that explains the
+   * outage.
+   */
+  async function* follow(
+    after: number,
+    signal: AbortSignal,
+    scope: TokenScope,
+  ): AsyncGenerator<StreamedEvent> {
+    const all = events.follow(after, signal, scope);
+    for (;;) {
+      const next = await presence.ifAvailable(all.next());
+      if (next?.done !== false) break;
+      yield { id: String(next.value.seq), data: next.value };
+    }
+    void all.return(undefined); // Not awaited, because closing the generator may block on the database.
+  }
+  return [
+    route("GET", "/v1/events", {
+      summary: "Streams all changes as server-sent events. Send `Last-Event-ID` to resume a stream.",
+      role: "read",
+      scope: "list",
+      query: z.strictObject({
+        after: countSchema
+          .exactOptional()
+          .describe("The ID of the last event that you received. Default: only new events are sent."),
+      }),
+      handle: async ({ query, headers, scope }) => {
+        const known = Number.parseInt(headers.get("last-event-id") ?? "", 10);
+        const after = Number.isNaN(known) ? (query.after ?? (await events.latest())) : known;
+        return eventStream((signal) => follow(after, signal, scope), { firstId: String(after) });
+      },
+    }),
+  ];
+}
+
+const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
+
+/**
+ * The probes and the metrics. The API listens only between recovery and shutdown, and the process exits if the engine fails,
+ * so any response shows that Slipway is running. The probes need no token, so they reveal no details.
+ */
+export function monitoringRoutes(product: ApiBackend): readonly ApiRoute[] {
+  return [
+    route("GET", "/healthz", {
+      summary: "Responds with 200 while Slipway is running.",
+      role: "none",
+      scope: "none",
+      handle: () => Promise.resolve(new Response("ok\n", { headers: HEADERS })),
+    }),
+    route("GET", "/readyz", {
+      summary:
+        "Responds with 200 if Slipway accepts commands, and with 503 while its database is unavailable.",
+      role: "none",
+      scope: "none",
+      query: z.strictObject({
+        exclude: z.literal("database").exactOptional().describe("Ignores an outage of the database."),
+      }),
+      handle: ({ query }) =>
+        Promise.resolve(
+          query.exclude === undefined && product.presence.reason !== undefined
+            ? new Response("The database is unavailable.\n", { status: 503, headers: HEADERS })
+            : new Response("ok\n", { headers: HEADERS }),
+        ),
+    }),
+    route("GET", "/metrics", {
+      summary: "Returns metrics in the Prometheus text format.",
+      role: "read",
+      scope: "server",
+      handle: async () => {
+        const [inventory, machine] = await Promise.all([product.inventory(), product.machine()]);
+        const headers = { ...HEADERS, "Content-Type": "text/plain; version=0.0.4; charset=utf-8" };
+        const text = metricsText({ inventory, machine, traffic: product.traffic.totals });
+        return new Response(text, { headers });
+      },
+    }),
+  ];
+}
+
+function buildOpenApi(routes: readonly ApiRoute[]): object {
+  const paths: Record<string, Record<string, object>> = {};
+  for (const route of routes) (paths[route.path] ??= {})[route.method.toLowerCase()] = toOperation(route);
+  return {
+    openapi: "3.1.0",
+    info: { title: "Slipway", version: "1" },
+    paths,
+    components: { securitySchemes: { token: { type: "http", scheme: "bearer" } } },
+  };
+}
+
+function toOperation({ method, path, summary, role, scope, query, body, status = 200 }: ApiRoute): object {
+  const inPath = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => ({
+    name,
+    in: "path",
+    required: true,
+    schema: { type: "string" },
+  }));
+  const content =
+    body === "bytes"
+      ? { "application/octet-stream": {} }
+      : { "application/json": { schema: body === undefined ? {} : toJsonSchema(body) } };
+  return {
+    operationId: `${method.toLowerCase()}${path.replaceAll(/\W+(\w)?/g, (_, first = "") => String(first).toUpperCase())}`,
+    summary,
+    description: `Requires the "${role}" role. Access for a token that is limited to projects: ${ROUTE_SCOPES[scope]}.`,
+    security: [{}, { token: [] }],
+    parameters: [...inPath, ...(query === undefined ? [] : queryParameters(query))],
+    ...(body === undefined ? {} : { requestBody: { content } }),
+    responses: { [status]: { description: "Success." }, default: PROBLEM },
+  };
+}
+
+function queryParameters(query: z.ZodObject): readonly object[] {
+  const { properties = {} } = toJsonSchema(query);
+  return Object.entries(properties).map(([name, schema]) => ({ name, in: "query", schema }));
+}
+
+function toJsonSchema(schema: z.ZodType) {
+  const { $schema: _, ...described } = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
+  return described;
 }

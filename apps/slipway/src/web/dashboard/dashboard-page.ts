@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { gunzipSync } from "node:zlib";
 
 import { DASHBOARD_FILE } from "../../platform/installation.ts";
+import { ignoreMissingFile } from "../../secrets/private-files.ts";
 
 const NOT_BUILT =
   "The dashboard has not been built. To build it, run `npm ci` in the Slipway repository. The CLI and the API work without the dashboard.\n";
@@ -12,11 +13,12 @@ type BuiltPage = { readonly policy: string; readonly gzip: string };
 /** Responds to `GET /` with the dashboard, which loads its data from the API. Returns undefined for other requests. */
 export async function dashboardPage(request: Request): Promise<Response | undefined> {
   const { method, headers, url } = request;
-  const isAsked = ["GET", "HEAD"].includes(method) && new URL(url).pathname === "/";
-  if (!isAsked) return undefined;
-  const page = await readPage();
-  if (page === undefined)
+  const isRequested = ["GET", "HEAD"].includes(method) && new URL(url).pathname === "/";
+  if (!isRequested) return undefined;
+  const built = await readFile(DASHBOARD_FILE, "utf8").catch(ignoreMissingFile);
+  if (built === undefined)
     return new Response(NOT_BUILT, { status: 404, headers: { "Content-Type": "text/plain; charset=utf-8" } });
+  const page = JSON.parse(built) as BuiltPage;
   const acceptsGzip = /\bgzip\b/i.test(headers.get("accept-encoding") ?? "");
   const compressed = Buffer.from(page.gzip, "base64");
   const body = acceptsGzip ? compressed : gunzipSync(compressed);
@@ -32,13 +34,4 @@ export async function dashboardPage(request: Request): Promise<Response | undefi
       Vary: "Accept-Encoding",
     },
   });
-}
-
-async function readPage(): Promise<BuiltPage | undefined> {
-  try {
-    return JSON.parse(await readFile(DASHBOARD_FILE, "utf8")) as BuiltPage;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
 }

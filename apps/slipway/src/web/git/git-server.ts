@@ -19,7 +19,6 @@ const SERVICE = "git-receive-pack";
 /** The keep-alive interval. Proxies close idle connections. */
 const KEEP_ALIVE_MS = 15_000;
 
-/** Processes pushes. */
 export interface GitPushHandler {
   /** Returns the refs to advertise to a client before it pushes. */
   refs(project: string): Promise<readonly GitRef[]>;
@@ -83,7 +82,6 @@ export class GitServer {
     return new Response("This endpoint supports only git push.\n", { status: 404 });
   }
 
-  /** Returns the ref advertisement. */
   async #advertiseRefs(project: string, service: string): Promise<Uint8Array> {
     const start = [encodePacket(`# service=${service}\n`), FLUSH_PACKET];
     // Report errors in an ERR packet, because Git shows ERR packets to the user and hides other error responses.

@@ -12,10 +12,9 @@ import type { Logs } from "../../operations/logs.ts";
 import type { DeploymentDetail, DeploymentView, Views } from "../../operations/views.ts";
 import { NULL_OBJECT_ID, type RefUpdate, type GitRepositories } from "../../sources/git-repositories.ts";
 import { deployImpactLines } from "../../text/plan-report.ts";
-import { printable } from "../../text/printable.ts";
+import { printable, createStyle } from "../../text/printable.ts";
 import { ProgressView } from "../../text/progress-view.ts";
 import { deploymentTitle, outcomeReport } from "../../text/report.ts";
-import { createStyle } from "../../text/style.ts";
 import type { ReceivedPush, GitPushHandler } from "./git-server.ts";
 import { HAVE_REF, type GitRef } from "./push-protocol.ts";
 
@@ -30,7 +29,6 @@ export interface PushDeps {
   readonly environments: Environments;
   readonly repositories: GitRepositories;
   readonly logs: Logs;
-  /** Returns the public URL of a host name. */
   readonly urlOf: (host: string) => string;
   /** Aborts when Slipway stops. */
   readonly signal: AbortSignal;
@@ -63,14 +61,14 @@ export class PushDeployments implements GitPushHandler {
     await this.#withLock(project, () => repositories.open(project));
     const branches = await views.branches(project);
     const { whole, refs } = await repositories.contents(project);
-    const shown = [...branches].flatMap(([name, { tip, latest }]): readonly GitRef[] => {
+    const displayed = [...branches].flatMap(([name, { tip, latest }]): readonly GitRef[] => {
       const [at, sent] = [advertisedCommit(tip, whole), advertisedCommit(latest, whole)];
       return [
         [HEADS + name, at],
         ...(sent === at || sent === NULL_OBJECT_ID ? [] : [[HAVE_REF, sent] as const]),
       ];
     });
-    return [...shown, ...refs];
+    return [...displayed, ...refs];
   }
 
   async accept(pushed: ReceivedPush): Promise<ReadonlyMap<string, string>> {
@@ -133,14 +131,14 @@ export class PushDeployments implements GitPushHandler {
     pushed: ReceivedPush,
     { name, from, to }: RefUpdate,
     tip: PushDeployment | undefined,
-    whole: ReadonlySet<string>,
+    complete: ReadonlySet<string>,
   ): Promise<string | Begin> {
     const { project, actor, scope, isShallow } = pushed;
     const { repositories, deployments } = this.#deps;
     const admitted = await repositories.admit(project, to, isShallow);
     if (admitted === undefined) return "the ref is not a commit, or some of its objects are missing";
     // The client checked its commit against `from`, but another push may have moved the branch since then.
-    const at = advertisedCommit(tip, whole);
+    const at = advertisedCommit(tip, complete);
     const isKnown = at === NULL_OBJECT_ID || at === from || at === admitted.commit;
     if (!isKnown && !(await repositories.isAncestor(project, at, admitted.commit)))
       return "another push has updated this branch";
@@ -183,10 +181,10 @@ export class PushDeployments implements GitPushHandler {
   #checkOther({ project, isShallow, say }: ReceivedPush, update: RefUpdate): Begin {
     return async () => {
       // A ref requires the full history, which a shallow push lacks.
-      const isKept = !isShallow || update.to === NULL_OBJECT_ID;
-      if (isKept) await this.#deps.repositories.store(project, update);
+      const isRetained = !isShallow || update.to === NULL_OBJECT_ID;
+      if (isRetained) await this.#deps.repositories.store(project, update);
       if (update.to !== NULL_OBJECT_ID)
-        say(`${update.name} was ${isKept ? "stored" : "skipped"}. Only branches are deployed.\n`);
+        say(`${update.name} was ${isRetained ? "stored" : "skipped"}. Only branches are deployed.\n`);
       return accepted;
     };
   }
@@ -267,9 +265,9 @@ export class PushDeployments implements GitPushHandler {
  * pushes. Second, without `--force`, a client could push only descendants of the commit, and a later shallow clone cannot
  * verify that ancestry. A ref with the null object ID accepts any commit and can still be deleted.
  */
-function advertisedCommit(push: PushDeployment | undefined, whole: ReadonlySet<string>): string {
+function advertisedCommit(push: PushDeployment | undefined, complete: ReadonlySet<string>): string {
   const { commit = NULL_OBJECT_ID, isShallow = false } = push?.source ?? {};
-  return !isShallow && whole.has(commit) ? commit : NULL_OBJECT_ID;
+  return !isShallow && complete.has(commit) ? commit : NULL_OBJECT_ID;
 }
 
 function accepted(): Promise<Rejection> {

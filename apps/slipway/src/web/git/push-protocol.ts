@@ -15,7 +15,6 @@ export type GitRef = readonly [name: string, object: string];
 
 export interface PushRequest {
   readonly updates: readonly RefUpdate[];
-  /** True if the client is a shallow clone. */
   readonly isShallow: boolean;
   readonly capabilities: readonly string[];
   /** The packed objects. Empty if the push only deletes refs. */

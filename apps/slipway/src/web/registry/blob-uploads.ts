@@ -9,7 +9,6 @@ import { digestMismatch, RegistryError } from "./registry-error.ts";
 const MB = 1024 * 1024;
 /** Free space is checked each time this many bytes have been written. */
 const SPACE_CHECK_BYTES = 32 * MB;
-const PRIVATE_FILE = 0o600;
 
 export interface UploadLimits {
   readonly blobBytes: number;
@@ -109,7 +108,7 @@ export class BlobUploads {
 
   async #write(id: string, upload: Upload, content: Content, isLast: boolean): Promise<void> {
     const { blobBytes } = this.#limits;
-    await using file = await open(upload.file, "a", PRIVATE_FILE);
+    await using file = await open(upload.file, "a", 0o600);
     let checkAt = 0;
     for await (const chunk of content) {
       try {

@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 
 import { runCommandLine } from "../../../cli/program.ts";
 import { fetchPage, type TestData } from "../../../testing/slipway-process.ts";
-import { createStyle } from "../../../text/style.ts";
+import { createStyle } from "../../../text/printable.ts";
 
 /**
  * `/add` records a request in three places: a database in DATA_DIR, a database next to the program, and a file next to the

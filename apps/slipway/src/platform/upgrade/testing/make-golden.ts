@@ -22,8 +22,8 @@ import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-const [checkout = "", place] = process.argv.slice(2);
-const root = resolve(place ?? join(tmpdir(), "slipway-golden"));
+const [checkout = "", location] = process.argv.slice(2);
+const root = resolve(location ?? join(tmpdir(), "slipway-golden"));
 const data = join(root, "data");
 const hold = join(root, "hold");
 const LARGE_BYTES = 500_000_000;
@@ -80,7 +80,7 @@ await sleep(1_000);
 rmSync(large);
 rmSync(hold);
 
-if (place === undefined) {
+if (location === undefined) {
   const golden = fileURLToPath(new URL("golden.tar.gz", import.meta.url));
   const left = ["engine/lock.json", "run.json", "work", "store/incoming"].map(
     (path) => `--exclude=./${path}`,

@@ -42,7 +42,6 @@ export interface TrafficBatch {
 
 /** The response to `POST /sync`. */
 export interface ReplicaReport {
-  /** The version of the routes in use. */
   readonly version: number;
   /** True if the replica is ready and its view of the cluster is current. */
   readonly isCurrent: boolean;
@@ -50,7 +49,6 @@ export interface ReplicaReport {
   readonly deployments: readonly string[];
   /** The results of the replica's health checks, by pod UID. */
   readonly health: Readonly<Record<string, PodHealth>>;
-  /** The IDs of the completed drains. */
   readonly drained: readonly string[];
   /** The deployments that have held requests and no instances. */
   readonly wanted: readonly (readonly [deployment: string, host: string])[];

@@ -1,7 +1,6 @@
 import { randomUUID } from "node:crypto";
 
 import { errorReason } from "../../../model/error-reason.ts";
-import type { HostTraffic } from "../../../model/interfaces/edge.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
 import type { ClusterRequest } from "../cluster-api.ts";
 import type { Informer } from "../informer.ts";
@@ -97,11 +96,6 @@ export class ReplicaPoller {
   /** Returns the time of the host name's last request at any replica, including replicas that have exited since. */
   lastVisit(host: string): number | undefined {
     return this.#lastVisits.get(host);
-  }
-
-  /** Returns one entry for each host name and replica. */
-  traffic(): readonly HostTraffic[] {
-    return [...this.#replicas.values()].flatMap(({ report }) => report?.traffic ?? []);
   }
 
   /** Discards the last visits of all other host names. */

@@ -4,7 +4,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type {
   DrainOptions,
   EdgeResponse,
-  HostTraffic,
   RegionEdge,
   RegionEdgeStatus,
   RegionRoutes,
@@ -22,7 +21,7 @@ import { RoutesPublisher } from "./routes-publisher.ts";
 
 const TICK_MS = 50;
 /** A problem is shown after it has lasted this many milliseconds. Every change causes a shorter lag. */
-const SHOWN_AFTER_MS = 3_000;
+const REPORT_AFTER_MS = 3_000;
 const NO_REPLICA = 'no edge replica is ready. Run "slipway doctor" to check the replicas';
 
 export interface ReplicatedEdgeOptions {
@@ -66,7 +65,7 @@ export class ReplicatedEdge implements RegionEdge {
     const [publisher, replicas, services] = [this.#publisher, this.#replicas, this.#services];
     for (const { mirror } of [publisher, replicas, services]) void mirror.run(signal);
     for (
-      let shown = "";
+      let displayed = "";
       !signal.aborted;
       await sleep(TICK_MS, undefined, { signal }).catch(() => undefined)
     ) {
@@ -76,10 +75,10 @@ export class ReplicatedEdge implements RegionEdge {
       replicas.poll(this.#waiting > 0);
       const problem = this.#lag() ?? (this.isResponsive ? services.mirror.failure : NO_REPLICA);
       if (problem === undefined) this.#healthyAt = performance.now();
-      this.#problem = performance.now() - this.#healthyAt < SHOWN_AFTER_MS ? undefined : problem;
+      this.#problem = performance.now() - this.#healthyAt < REPORT_AFTER_MS ? undefined : problem;
       const text = JSON.stringify([this.status(), [...services.failures]]);
-      if (text !== shown) this.#options.onChange();
-      shown = text;
+      if (text !== displayed) this.#options.onChange();
+      displayed = text;
     }
     this.#isClosed = true;
   }
@@ -95,7 +94,7 @@ export class ReplicatedEdge implements RegionEdge {
   }
 
   /** The reason that no replica can check the health of new pods, if Slipway depends on those checks. */
-  get obstacle(): ApplyRejection | undefined {
+  get blocker(): ApplyRejection | undefined {
     if (!this.isExclusive) return undefined;
     const { published, failure } = this.#publisher;
     const isWorking = this.isResponsive && (published !== undefined || failure === undefined);
@@ -156,7 +155,7 @@ export class ReplicatedEdge implements RegionEdge {
     const response = await this.#replicas.call<SmokeTestResponse>(replica, "/visit", {
       body,
       signal,
-      silenceMs: 0,
+      idleMs: 0,
     });
     if ("failure" in response) throw new Error(response.failure);
     return response;
@@ -168,10 +167,6 @@ export class ReplicatedEdge implements RegionEdge {
 
   lastVisit(host: string): number | undefined {
     return this.#replicas.lastVisit(host);
-  }
-
-  traffic(): readonly HostTraffic[] {
-    return this.#replicas.traffic();
   }
 
   takeSamples(): readonly TrafficSample[] {

@@ -16,7 +16,6 @@ import {
 const RETRY_MS = 1_000;
 
 export interface DesiredRoutes extends ReplicaRoutes {
-  /** The Service name of each host name that has a Service. */
   readonly services: ReadonlyMap<string, string>;
 }
 
@@ -26,7 +25,6 @@ export class RoutesPublisher {
   /** The last document that the ConfigMap is known to have contained. */
   stored: RoutesDocument | undefined = undefined;
   wanted: DesiredRoutes | undefined = undefined;
-  /** The reason the last write failed. */
   failure: string | undefined = undefined;
   readonly #namespace: NamespaceCache;
   readonly #name: string;
@@ -35,7 +33,7 @@ export class RoutesPublisher {
   #confirmed: DesiredRoutes | undefined = undefined;
   /** The deployments that the ConfigMap may contain. Undefined until the ConfigMap has been read. */
   #offered: ReadonlySet<string> | undefined = undefined;
-  #wantedText = "";
+  #desiredText = "";
   #isDue = false;
   /** The earliest time for the next attempt. Infinity while an attempt is in flight. */
   #attemptAt = 0;
@@ -60,8 +58,8 @@ export class RoutesPublisher {
 
   want(routes: DesiredRoutes): void {
     const text = JSON.stringify([routes, [...routes.services]]);
-    if (text === this.#wantedText) return;
-    this.#wantedText = text;
+    if (text === this.#desiredText) return;
+    this.#desiredText = text;
     this.wanted = routes;
     this.#isDue = true;
   }

@@ -3,12 +3,10 @@ import { goTo } from "@holdfast/ui";
 
 import type { ActivationResult } from "../../../database/activate.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
-import type { EnvironmentName, SlipwayClient } from "../../api/client.ts";
+import type { SlipwayClient } from "../../api/client.ts";
 import { OvertakenError } from "../session/action-tracker.ts";
-import type { ActionOptions, PerformAction } from "../session/session.ts";
+import type { ActionOptions, PerformAction, EnvironmentKey } from "../session/session.ts";
 import type { GuardedAction } from "./guarded-dialog.tsx";
-
-type EnvironmentKey = Required<EnvironmentName>;
 
 export const LIFT_HOLD_LABEL = "Lifting the hold";
 
@@ -121,7 +119,7 @@ export function cancelDeployAction(
     title: `Cancel #${number}?`,
     yes: "Cancel deployment",
     description: `Stops building or starting #${number}.`,
-    alwaysAsks: true,
+    alwaysConfirms: true,
     ...cancellation(perform, label, id),
   };
 }
@@ -161,7 +159,6 @@ export function restartAction(
   };
 }
 
-/** Returns the options for an action that stops or cancels a deployment. */
 export function stopActionOptions(id: string): ActionOptions {
   return {
     check: async (api) => {

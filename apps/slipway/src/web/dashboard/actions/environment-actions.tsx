@@ -3,9 +3,14 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
-import type { EnvironmentView } from "../../../operations/views.ts";
 import { ActionStatus, isActionPending } from "../components/action-status.tsx";
-import { useEnvironment, useEnvironmentAction, useRollbackTargets } from "../session/session.ts";
+import {
+  useEnvironment,
+  useEnvironmentAction,
+  useRollbackTargets,
+  type EnvironmentViewProps,
+  type EnvironmentKey,
+} from "../session/session.ts";
 import {
   isEnvironmentRunning,
   LIFT_HOLD_LABEL,
@@ -17,9 +22,7 @@ import {
 import { useGuardedAction } from "./guarded-dialog.tsx";
 import { TrafficSwitchDialog } from "./switch-dialog.tsx";
 
-type EnvironmentActionsProps = { readonly project: string; readonly environment: EnvironmentView };
-
-export function EnvironmentActions({ project, environment }: EnvironmentActionsProps): JSX.Element | null {
+export function EnvironmentActions({ project, environment }: EnvironmentViewProps): JSX.Element | null {
   const { name, live, liveNumber = 0, awaited, latest } = environment;
   const { tracked, perform } = useEnvironmentAction(project, name);
   const { value: targets = [] } = useRollbackTargets(project, name);
@@ -37,7 +40,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
       yes: "Stop",
       description: `Stops #${liveNumber}. In-flight requests get time to finish. New requests receive an offline page until you start the environment again.`,
       impact: { deployments: "held", supersedes: "requests" },
-      alwaysAsks: true,
+      alwaysConfirms: true,
       run: (guard) =>
         perform(
           "Stopping the environment",
@@ -90,10 +93,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
   );
 }
 
-type EnvironmentProps = { readonly project: string; readonly environment: string };
-
-/** Shows the progress or the outcome of the last action on an environment. */
-export function EnvironmentProgress(target: EnvironmentProps): JSX.Element {
+export function EnvironmentProgress(target: EnvironmentKey): JSX.Element {
   const { tracked } = useEnvironmentAction(target.project, target.environment);
   const held = useEnvironment(target.project, target.environment)?.held;
   if (tracked?.label === LIFT_HOLD_LABEL && tracked.outcome === "succeeded" && held !== undefined)
@@ -110,7 +110,7 @@ export function EnvironmentProgress(target: EnvironmentProps): JSX.Element {
 }
 
 /** Names the version that is live now, which can differ from the one that was live when the action ended. */
-function LiveNow({ project, environment }: EnvironmentProps): JSX.Element | null {
+function LiveNow({ project, environment }: EnvironmentKey): JSX.Element | null {
   const target = useEnvironment(project, environment);
   if (target === undefined) return null;
   if (target.liveNumber === undefined) return <> No version is live.</>;

@@ -6,12 +6,11 @@ import { UserText, ConfirmDialog } from "@holdfast/ui";
 import type { ComponentProps, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import type { RevisionGuard } from "../../../operations/revision-guard.ts";
+import type { RevisionGuard } from "../../../operations/dependencies.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { actionWarnings, type ActionImpact } from "./action-warnings.ts";
 
 type GuardedDialogProps = Omit<ComponentProps<typeof ConfirmDialog>, "onYes"> & {
-  /** The current state. */
   readonly environment: EnvironmentView;
   /** The revision at which the user began the action. The dialog cannot be confirmed at any other revision. */
   readonly seen: string;
@@ -57,7 +56,7 @@ export type GuardedAction = {
   readonly no?: string;
   readonly impact: ActionImpact;
   /** If true, the action needs confirmation even if nothing is in flight. */
-  readonly alwaysAsks?: boolean;
+  readonly alwaysConfirms?: boolean;
   readonly run: (guard: RevisionGuard) => void;
 };
 
@@ -71,7 +70,7 @@ export function useGuardedAction(environment: EnvironmentView): Guarded {
   const [requested, setRequested] = useState<GuardedAction & { readonly seen: string }>();
   return {
     begin: (action) => {
-      if (action.alwaysAsks === true || actionWarnings(environment, action.impact).length > 0)
+      if (action.alwaysConfirms === true || actionWarnings(environment, action.impact).length > 0)
         setRequested({ ...action, seen: environment.revision });
       else action.run({ ifRevision: environment.revision });
     },

@@ -3,19 +3,17 @@ import { errorText, formatTime } from "@holdfast/ui";
 import type { JSX, TargetedKeyboardEvent } from "preact";
 import { useState } from "preact/hooks";
 
-import type { RevisionGuard } from "../../../operations/revision-guard.ts";
+import type { RevisionGuard } from "../../../operations/dependencies.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import { HostList } from "../components/hosts.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { DeploySourceLabel } from "../components/source-text.tsx";
-import { useQuery, useEnvironmentAction } from "../session/session.ts";
+import { useQuery, useEnvironmentAction, type EnvironmentViewProps } from "../session/session.ts";
 import { performSwitch } from "./actions.ts";
 import { GuardedDialog } from "./guarded-dialog.tsx";
 
-type SwitchDialogProps = {
+type SwitchDialogProps = EnvironmentViewProps & {
   readonly kind: "rollback" | "promote";
-  readonly project: string;
-  readonly environment: EnvironmentView;
   /** If undefined, the user chooses among the targets that the server offers for a rollback. */
   readonly to?: DeploymentView;
   readonly onEnd: () => void;
@@ -51,16 +49,16 @@ function Switch({ kind, project, environment, seen, targets, error, onEnd }: Swi
   const [chosen, setChosen] = useState<string>();
   const target = targets.find(({ id }) => id === chosen) ?? targets[0];
   const isRollback = kind === "rollback";
-  const place = { project, environment: environment.name };
+  const ref = { project, environment: environment.name };
 
   const submit = (guard: RevisionGuard, reason: string | undefined): void => {
     if (target === undefined) return;
     const body = { ...guard, ...(reason !== undefined && { reason }) };
     performSwitch(perform, `${isRollback ? "Rolling back to" : "Promoting"} #${target.number}`, {
-      ...place,
+      ...ref,
       target: target.id,
       send: (api) =>
-        isRollback ? api.rollBack(place, { ...body, to: target.id }) : api.promote(target.id, body),
+        isRollback ? api.rollBack(ref, { ...body, to: target.id }) : api.promote(target.id, body),
       // During a canary, the target is already live, so only the end of the rollout shows that the rollback took effect.
       ...(isRollback && target.isLive && { isDone: ({ plan }) => plan.canary === undefined }),
     });

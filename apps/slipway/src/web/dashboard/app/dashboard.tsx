@@ -5,36 +5,101 @@ import {
   EmptyState,
   formatTime,
   linkTo,
-  type NavigationCount,
-  type NavigationEntry,
   renderPage,
-  type Route,
   SignIn,
   StatusIcon,
   useRoute,
+  type NavigationCount,
+  type NavigationEntry,
+  type Route,
+  type PageEntry,
+  type SearchSource,
+  type SearchItem,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
 
-import type { ProjectView } from "../../../operations/views.ts";
-import { isDeploying } from "../components/deployment-badge.ts";
+import { PRODUCTION } from "../../../model/environment-names.ts";
+import type { ProjectView, DeploymentView } from "../../../operations/views.ts";
+import { SlipwayClient } from "../../api/client.ts";
+import { AuditPage } from "../audit/audit-page.tsx";
+import { isDeploying, deploymentBadge } from "../components/deployment-badge.ts";
+import { environmentStatus } from "../components/environment-badge.ts";
 import { Page } from "../components/page.tsx";
+import { sourceCommit } from "../components/source-text.tsx";
+import { DeploymentPage } from "../deployments/deployment-page.tsx";
+import { DeploymentsPage } from "../deployments/deployments-page.tsx";
+import { EnvironmentPage, ENVIRONMENT_TABS } from "../environments/environment-page.tsx";
+import { MachinePage } from "../machine/machine-page.tsx";
+import { ProjectsPage } from "../projects/projects-page.tsx";
 import { useUrgentProblems } from "../projects/use-urgent-problems.ts";
-import { dashboardSearch } from "../search/dashboard-search.ts";
 import { ActionTracker } from "../session/action-tracker.ts";
-import { createClient, isUnauthorized } from "../session/connection.ts";
+import { isUnauthorized } from "../session/connection.ts";
 import { LiveUpdates } from "../session/live-updates.ts";
 import { QueryCache } from "../session/query-cache.ts";
-import { useHasRole, useIdentity } from "../session/role.tsx";
 import {
-  type Session,
+  useHasRole,
+  useIdentity,
   SessionProvider,
   useQuery,
   useRerender,
   useSession,
   useToken,
+  type Session,
 } from "../session/session.ts";
-import { ADMIN_PAGE_GROUP, PAGES } from "./pages.tsx";
+import { TokensPage } from "../tokens/tokens-page.tsx";
+
+/** The number of recent deployments that are searched. */
+const SEARCHED = 200;
+const RESULTS_PER_KIND = 6;
+/** The group of the pages that require the admin role. */
+const ADMIN_PAGE_GROUP = "Administration";
+
+/** The pages, in navigation order. */
+const PAGES: readonly PageEntry[] = [
+  {
+    name: "Projects",
+    icon: "layers",
+    group: "Applications",
+    section: "projects",
+    depth: 3,
+    show: (query, project, environment = PRODUCTION, tab = "") => {
+      if (!ENVIRONMENT_TABS.has(tab)) return undefined;
+      if (project === undefined) return <ProjectsPage />;
+      return <EnvironmentPage project={project} environment={environment} tab={tab} query={query} />;
+    },
+  },
+  {
+    name: "Deployments",
+    icon: "rocket",
+    group: "Applications",
+    section: "deployments",
+    depth: 1,
+    show: (query, id) =>
+      id === undefined ? <DeploymentsPage query={query} /> : <DeploymentPage id={id} query={query} />,
+  },
+  {
+    name: "Regions",
+    icon: "globe",
+    group: "Applications",
+    section: "machine",
+    show: () => <MachinePage />,
+  },
+  {
+    name: "Audit log",
+    icon: "audit",
+    group: ADMIN_PAGE_GROUP,
+    section: "audit",
+    show: (query) => <AuditPage query={query} />,
+  },
+  {
+    name: "Tokens",
+    icon: "key",
+    group: ADMIN_PAGE_GROUP,
+    section: "tokens",
+    show: () => <TokensPage />,
+  },
+];
 
 export function Dashboard(): JSX.Element {
   const { token, isSignedOut, signIn, signOut } = useToken();
@@ -46,7 +111,7 @@ export function Dashboard(): JSX.Element {
         logo="ship"
         heading="Sign in to Slipway"
         label="Token"
-        check={(input) => createClient(BASE_URL, input).projects()}
+        check={(input) => new SlipwayClient({ url: BASE_URL, token: input }).projects()}
         isUnauthorized={isUnauthorized}
         onToken={signIn}
       >
@@ -62,7 +127,7 @@ export function Dashboard(): JSX.Element {
 }
 
 function openSession(token: string | undefined, end: () => void): Session {
-  const api = createClient(BASE_URL, token);
+  const api = new SlipwayClient({ url: BASE_URL, token });
   const queries = new QueryCache((error) => {
     if (isUnauthorized(error)) end();
   });
@@ -146,4 +211,55 @@ function CurrentPage({ route }: { readonly route: Route }): JSX.Element {
       </EmptyState>
     </Page>
   );
+}
+
+function dashboardSearch(api: SlipwayClient): SearchSource {
+  const find = async (text: string): Promise<readonly SearchItem[]> => {
+    const [projects, deployments] = await Promise.all([api.projects(), api.deployments({ limit: SEARCHED })]);
+    const words = text.toLowerCase().split(/\s+/);
+    const best = (candidates: readonly Candidate[]): readonly SearchItem[] =>
+      candidates
+        .filter(({ item, terms }) =>
+          words.every((word) => [item.title, ...terms].some((term) => term.toLowerCase().includes(word))),
+        )
+        .map(({ item }) => item)
+        .toSorted((a, b) => Number(b.title === text) - Number(a.title === text))
+        .slice(0, RESULTS_PER_KIND);
+    return [...best(projects.flatMap(listEnvironments)), ...best(deployments.map(toCandidate))];
+  };
+  return { subjects: "projects, domains, deployments, commits", find };
+}
+
+type Candidate = { readonly item: SearchItem; readonly terms: readonly string[] };
+
+function environmentLabel(project: string, environment: string): string {
+  return environment === PRODUCTION ? project : `${project} ${environment}`;
+}
+
+function listEnvironments({ name: project, environments }: ProjectView): readonly Candidate[] {
+  return environments.map((environment) => ({
+    terms: environment.hosts,
+    item: {
+      title: environmentLabel(project, environment.name),
+      detail: environment.name === PRODUCTION ? "Project" : "Preview",
+      icon: "layers",
+      state: environmentStatus(environment),
+      href: linkTo(["projects", project, environment.name]),
+    },
+  }));
+}
+
+function toCandidate(deployment: DeploymentView): Candidate {
+  const { id, project, environment, number, source } = deployment;
+  const git = sourceCommit(source);
+  return {
+    terms: [id, git?.commit ?? "", git?.branch ?? "", git?.message ?? ""],
+    item: {
+      title: `${environmentLabel(project, environment)} #${number}`,
+      detail: git?.message ?? id,
+      icon: "rocket",
+      state: deploymentBadge(deployment),
+      href: linkTo(["deployments", id]),
+    },
+  };
 }

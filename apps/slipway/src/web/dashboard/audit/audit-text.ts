@@ -29,7 +29,7 @@ const VERBS: Readonly<Record<string, string>> = {
 /** Formatters for details that need a label. */
 const DETAILS: Readonly<Record<string, (value: string, formatTime: (ms: number) => string) => string>> = {
   number: (number) => `#${number}`,
-  trigger: (way) => `via ${way}`,
+  trigger: (trigger) => `via ${trigger}`,
   skipCanary: () => "without a canary",
   from: (before) => `previous: ${before}`,
   abandoned: (deployments) => `abandoned: ${deployments}`,

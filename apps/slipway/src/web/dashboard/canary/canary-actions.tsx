@@ -3,18 +3,16 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { CanaryAction, CanaryView } from "../../../operations/canary-view.ts";
-import type { RevisionGuard } from "../../../operations/revision-guard.ts";
+import type { RevisionGuard } from "../../../operations/dependencies.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
 import { GuardedDialog } from "../actions/guarded-dialog.tsx";
 import { isActionPending } from "../components/action-status.tsx";
 import { OvertakenError, type ObservedOutcome } from "../session/action-tracker.ts";
-import { useHasRole } from "../session/role.tsx";
-import { useEnvironmentAction, type PerformAction } from "../session/session.ts";
+import { useHasRole, useEnvironmentAction, type PerformAction } from "../session/session.ts";
 
 type Offer = {
   readonly name: string;
-  /** The label shown while the action is in progress. */
   readonly label: string;
   readonly description: string;
   /** The states that the action leads to. */

@@ -1,24 +1,48 @@
 /** Shows a canary rollout: its state, its share of traffic, and its steps with their evidence. */
 import {
   Badge,
-  type BadgeState,
   DetailList,
-  type DetailRow,
   formatElapsed,
   formatTime,
   linkTo,
   Section,
   TextLink,
   UserText,
+  formatCount,
+  type BadgeState,
+  type DetailRow,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { failureRatesText } from "../../../model/canary-evidence.ts";
+import { failureRatesText, type VersionStats } from "../../../model/canary-evidence.ts";
+import type { CanaryVerdict } from "../../../model/canary-verdict.ts";
+import type { RegionComparison } from "../../../model/canary.ts";
 import type { CanaryStepView, CanaryView } from "../../../operations/canary-view.ts";
-import type { EnvironmentView } from "../../../operations/views.ts";
+import type { EnvironmentViewProps } from "../session/session.ts";
 import { useCanaryControls } from "./canary-actions.tsx";
-import { CanaryEvidence } from "./canary-evidence.tsx";
 
+const VERDICTS: Readonly<Record<CanaryVerdict, BadgeState>> = {
+  healthy: { word: "Healthy", mark: "done" },
+  unhealthy: { word: "Unhealthy", mark: "fail" },
+  "not-enough-data": { word: "Not enough data", mark: "wait" },
+};
+
+const milliseconds = (ms: number | undefined): string => (ms === undefined ? "–" : `${ms} ms`);
+
+const ROWS: readonly (readonly [name: string, value: (version: VersionStats) => string])[] = [
+  ["Requests", ({ requests }) => formatCount(requests)],
+  ["Server errors", (version) => `${formatCount(version.serverErrors)} (${version.serverErrorPercent}%)`],
+  ["Client errors", (version) => `${formatCount(version.clientErrors)} (${version.clientErrorPercent}%)`],
+  [
+    "Incomplete responses",
+    ({ incomplete, incompletePercent }) =>
+      incomplete === undefined ? "–" : `${formatCount(incomplete)} (${incompletePercent}%)`,
+  ],
+  ["Requests not compared", ({ excluded = 0 }) => formatCount(excluded)],
+  ["Latency p50", ({ latency }) => milliseconds(latency?.p50)],
+  ["Latency p90", ({ latency }) => milliseconds(latency?.p90)],
+  ["Latency p99", ({ latency }) => milliseconds(latency?.p99)],
+];
 const STATES: Readonly<Record<CanaryView["state"], BadgeState>> = {
   pending: { word: "Pending", mark: "wait" },
   running: { word: "Running", mark: "run" },
@@ -35,18 +59,15 @@ const NOT_RUN: BadgeState = { word: "Not run", mark: "stopped" };
 const NO_VERDICT: BadgeState = { word: "No verdict", mark: "warn" };
 const SECOND_MS = 1_000;
 
-type EnvironmentProps = { readonly project: string; readonly environment: EnvironmentView };
-
 /** Shows the running rollout of an environment, or the rollout of its newest deployment if that was rolled back. */
-export function EnvironmentCanary({ project, environment }: EnvironmentProps): JSX.Element {
+export function EnvironmentCanary({ project, environment }: EnvironmentViewProps): JSX.Element {
   const latest = environment.latest?.canary;
   const canary = environment.canary ?? (latest?.state === "rolled-back" ? latest : undefined);
   return <CanaryRollout project={project} environment={environment} canary={canary} hasLink />;
 }
 
-type RolloutProps = EnvironmentProps & {
+type RolloutProps = EnvironmentViewProps & {
   readonly canary: CanaryView | undefined;
-  /** If true, links to the canary's deployment. */
   readonly hasLink?: boolean;
 };
 
@@ -77,10 +98,12 @@ export function CanaryRollout({ project, environment, canary, hasLink = false }:
 function listDetails(canary: CanaryView, hasLink: boolean): readonly DetailRow[] {
   const { deployment, baseline, percent, steps, deadline, beforeRelease } = canary;
   const link = (id: string): JSX.Element => <TextLink href={linkTo(["deployments", id])} text={id} />;
+  const history =
+    beforeRelease?.requests === 0 ? "No requests" : beforeRelease && failureRatesText(beforeRelease);
   const versions: readonly DetailRow[] = [
     ["Canary", hasLink ? link(deployment) : undefined],
     ["Compared with", baseline && link(baseline)],
-    ["Before the release command", beforeRelease && historyText(beforeRelease)],
+    ["Before the release command", history],
   ];
   if (!steps.some(({ status }) => status === "running")) return versions;
   const shares = new Map(Object.entries(percent));
@@ -92,10 +115,6 @@ function listDetails(canary: CanaryView, hasLink: boolean): readonly DetailRow[]
     ["Time left", leftMs === 0 ? undefined : `At least ${formatElapsed(leftMs)}`],
     ["Step deadline", canary.state === "waiting" ? deadline && deadlineText(deadline) : undefined],
   ];
-}
-
-function historyText(history: NonNullable<CanaryView["beforeRelease"]>): string {
-  return history.requests === 0 ? "No requests" : failureRatesText(history);
 }
 
 function deadlineText({ at, result }: NonNullable<CanaryView["deadline"]>): string {
@@ -145,5 +164,35 @@ function Step({ step, rollout }: StepProps): JSX.Element {
         </details>
       )}
     </li>
+  );
+}
+
+function CanaryEvidence({ evidence }: { readonly evidence: RegionComparison }): JSX.Element {
+  const { region, verdict, reason, live, canary } = evidence;
+  return (
+    <div class="canary-evidence">
+      <table>
+        <caption>
+          <UserText>{region}</UserText> <Badge {...VERDICTS[verdict]} />
+        </caption>
+        <thead>
+          <tr>
+            <th scope="col">Metric</th>
+            <th scope="col">Live</th>
+            <th scope="col">Canary</th>
+          </tr>
+        </thead>
+        <tbody>
+          {ROWS.map(([name, value]) => (
+            <tr key={name}>
+              <th scope="row">{name}</th>
+              <td>{value(live)}</td>
+              <td>{value(canary)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <p class="soft">{reason}</p>
+    </div>
   );
 }

@@ -2,7 +2,6 @@ import type { JSX } from "preact";
 
 import { useQuery } from "../session/session.ts";
 
-/** Renders a host name as a link to its application. */
 export function HostLink({ host }: { readonly host: string }): JSX.Element {
   const { value } = useQuery("machine", (api) => api.machine());
   if (value === undefined) return <bdi>{host}</bdi>;

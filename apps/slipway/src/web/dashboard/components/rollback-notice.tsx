@@ -10,13 +10,13 @@ type RollbackNoticeProps = { readonly deployment: DeploymentView; readonly class
 /** Says when and why a rollback took the traffic away from a deployment, unless the deployment has been live since. */
 export function RollbackNotice({
   deployment: { id, project, environment },
-  class: look,
+  class: className,
 }: RollbackNoticeProps): JSX.Element | null {
   const { value: history } = useSwitchHistory(project, environment);
   const last = history?.find(({ fromId, toId }) => fromId === id || toId === id);
   if (last?.kind !== "rollback" || last.toId === id) return null;
   return (
-    <span class={`rolled-back ${look}`}>
+    <span class={`rolled-back ${className}`}>
       This version was rolled back at <Timestamp time={last.at} />
       {last.reason === null ? "." : <UserText>{`: ${last.reason}`}</UserText>}
     </span>

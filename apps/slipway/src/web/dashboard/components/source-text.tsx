@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import type { DeploymentSource } from "../../../model/deployment-source.ts";
 
 const COMMIT_CHARACTERS = 7;
-const SHOWN_OF_DIGEST = /(@sha256:.{12}).*/;
+const DIGEST_PREFIX = /(@sha256:.{12}).*/;
 
 export function DeploySourceLabel({ source }: { readonly source: DeploymentSource }): JSX.Element {
   switch (source.kind) {
@@ -24,7 +24,7 @@ export function DeploySourceLabel({ source }: { readonly source: DeploymentSourc
         </>
       );
     case "image":
-      return <UserText>{source.image.replace(SHOWN_OF_DIGEST, "$1")}</UserText>;
+      return <UserText>{source.image.replace(DIGEST_PREFIX, "$1")}</UserText>;
     case "deployment":
       if (source.original !== undefined)
         return (

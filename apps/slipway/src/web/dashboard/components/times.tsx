@@ -6,21 +6,19 @@ import { useEffect, useState } from "preact/hooks";
 
 /** Renders "14:32:20" for today, or "19 Dec 14:32" for another day. */
 export function Timestamp({ time }: { readonly time: number }): JSX.Element {
-  const exact = new Date(time).toISOString();
-  return (
-    <time dateTime={exact} title={exact}>
-      {formatTime(time, Date.now())}
-    </time>
-  );
+  return <Time time={time} text={formatTime(time, Date.now())} />;
 }
 
 /** Renders the time since or until `time`, updated every second. */
 export function RelativeTime({ time }: { readonly time: number }): JSX.Element {
-  const now = useNow();
+  return <Time time={time} text={formatElapsed(wholeSeconds(Math.abs(useNow() - time)))} />;
+}
+
+function Time({ time, text }: { readonly time: number; readonly text: string }): JSX.Element {
   const exact = new Date(time).toISOString();
   return (
     <time dateTime={exact} title={exact}>
-      {formatElapsed(wholeSeconds(Math.abs(now - time)))}
+      {text}
     </time>
   );
 }
@@ -35,8 +33,7 @@ export function Duration({ from, to }: DurationProps): JSX.Element {
 
 /** Rounds to whole seconds, because the timer updates only once a second. */
 function wholeSeconds(ms: number): number {
-  const rounded = Math.round(ms / 1_000) * 1_000;
-  return rounded < 1_000 ? 1_000 : rounded;
+  return Math.max(1, Math.round(ms / SECOND_MS)) * SECOND_MS;
 }
 
 const SECOND_MS = 1_000;

@@ -22,7 +22,6 @@ import { useAction, useEnvironment, useEnvironmentAction, type PerformAction } f
 type Offer = {
   readonly name: string;
   readonly does: (deployment: DeploymentView) => string;
-  /** The label shown while the action is in progress. */
   readonly label: string;
 };
 
@@ -130,7 +129,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
     else if (action === "redeploy")
       guarded.begin({
         ...redeployAction(shared.perform, target, deployment),
-        alwaysAsks: !isLive && environment.live !== undefined,
+        alwaysConfirms: !isLive && environment.live !== undefined,
       });
     else if (action === "stop")
       guarded.begin({
@@ -185,11 +184,10 @@ function confirmation(
     title: `${yes} #${deployment.number}?`,
     yes,
     description: OFFERS[action].does(deployment),
-    alwaysAsks: true,
+    alwaysConfirms: true,
   };
 }
 
-/** Shows the progress or the outcome of the last actions on a deployment. */
 export function DeploymentProgress({ deployment }: { readonly deployment: DeploymentView }): JSX.Element {
   const { id, project, environment } = deployment;
   return (

@@ -9,16 +9,14 @@ import {
   isDeploying,
   deploymentBadge,
 } from "../components/deployment-badge.ts";
-import { DeploymentName } from "../components/deployment-name.tsx";
+import { DeploymentName } from "../components/environment-label.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { DeploySourceLabel } from "../components/source-text.tsx";
 import { Timestamp, Duration } from "../components/times.tsx";
 
 type DeploymentListProps = {
   readonly deployments: readonly DeploymentView[];
-  /** If true, each row shows its project. */
   readonly showsProject?: boolean;
-  /** Returns the button at the end of a row. */
   readonly actionOf?: (deployment: DeploymentView) => JSX.Element | undefined;
 };
 

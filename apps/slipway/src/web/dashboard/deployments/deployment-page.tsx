@@ -1,20 +1,25 @@
 /** The page of one deployment: its status or failure, available actions, steps, instances and log. */
 import {
   DetailList,
-  type DetailRow,
   errorText,
   linkTo,
-  type Route,
   Section,
   StatusIcon,
   TextLink,
   UserText,
+  Badge,
+  type DetailRow,
+  type Route,
+  type BadgeState,
 } from "@holdfast/ui";
 import { escapeLines } from "@holdfast/ui/text";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import type { InstanceStatus } from "../../../model/interfaces/region.ts";
 import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../../model/log-sources.ts";
+import type { VersionDifference } from "../../../model/version-diff.ts";
+import { workerLabel } from "../../../model/workers.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
 import { waitSuffix, releaseBlocker, imageWaitText } from "../../../text/wait-reasons.ts";
 import { CanaryRollout } from "../canary/canary-rollout.tsx";
@@ -25,22 +30,26 @@ import {
   deploymentBadge,
   statePhrase,
 } from "../components/deployment-badge.ts";
-import { DeploymentName } from "../components/deployment-name.tsx";
+import { DeploymentName } from "../components/environment-label.tsx";
 import { HostLink } from "../components/hosts.tsx";
 import { Page } from "../components/page.tsx";
+import { RestartCount } from "../components/restart-count.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { sourceCommit, DeploySourceLabel } from "../components/source-text.tsx";
 import { Timestamp, RelativeTime, Duration } from "../components/times.tsx";
-import { DeletionNoticeByName } from "../deletion/deletion-notice.tsx";
-import { parseLogSelection, selectLog } from "../logs/log-query.ts";
-import { LogViewer } from "../logs/log-view.tsx";
-import { RequireRole } from "../session/role.tsx";
-import { useDeployment, useEnvironment } from "../session/session.ts";
+import { DeletionNoticeByName } from "../deletion/delete-project.tsx";
+import { parseLogSelection, selectLog, LogViewer } from "../logs/log-view.tsx";
+import { RequireRole, useDeployment, useEnvironment } from "../session/session.ts";
 import { DeploymentActions, DeploymentProgress } from "./deployment-actions.tsx";
-import { InstanceList } from "./instances.tsx";
 import { DeploymentSteps } from "./steps.tsx";
-import { VersionDiff } from "./version-diff.tsx";
 
+const STATES: Readonly<Record<InstanceStatus, BadgeState>> = {
+  starting: { word: "Starting", mark: "run" },
+  healthy: { word: "Healthy", mark: "done" },
+  unready: { word: "Not ready", mark: "retry" },
+  restarting: { word: "Restarting", mark: "retry" },
+  stopping: { word: "Stopping", mark: "stopped" },
+};
 /** The number of log lines in the failure notice. The whole log is further down the page. */
 const FAILURE_LINES = 8;
 
@@ -209,7 +218,6 @@ function InternalError({
   );
 }
 
-/** Says what the deployment is currently doing or waiting for. */
 function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const { status, queuePlace, instances, trouble, steps } = deployment;
   if (isDeploymentHeld(deployment)) return <>{HELD_REASON}</>;
@@ -230,7 +238,7 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
   const unwell = [
     ...new Set(instances.filter((each) => each.status !== "healthy").map(({ region }) => region)),
   ];
-  const words = {
+  const text = {
     awaiting_upload: "The upload times out after one hour.",
     queued:
       queuePlace === undefined || queuePlace <= 1
@@ -247,5 +255,104 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
         : `Waiting for ${unwell.join(" and ")} to become healthy.`,
     verifying: "The instances are healthy. Slipway is sending a test request before it switches traffic.",
   }[status as string];
-  return <>{words}</>;
+  return <>{text}</>;
+}
+
+function VersionDiff({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
+  const { againstLive } = deployment;
+  if (againstLive === undefined) return null;
+  return (
+    <>
+      <h2>Differences from the live version</h2>
+      {againstLive.length === 0 ? (
+        <p class="card soft">The source, settings and variables are identical.</p>
+      ) : (
+        <ul class="lines">
+          {againstLive.map((difference) => (
+            <li key={`${difference.kind} ${difference.name}`}>
+              <Line difference={difference} />
+            </li>
+          ))}
+        </ul>
+      )}
+    </>
+  );
+}
+
+function Line({ difference }: { readonly difference: VersionDifference }): JSX.Element {
+  const { kind, name = "", change, before, after } = difference;
+  if (kind === "source") return <>Different source</>;
+  return (
+    <>
+      {kind === "variable" && "Variable "}
+      <code>
+        <UserText>{name}</UserText>
+      </code>
+      {kind === "variable" && ` ${change === "changed" ? "has a different value" : `was ${change}`}`}
+      {kind === "setting" && (
+        <>
+          : <UserText>{before ?? "not set"}</UserText> → <UserText>{after ?? "not set"}</UserText>
+        </>
+      )}
+    </>
+  );
+}
+
+function InstanceList({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
+  const instances = [deployment, ...(deployment.workers ?? [])].flatMap((each) => each.instances);
+  if (instances.length === 0) return null;
+  const workers = instances.length - deployment.instances.length;
+  return (
+    <Section
+      title="Instances"
+      note={`${deployment.instances.length} web${workers === 0 ? "" : `, ${workers} ${workers === 1 ? "worker" : "workers"}`}`}
+    >
+      <ul class="lines instances">
+        {instances.map((instance) => (
+          <InstanceRow key={`${instance.region} ${instance.worker} ${instance.index}`} instance={instance} />
+        ))}
+      </ul>
+    </Section>
+  );
+}
+
+type InstanceRowProps = { readonly instance: DeploymentDetail["instances"][number] };
+
+function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
+  const { region, worker, index, status, restarts, startedAt, lastExit } = instance;
+  const state =
+    worker !== undefined && status === "healthy" ? { ...STATES.healthy, word: "Running" } : STATES[status];
+  const name = worker === undefined ? region : workerLabel(worker, index);
+  return (
+    <li>
+      <span>
+        <b>
+          <UserText>{name}</UserText>
+          {worker === undefined && index > 0 && `-${index}`}
+        </b>{" "}
+        <small>{worker === undefined ? "web" : <UserText>{`worker in ${region}`}</UserText>}</small>
+      </span>
+      <small>
+        {startedAt !== undefined && (
+          <>
+            up <RelativeTime time={startedAt} />
+          </>
+        )}
+        <RestartCount count={restarts} />
+      </small>
+      <Badge {...state} />
+      {lastExit !== undefined && (
+        <details open={status !== "healthy"}>
+          <summary>
+            Exited <Timestamp time={lastExit.at} />: <UserText>{lastExit.reason}</UserText>
+          </summary>
+          {lastExit.lastLines.length > 0 && (
+            <pre tabIndex={0} aria-label={`Last log lines of ${name}`} dir="ltr">
+              {lastExit.lastLines.join("\n")}
+            </pre>
+          )}
+        </details>
+      )}
+    </li>
+  );
 }

@@ -101,14 +101,14 @@ type AttemptProps = {
 
 function Attempt({ step, scale, isActive, showsAttempt }: AttemptProps): JSX.Element {
   const { name, attempt, status, begunAt, endedAt, note } = step;
-  const look = status === "begun" && !isActive ? UNFINISHED : APPEARANCES[status];
+  const appearance = status === "begun" && !isActive ? UNFINISHED : APPEARANCES[status];
   return (
     <li class="line">
       <span class="step">
-        <StatusIcon mark={look.mark} />
+        <StatusIcon mark={appearance.mark} />
         <span>
           <b>{formatName(name)}</b> {showsAttempt && <small>attempt {attempt}</small>}{" "}
-          <span class="unseen">{look.word}</span>
+          <span class="unseen">{appearance.word}</span>
           {note !== undefined && (
             <small class="note" title={note}>
               <UserText>{note}</UserText>
@@ -121,9 +121,11 @@ function Attempt({ step, scale, isActive, showsAttempt }: AttemptProps): JSX.Ele
           Ran again at <Timestamp time={begunAt} />
         </small>
       ) : (
-        <TimelineTrack scale={scale} spans={[{ from: begunAt, to: endedAt, fill: look.fill }]} />
+        <TimelineTrack scale={scale} spans={[{ from: begunAt, to: endedAt, fill: appearance.fill }]} />
       )}
-      <span class="took">{look === UNFINISHED ? look.word : <Duration from={begunAt} to={endedAt} />}</span>
+      <span class="took">
+        {appearance === UNFINISHED ? appearance.word : <Duration from={begunAt} to={endedAt} />}
+      </span>
     </li>
   );
 }

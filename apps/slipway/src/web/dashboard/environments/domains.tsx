@@ -15,16 +15,18 @@ import { useState } from "preact/hooks";
 import type { CertificateState } from "../../../model/interfaces/certificates.ts";
 import type { DomainView } from "../../../operations/domains.ts";
 import type { EnvironmentName } from "../../api/client.ts";
-import { ActionStatus, isActionPending } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending, submitAndClear } from "../components/action-status.tsx";
 import { HostLink } from "../components/hosts.tsx";
-import { submitAndClear } from "../components/submit-form.ts";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
-import { RequireRole } from "../session/role.tsx";
-import { useQuery, useAction, type ActionOptions } from "../session/session.ts";
+import {
+  RequireRole,
+  useQuery,
+  useAction,
+  type ActionOptions,
+  type EnvironmentKey,
+} from "../session/session.ts";
 
-type DomainsProps = { readonly project: string; readonly environment: string };
-
-export function DomainSettings({ project, environment }: DomainsProps): JSX.Element {
+export function DomainSettings({ project, environment }: EnvironmentKey): JSX.Element {
   const target = { project, environment };
   const key = `domains ${project} ${environment}`;
   const { value: domains, error } = useQuery(key, (api) => api.domains(target));

@@ -4,11 +4,11 @@ import {
   errorText,
   Icon,
   linkTo,
-  type Route,
   Section,
-  type Tab,
   Tabs,
   UserText,
+  type Route,
+  type Tab,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
@@ -22,20 +22,21 @@ import { EnvironmentCanary } from "../canary/canary-rollout.tsx";
 import { DELETED_STATUS, environmentStatus } from "../components/environment-badge.ts";
 import { EnvironmentLabel } from "../components/environment-label.tsx";
 import { Page } from "../components/page.tsx";
-import { DeleteProject } from "../deletion/delete-project.tsx";
-import { DeletionNotice } from "../deletion/deletion-notice.tsx";
-import { logCommand, parseLogSelection } from "../logs/log-query.ts";
+import { DeleteProject, DeletionNotice } from "../deletion/delete-project.tsx";
+import { logCommand, parseLogSelection, selectLog, LogViewer } from "../logs/log-view.tsx";
 import { useErrorAlarms } from "../projects/use-urgent-problems.ts";
-import { RequireRole } from "../session/role.tsx";
-import { useQuery } from "../session/session.ts";
+import {
+  RequireRole,
+  useQuery,
+  useDeployment,
+  type EnvironmentViewProps,
+  type EnvironmentKey,
+} from "../session/session.ts";
 import { TrafficCharts } from "../traffic/traffic-charts.tsx";
 import { DomainSettings } from "./domains.tsx";
-import { SwitchHistory } from "./history.tsx";
-import { HoldNotice } from "./hold-notice.tsx";
-import { LiveLogs } from "./live-logs.tsx";
 import { LiveVersion, NoLiveDeployment } from "./live-version.tsx";
 import { RecentDeployments } from "./recent-deployments.tsx";
-import { FailedSwitches, PendingSwitches } from "./switch-notices.tsx";
+import { SwitchHistory, HoldNotice, FailedSwitches, PendingSwitches } from "./switch-notices.tsx";
 import { VariableSettings } from "./variables.tsx";
 
 /** The name of each tab, by the last segment of its path. */
@@ -51,9 +52,7 @@ export const ENVIRONMENT_TABS: ReadonlyMap<string, string> = new Map([
 const CRUMBS = [{ name: "Projects", href: linkTo(["projects"]) }];
 const RECENT_DEPLOYMENTS = 5;
 
-type EnvironmentPageProps = {
-  readonly project: string;
-  readonly environment: string;
+type EnvironmentPageProps = EnvironmentKey & {
   readonly tab: string;
   readonly query: Route["query"];
 };
@@ -82,7 +81,7 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
     <Page
       {...page}
       state={status}
-      summary={<Summary project={project} environment={target} phrase={status.phrase} />}
+      summary={[page.heading, ` ${status.phrase}${healthText(target)}.`]}
       actions={
         <>
           <EnvironmentChoice project={found} shown={environment} tab={tab} />
@@ -129,21 +128,6 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
   );
 }
 
-type SummaryProps = {
-  readonly project: string;
-  readonly environment: EnvironmentView;
-  readonly phrase: string;
-};
-
-function Summary({ project, environment, phrase }: SummaryProps): JSX.Element {
-  return (
-    <>
-      <EnvironmentLabel project={project} environment={environment.name} /> {phrase}
-      {healthText(environment)}.
-    </>
-  );
-}
-
 /** The settings apply to the whole project, so a preview shows them only if the project has no production environment. */
 function hasSettings({ deletion, environments }: ProjectView, environment: string): boolean {
   return (
@@ -173,13 +157,11 @@ function cliCommand(project: string, environment: string, tab: string): readonly
   return ["status", project, ...inEnvironment];
 }
 
-type EnvironmentProps = { readonly project: string; readonly environment: EnvironmentView };
-
 function Overview({
   project,
   environment,
   query,
-}: EnvironmentProps & { readonly query: Route["query"] }): JSX.Element {
+}: EnvironmentViewProps & { readonly query: Route["query"] }): JSX.Element {
   const { name, latest } = environment;
   return (
     <>
@@ -199,7 +181,7 @@ function Overview({
 }
 
 /** Explains why the environment is not serving, with a link to the details. */
-function ProblemNotice({ project, environment }: EnvironmentProps): JSX.Element | null {
+function ProblemNotice({ project, environment }: EnvironmentViewProps): JSX.Element | null {
   const { name, live, instances, isStopped, awaited, startFailure } = environment;
   if (awaited !== undefined) {
     return (
@@ -279,5 +261,35 @@ function PlanSummary({ environment }: { readonly environment: EnvironmentView })
         </p>
       ))}
     </section>
+  );
+}
+
+type LiveLogsProps = {
+  /** The ID of the deployment whose logs are shown. It was live when the user opened the tab. */
+  readonly shown: string;
+  readonly live: string;
+  readonly query: Route["query"];
+  readonly onShowLive: () => void;
+};
+
+/** Shows the logs of an environment's version. A switch of the traffic does not replace the lines that the user is reading. */
+function LiveLogs({ shown, live, query, onShowLive }: LiveLogsProps): JSX.Element {
+  const { value: deployment } = useDeployment(shown);
+  return (
+    <div class="live-logs">
+      {shown !== live && (
+        <div class="notice retry with-action" role="status">
+          <p>
+            These are the logs of{" "}
+            <a href={linkTo(["deployments", shown])}>
+              {deployment === undefined ? shown : `#${deployment.number}`}
+            </a>
+            , which is no longer live.
+          </p>
+          <button onClick={onShowLive}>Show the live version</button>
+        </div>
+      )}
+      <LogViewer {...parseLogSelection(shown, query, ALL_INSTANCES_LOG)} onChange={selectLog} />
+    </div>
   );
 }

@@ -1,13 +1,13 @@
 /** The live version of an environment: its source, its addresses, and its instances and workers. */
-import { EmptyState, errorText, Icon, linkTo, UserText, Section } from "@holdfast/ui";
+import { EmptyState, errorText, Icon, linkTo, UserText, Section, Badge, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import type { EnvironmentView } from "../../../operations/views.ts";
+import type { EnvironmentView, DeploymentDetail, RegionInstance } from "../../../operations/views.ts";
 import { HostLink } from "../components/hosts.tsx";
+import { RestartCount } from "../components/restart-count.tsx";
 import { sourceCommit, DeploySourceLabel } from "../components/source-text.tsx";
 import { Timestamp, RelativeTime } from "../components/times.tsx";
 import { useDeployment } from "../session/session.ts";
-import { RegionSummary } from "./region-summary.tsx";
 
 export function LiveVersion({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   return environment.live === undefined ? (
@@ -86,4 +86,68 @@ function Live({ id, environment }: LiveProps): JSX.Element {
       <RegionSummary deployment={deployment} />
     </div>
   );
+}
+
+function RegionSummary({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element {
+  const { project, environment, regions, instances, workers = [] } = deployment;
+  return (
+    <Section
+      title="Instances"
+      actions={<a href={linkTo(["projects", project, environment, "logs"])}>View logs</a>}
+    >
+      <ul class="lines instances">
+        {regions.map((region) => (
+          <Row
+            key={region}
+            name={region}
+            kind="region"
+            instances={instances.filter((each) => each.region === region)}
+          />
+        ))}
+        {workers.map((worker) => (
+          <Row key={`worker ${worker.name}`} name={worker.name} kind="worker" instances={worker.instances} />
+        ))}
+      </ul>
+      {deployment.notes?.map((note) => (
+        <p key={note} class="notice">
+          <UserText>{note}</UserText>
+        </p>
+      ))}
+    </Section>
+  );
+}
+
+type RowProps = {
+  readonly name: string;
+  readonly kind: string;
+  readonly instances: readonly RegionInstance[];
+};
+
+function Row({ name, kind, instances }: RowProps): JSX.Element {
+  const healthy = instances.filter(({ status }) => status === "healthy").length;
+  const restarts = instances.reduce((sum, each) => sum + each.restarts, 0);
+  return (
+    <li>
+      <span>
+        <b>
+          <UserText>{name}</UserText>
+        </b>{" "}
+        <small>{kind}</small>
+      </span>
+      <small>
+        {instances.length === 0 ? "No instances" : `${healthy} of ${instances.length} healthy`}
+        <RestartCount count={restarts} />
+      </small>
+      <Badge {...toState(instances, healthy)} />
+    </li>
+  );
+}
+
+function toState(instances: readonly RegionInstance[], healthy: number): BadgeState {
+  if (instances.length === 0) return { word: "Not running", mark: "stopped" };
+  if (instances.every(({ status }) => status === "stopping")) return { word: "Stopping", mark: "stopped" };
+  if (healthy === instances.length) return { word: "Healthy", mark: "done" };
+  if (instances.every(({ status }) => status === "healthy" || status === "starting"))
+    return { word: "Starting", mark: "run" };
+  return healthy === 0 ? { word: "Failing", mark: "fail" } : { word: "Degraded", mark: "warn" };
 }

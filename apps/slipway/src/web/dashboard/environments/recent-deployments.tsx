@@ -3,18 +3,21 @@ import { EmptyState, errorText, linkTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
+import type { DeploymentView } from "../../../operations/views.ts";
 import { TrafficSwitchDialog } from "../actions/switch-dialog.tsx";
 import { isActionPending } from "../components/action-status.tsx";
 import { DeploymentList } from "../deployments/deployment-list.tsx";
-import { RequireRole } from "../session/role.tsx";
-import { useQuery, useEnvironmentAction, useRollbackTargets } from "../session/session.ts";
+import {
+  RequireRole,
+  useQuery,
+  useEnvironmentAction,
+  useRollbackTargets,
+  type EnvironmentViewProps,
+} from "../session/session.ts";
 
 const PAGE_LENGTH = 50;
 
-type RecentDeploymentsProps = {
-  readonly project: string;
-  readonly environment: EnvironmentView;
+type RecentDeploymentsProps = EnvironmentViewProps & {
   /** If set, the list shows only this many deployments and has no further pages. */
   readonly limit?: number;
   /** The pagination cursor from the URL. */

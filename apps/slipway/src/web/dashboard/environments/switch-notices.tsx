@@ -1,17 +1,25 @@
 /** The notices for rollbacks, promotions and restarts that are in flight, or have failed since the last traffic switch. */
 
-import { linkTo, UserText } from "@holdfast/ui";
+import { linkTo, UserText, StatusIcon, EmptyState, errorText, TextLink } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import type { ActivationKind } from "../../../model/activation.ts";
 import type { RequestView } from "../../../operations/request-views.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { requestText } from "../../../text/wait-reasons.ts";
-import { cancelRequestAction } from "../actions/actions.ts";
+import { cancelRequestAction, LIFT_HOLD_LABEL, readEnvironment } from "../actions/actions.ts";
 import { useGuardedAction } from "../actions/guarded-dialog.tsx";
 import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { Timestamp } from "../components/times.tsx";
-import { RequireRole } from "../session/role.tsx";
-import { useAction, useDeployment } from "../session/session.ts";
+import {
+  RequireRole,
+  useAction,
+  useDeployment,
+  useEnvironmentAction,
+  useSwitchHistory,
+  type EnvironmentViewProps,
+  type EnvironmentKey,
+} from "../session/session.ts";
 
 export function PendingSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   // The outcome is shown outside the notice, because the notice disappears when its request ends.
@@ -80,4 +88,108 @@ function FailedSwitch({ id, since }: { readonly id: string; readonly since: numb
       </p>
     </section>
   );
+}
+
+const STILL_HELD = "A deployment that is already Held goes live only if you promote it.";
+
+export function HoldNotice({ project, environment }: EnvironmentViewProps): JSX.Element {
+  const { name, held } = environment;
+  const { begin, dialog } = useGuardedAction(environment);
+  const { tracked, perform } = useEnvironmentAction(project, name);
+  const target = { project, environment: name };
+  const lift = (): void =>
+    begin({
+      title: "Lift the hold?",
+      yes: "Lift hold",
+      description: STILL_HELD,
+      impact: { deployments: "released" },
+      run: (guard) =>
+        perform(LIFT_HOLD_LABEL, (api) => api.unpin(target, guard), {
+          check: async (api) => {
+            const now = (await readEnvironment(api, target))?.held;
+            // A new hold does not show whether the earlier hold was lifted.
+            return now === undefined || (now.at !== held?.at && "unverified");
+          },
+          reportsSuccess: true,
+          note: STILL_HELD,
+        }),
+    });
+  return (
+    <>
+      {held !== undefined && <Notice held={held} isDisabled={isActionPending(tracked)} onLift={lift} />}
+      {dialog}
+    </>
+  );
+}
+
+type NoticeProps = {
+  readonly held: NonNullable<EnvironmentView["held"]>;
+  readonly isDisabled: boolean;
+  readonly onLift: () => void;
+};
+
+function Notice({ held: { upTo, actor, at, reason }, isDisabled, onLift }: NoticeProps): JSX.Element {
+  return (
+    <section class="notice retry with-action" aria-label="Rolled back">
+      <p>
+        <StatusIcon mark="pause" /> Rolled back by <UserText>{actor}</UserText>, <Timestamp time={at} />
+        {reason !== undefined && (
+          <>
+            : <UserText>{reason}</UserText>
+          </>
+        )}
+        . Deployments up to #{upTo} are on hold and will not go live automatically. Newer deployments are not
+        affected.
+      </p>
+      <RequireRole needs="deploy">
+        <button disabled={isDisabled} onClick={onLift}>
+          Lift hold
+        </button>
+      </RequireRole>
+    </section>
+  );
+}
+
+const VERBS: Readonly<Record<ActivationKind, string>> = {
+  deploy: "",
+  promote: "Promoted",
+  rollback: "Rolled back to",
+  wake: "Started",
+};
+
+export function SwitchHistory({ project, environment }: EnvironmentKey): JSX.Element {
+  const { value: history, error } = useSwitchHistory(project, environment);
+  if (error !== undefined) return <p class="problem">{errorText(error)}</p>;
+  if (history?.length === 0)
+    return (
+      <EmptyState icon="audit" title="No deployment has gone live yet">
+        Each switch of the traffic appears here, including rollbacks.
+      </EmptyState>
+    );
+  return (
+    <ol class="lines switches">
+      {history?.map(({ id, kind, fromId, fromNumber, toId, toNumber, actor, reason, at }) => (
+        <li key={id}>
+          <Timestamp time={at} />
+          <span>
+            {VERBS[kind]} <TextLink href={linkTo(["deployments", toId])} text={displayName(toId, toNumber)} />
+            {/* A deployment goes live automatically, so no actor is shown. */}
+            {kind === "deploy" ? " went live" : <UserText>{` (by ${actor})`}</UserText>}
+            <span class="more">
+              {fromId !== null && fromId !== toId && (
+                <>
+                  Previous: <UserText>{displayName(fromId, fromNumber)}</UserText>.{" "}
+                </>
+              )}
+              {reason !== null && <UserText>{reason}</UserText>}
+            </span>
+          </span>
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+function displayName(id: string, number: number | undefined): string {
+  return number === undefined ? id : `#${number}`;
 }

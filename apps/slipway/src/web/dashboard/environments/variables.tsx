@@ -5,18 +5,14 @@ import { useState } from "preact/hooks";
 
 import { ALL_PREVIEWS } from "../../../model/environment-names.ts";
 import type { NewVariable, VariableView } from "../../../operations/variables.ts";
-import { ActionStatus, isActionPending } from "../components/action-status.tsx";
-import { submitAndClear } from "../components/submit-form.ts";
+import { ActionStatus, isActionPending, submitAndClear } from "../components/action-status.tsx";
 import { Timestamp } from "../components/times.tsx";
-import { RequireRole } from "../session/role.tsx";
-import { useQuery, useAction } from "../session/session.ts";
+import { RequireRole, useQuery, useAction, type EnvironmentKey } from "../session/session.ts";
 import { VariableForm } from "./variable-form.tsx";
 
-type EnvironmentProps = { readonly project: string; readonly environment: string };
-
-export function VariableSettings({ project, environment }: EnvironmentProps): JSX.Element {
+export function VariableSettings({ project, environment }: EnvironmentKey): JSX.Element {
   const [isForPreviews, setForPreviews] = useState(false);
-  const shown = isForPreviews ? ALL_PREVIEWS : environment;
+  const displayed = isForPreviews ? ALL_PREVIEWS : environment;
   return (
     <>
       <p class="lead">
@@ -26,12 +22,12 @@ export function VariableSettings({ project, environment }: EnvironmentProps): JS
           Show variables for {isForPreviews ? environment : "all previews"}
         </button>
       </p>
-      <Editor key={shown} project={project} environment={shown} />
+      <Editor key={displayed} project={project} environment={displayed} />
     </>
   );
 }
 
-function Editor({ project, environment }: EnvironmentProps): JSX.Element {
+function Editor({ project, environment }: EnvironmentKey): JSX.Element {
   const target = { project, environment };
   const { value: variables, error } = useQuery(
     `variables ${project} ${environment}`,

@@ -29,8 +29,8 @@ export function isErrorLine(line: string): boolean {
  */
 export function plainLine(line: string, search = ""): string {
   const last = lastUpdate(line);
-  const shown = last.toLowerCase().includes(search.toLowerCase()) ? last : stripAnsiStyles(line);
-  return shown.replaceAll(/[^\t]+/g, (part) => escapeLine(part));
+  const displayed = last.toLowerCase().includes(search.toLowerCase()) ? last : stripAnsiStyles(line);
+  return displayed.replaceAll(/[^\t]+/g, (part) => escapeLine(part));
 }
 
 /** Splits a line into parts. The parts with odd indexes equal `search`, ignoring case. */

@@ -1,13 +1,22 @@
 /** A log that follows new lines. It can be searched, filtered by instance and paused, and it can jump to the first error. */
-import { errorText, Icon, formatCount } from "@holdfast/ui";
+import {
+  errorText,
+  Icon,
+  formatCount,
+  formatClock,
+  formatDay,
+  linkTo,
+  parseRoute,
+  type Route,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState, useMemo } from "preact/hooks";
 
 import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../../model/log-sources.ts";
+import type { LogEntry } from "../../../operations/logs.ts";
 import { useQuery } from "../session/session.ts";
 import type { LoadedLog } from "./loaded-log.ts";
-import { LogRow } from "./log-line.tsx";
-import { isErrorLine } from "./log-text.ts";
+import { isErrorLine, plainLine, splitAtMatches } from "./log-text.ts";
 import { useLog, type LogSelection } from "./use-log.ts";
 
 /** The delay between the last keystroke and the search. */
@@ -174,4 +183,75 @@ function SearchField({ search, onChange }: LogViewerProps): JSX.Element {
       onInput={({ currentTarget }) => setTyped(currentTarget.value)}
     />
   );
+}
+
+type LogRowProps = {
+  readonly number: number;
+  readonly entry: LogEntry;
+  readonly search: string;
+  readonly showsSource: boolean;
+};
+
+/** One line of a log. The element is memoized, because the log renders all of its lines whenever one is added. */
+function LogRow({ number, entry, search, showsSource }: LogRowProps): JSX.Element {
+  const { at, source, text } = entry;
+  return useMemo(
+    () => (
+      <div data-line={number} tabIndex={-1} class={isErrorLine(text) ? "error" : undefined}>
+        {at === undefined ? (
+          <time />
+        ) : (
+          <time dateTime={new Date(at).toISOString()} title={new Date(at).toString()}>
+            {timeText(at)}
+          </time>
+        )}
+        {showsSource && (
+          <span class="source" title={source}>
+            {source}
+          </span>
+        )}
+        <samp>
+          {splitAtMatches(plainLine(text, search), search).map((part, index) =>
+            index % 2 === 0 ? part : <mark key={index}>{part}</mark>,
+          )}
+        </samp>
+      </div>
+    ),
+    [number, entry, search, showsSource],
+  );
+}
+
+/** Returns text such as "14:32:20.118" for today, and "19 Dec 14:32:20" for another day. */
+function timeText(at: number): string {
+  const clock = formatClock(at, true);
+  if (new Date(at).toDateString() !== new Date().toDateString()) return `${formatDay(at)} ${clock}`;
+  return `${clock}.${String(Math.floor(at) % 1_000).padStart(3, "0")}`;
+}
+
+export function parseLogSelection(
+  deployment: string,
+  query: Route["query"],
+  defaultSource: string,
+): LogSelection {
+  return { deployment, source: query["log"] || defaultSource, search: query["search"] ?? "" };
+}
+
+/** Changes the URL without adding a history entry. */
+export function selectLog({ source, search }: Partial<LogSelection>): void {
+  const { path, query } = parseRoute(location.hash);
+  location.replace(
+    linkTo(path, { ...query, log: source ?? query["log"], search: (search ?? query["search"]) || undefined }),
+  );
+}
+
+/** Returns the arguments of the `slipway` command that shows the same lines. */
+export function logCommand({ deployment, source, search }: LogSelection): readonly string[] {
+  return [
+    "logs",
+    deployment,
+    `--source=${source}`,
+    ...(search === "" ? [] : [`--search=${search}`]),
+    "--timestamps",
+    "--follow",
+  ];
 }

@@ -1,7 +1,6 @@
 /** Lists all projects, starting with those that need attention. */
 import {
   Badge,
-  type BadgeState,
   EmptyState,
   errorText,
   Icon,
@@ -9,23 +8,36 @@ import {
   StatusIcon,
   TextLink,
   UserText,
+  fieldValue,
+  Form,
+  TextInput,
+  compactNumber,
+  compactPercent,
+  estimatedCounts,
+  failureRateColor,
+  Sparkline,
+  sumValues,
+  bucketPoints,
+  type BadgeState,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
+import { performDeployment } from "../actions/actions.ts";
+import { ActionStatus, isActionPending } from "../components/action-status.tsx";
 import { deploymentBadge } from "../components/deployment-badge.ts";
 import { environmentStatus } from "../components/environment-badge.ts";
 import { HostLink } from "../components/hosts.tsx";
 import { Page } from "../components/page.tsx";
 import { DeploySourceLabel } from "../components/source-text.tsx";
 import { Timestamp } from "../components/times.tsx";
-import { DeletionNotice } from "../deletion/deletion-notice.tsx";
-import { RequireRole } from "../session/role.tsx";
-import { useQuery } from "../session/session.ts";
-import { TrafficSummary } from "../traffic/traffic-summary.tsx";
-import { DeployFolderForm } from "./deploy-folder.tsx";
+import { DeletionNotice } from "../deletion/delete-project.tsx";
+import { RequireRole, useQuery, useAction, usePolledQuery } from "../session/session.ts";
 import { useUrgentProblems } from "./use-urgent-problems.ts";
+
+const EVERY_MS = 60_000;
+const POINTS = 50;
 
 export function ProjectsPage(): JSX.Element {
   const { value: projects, error } = useQuery("projects", (api) => api.projects());
@@ -40,14 +52,16 @@ export function ProjectsPage(): JSX.Element {
   }
   if (projects.length === 0) return <GettingStarted />;
   const deleted = projects.filter(({ deletion }) => deletion !== undefined);
-  const kept = projects.filter((project) => !deleted.includes(project));
-  const needAttention = kept.filter((project) => needOf(project) !== undefined);
+  const retained = projects.filter((project) => !deleted.includes(project));
+  const needAttention = retained.filter((project) => needOf(project) !== undefined);
   return (
-    <Page title="Projects" summary={summarize(needAttention.length, kept)} cli={["status"]}>
+    <Page title="Projects" summary={summarize(needAttention.length, retained)} cli={["status"]}>
       <ul class="projects">
-        {[...needAttention, ...kept.filter((project) => !needAttention.includes(project))].map((project) => (
-          <ProjectCard key={project.id} project={project} need={needOf(project)} />
-        ))}
+        {[...needAttention, ...retained.filter((project) => !needAttention.includes(project))].map(
+          (project) => (
+            <ProjectCard key={project.id} project={project} need={needOf(project)} />
+          ),
+        )}
       </ul>
       {deleted.length > 0 && <h2>Scheduled for deletion</h2>}
       {deleted.map((project) => (
@@ -154,5 +168,66 @@ function GettingStarted(): JSX.Element {
         <DeployFolderForm />
       </RequireRole>
     </Page>
+  );
+}
+
+function DeployFolderForm(): JSX.Element {
+  const { tracked, perform } = useAction("folder");
+  const deploy = (event: SubmitEvent): void => {
+    const directory = fieldValue(event, "directory");
+    performDeployment(perform, `Deploying ${directory}`, {
+      send: (api) => api.deploy({ directory }),
+      isOwn: ({ source }) => source.kind === "directory",
+    });
+  };
+  return (
+    <Form class="card deploy-folder" onSubmit={deploy}>
+      <label for="directory">Deploy a directory on the Slipway server</label>
+      <TextInput
+        id="directory"
+        name="directory"
+        required
+        placeholder="/home/me/my-app"
+        autocapitalize="off"
+        dir="ltr"
+      />
+      <button disabled={isActionPending(tracked)}>Deploy</button>
+      <ActionStatus tracked={tracked} />
+    </Form>
+  );
+}
+
+function TrafficSummary({ project }: { readonly project: string }): JSX.Element {
+  // All projects share one request.
+  const { value } = usePolledQuery(
+    "traffic",
+    (api) => api.trafficOverview({ last: "24h", points: POINTS }),
+    EVERY_MS,
+  );
+  if (value === undefined) return <div class="traffic-summary" />;
+  const { points = [] } =
+    value.environments.find((each) => each.project === project && each.environment === PRODUCTION) ?? {};
+  const requests = bucketPoints(
+    value,
+    points.map((point) => [point.at, point.requests]),
+  );
+  const errors = bucketPoints(
+    value,
+    points.map((point) => [point.at, point.serverErrors]),
+  );
+  const total = sumValues(requests);
+  const errorRate = total === 0 ? 0 : sumValues(errors) / total;
+  return (
+    <div class="traffic-summary">
+      <Sparkline counts={estimatedCounts(value, requests)} failures={estimatedCounts(value, errors)} />
+      <small>
+        {compactNumber(total)} {total === 1 ? "request" : "requests"} in 24 hours
+      </small>
+      {total > 0 && (
+        <small>
+          <span class={failureRateColor(errorRate)}>{compactPercent(errorRate)} errors</span>
+        </small>
+      )}
+    </div>
   );
 }

@@ -1,14 +1,8 @@
 /** Sets up the API client for the dashboard. */
-import { SlipwayClient, SlipwayError } from "../../api/client.ts";
-
-const STATUS_UNAUTHORIZED = 401;
-
-export function createClient(url: string, token: string | undefined): SlipwayClient {
-  return new SlipwayClient(token === undefined ? { url } : { url, token });
-}
+import { SlipwayError } from "../../api/client.ts";
 
 export function isUnauthorized(error: unknown): boolean {
-  return error instanceof SlipwayError && error.status === STATUS_UNAUTHORIZED;
+  return error instanceof SlipwayError && error.status === 401;
 }
 
 /** Returns true if Slipway may have carried out the request despite the error. */

@@ -1,7 +1,9 @@
 /** State shared by all components: the connection to Slipway, cached responses and pending actions. */
 import { defineSession } from "@holdfast/ui";
+import type { ComponentChildren } from "preact";
 import { useEffect, useReducer, useRef } from "preact/hooks";
 
+import { includesRole, type Role } from "../../../model/token-scope.ts";
 import type {
   ActivationView,
   DeploymentDetail,
@@ -9,11 +11,9 @@ import type {
   EnvironmentView,
 } from "../../../operations/views.ts";
 import { SlipwayError, type SlipwayClient } from "../../api/client.ts";
-import type { TrackedAction, ActionTracker, ObservedOutcome } from "./action-tracker.ts";
+import type { TrackedAction, ActionTracker, ObservedOutcome, TrackingOptions } from "./action-tracker.ts";
 import type { LiveUpdates } from "./live-updates.ts";
 import type { QueryResult, QueryCache, ServerChange } from "./query-cache.ts";
-
-const STATUS_CONFLICT = 409;
 
 export type Session = {
   readonly api: SlipwayClient;
@@ -24,6 +24,9 @@ export type Session = {
   /** Discards the token and shows the sign-in form. */
   readonly end: () => void;
 };
+
+export type EnvironmentKey = { readonly project: string; readonly environment: string };
+export type EnvironmentViewProps = { readonly project: string; readonly environment: EnvironmentView };
 
 export const { SessionProvider, useSession, useToken } = defineSession<Session>("slipway.token");
 
@@ -59,7 +62,7 @@ export function useQuery<Value>(
  */
 export function usePolledQuery<Value>(
   key: string,
-  ask: (api: SlipwayClient) => Promise<Value>,
+  query: (api: SlipwayClient) => Promise<Value>,
   everyMs: number | undefined,
 ): QueryResult<Value> {
   const { queries } = useSession();
@@ -70,7 +73,7 @@ export function usePolledQuery<Value>(
     }, everyMs);
     return () => clearInterval(timer);
   }, [queries, key, everyMs]);
-  return useQuery(key, ask, () => false);
+  return useQuery(key, query, () => false);
 }
 
 export function useDeployment(id: string): QueryResult<DeploymentDetail> {
@@ -109,14 +112,11 @@ export function useSwitchHistory(
   return useQuery(`history ${project} ${environment}`, (api) => api.history({ project, environment }));
 }
 
-export type ActionOptions = {
+export type ActionOptions = Omit<TrackingOptions, "check"> & {
   /** Called after a response that reports success. */
   readonly onSuccess?: () => void;
   /** Reads the outcome from the server's state if the response is lost. True means "succeeded", and false "no effect". */
   readonly check?: (api: SlipwayClient) => Promise<ObservedOutcome | boolean>;
-  readonly reportsSuccess?: boolean;
-  /** A sentence to show after the report of a success. */
-  readonly note?: string;
 };
 
 export type PerformAction = (
@@ -133,10 +133,10 @@ export function useAction(target: string): ActionHandle {
   const rerender = useRerender();
   useEffect(() => tracker.listen(rerender), [tracker]);
   const perform: PerformAction = (label, work, { onSuccess, check, ...report } = {}) => {
-    const whole = async (): Promise<void> => {
+    const complete = async (): Promise<void> => {
       await work(api).catch(async (error: unknown) => {
         // A conflict means that the page is outdated. Reload its data, so that the user can decide again.
-        if (error instanceof SlipwayError && error.status === STATUS_CONFLICT) await queries.changed();
+        if (error instanceof SlipwayError && error.status === 409) await queries.changed();
         throw error;
       });
       onSuccess?.();
@@ -149,7 +149,7 @@ export function useAction(target: string): ActionHandle {
       await queries.changed();
       return found === true ? "succeeded" : found === false ? "no effect" : found;
     };
-    void tracker.perform(target, label, whole, { ...report, check: find });
+    void tracker.perform(target, label, complete, { ...report, check: find });
   };
   return { tracked: tracker.get(target), perform };
 }
@@ -161,4 +161,26 @@ export function useEnvironmentAction(project: string, environment: string): Acti
 export function useRerender(): () => void {
   const [, rerender] = useReducer<number, void>((count) => count + 1, 0);
   return () => rerender();
+}
+
+/** Returns the token's name, role and projects. */
+export function useIdentity(): QueryResult<Awaited<ReturnType<SlipwayClient["whoAmI"]>>> {
+  return useQuery(
+    "identity",
+    (api) => api.whoAmI(),
+    () => false,
+  );
+}
+
+/** Returns true if the token has the role. If the role could not be read, nothing is hidden, and the server decides. */
+export function useHasRole(role: Role): boolean {
+  const { value, error } = useIdentity();
+  return value === undefined ? error !== undefined : includesRole(value.role, role);
+}
+
+type RequireRoleProps = { readonly needs: Role; readonly children: ComponentChildren };
+
+/** Hides the actions that the server would reject. */
+export function RequireRole({ needs, children }: RequireRoleProps): ComponentChildren {
+  return useHasRole(needs) && children;
 }

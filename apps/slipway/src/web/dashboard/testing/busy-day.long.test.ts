@@ -6,8 +6,8 @@ import { busyDay } from "./busy-day.ts";
 it("the busy day has its projects, history, traffic and a slow build", async () => {
   await using opened = new AsyncDisposableStack();
   const { client, startSlowBuild } = await busyDay(opened);
-  const place = { project: "storefront", environment: "production" };
-  const deployments = await client.deployments(place);
+  const target = { project: "storefront", environment: "production" };
+  const deployments = await client.deployments(target);
   assert.deepEqual(
     deployments.map(({ number, isLive, canRollBackTo, failure }) => [
       number,
@@ -26,7 +26,7 @@ it("the busy day has its projects, history, traffic and a slow build", async () 
     (await client.logSources(deployments[0].id)).map(({ name }) => name),
     ["build", "fra", "fra-1", "iad", "iad-1", "worker.emails"],
   );
-  const { switches } = await client.traffic(place, { last: "24h" });
+  const { switches } = await client.traffic(target, { last: "24h" });
   assert.deepEqual(
     switches.map(({ kind, number }) => `${kind} ${number}`),
     ["deploy 3", "rollback 1", "deploy 4"],

@@ -12,11 +12,10 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ROLES, type Role } from "../../../model/roles.ts";
+import { ROLES, type Role } from "../../../model/token-scope.ts";
 import type { NewToken, TokenView } from "../../../operations/tokens.ts";
-import { ActionStatus, isActionPending } from "../components/action-status.tsx";
+import { ActionStatus, isActionPending, submitAndClear } from "../components/action-status.tsx";
 import { Page } from "../components/page.tsx";
-import { submitAndClear } from "../components/submit-form.ts";
 import { Timestamp } from "../components/times.tsx";
 import { useQuery, useAction } from "../session/session.ts";
 

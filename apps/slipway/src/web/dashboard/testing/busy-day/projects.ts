@@ -86,17 +86,17 @@ export class Team {
   }
 
   async #storefront(): Promise<void> {
-    const place = { project: "storefront" };
+    const target = { project: "storefront" };
     const variables = "DATABASE_URL=postgres://shop@db.internal/shop\nSESSION_SECRET=not-a-real-secret";
-    await this.#client.importVariables(place, { file: variables });
-    await this.#client.setVariable(place, "LOG_LEVEL", { value: "info", isSecret: false });
-    await this.#client.addDomain(place, "shop.example.com");
+    await this.#client.importVariables(target, { file: variables });
+    await this.#client.setVariable(target, "LOG_LEVEL", { value: "info", isSecret: false });
+    await this.#client.addDomain(target, "shop.example.com");
     const push = (author: string, message: string, version: Version = {}, branch = "main"): Promise<void> =>
       this.#push("storefront", { author, message, branch }, version);
     await push("frontend-team", "Show delivery estimates on product pages");
     await push("checkout-team", "Apply discount codes in the cart", { buildError: TYPE_ERROR });
     await push("platform-team", "Cache inventory lookups per session");
-    await this.#client.rollBack(place, { reason: "Cart requests time out since the inventory cache" });
+    await this.#client.rollBack(target, { reason: "Cart requests time out since the inventory cache" });
     const settings = {
       regions: ["fra", "iad"],
       instances: 2,
