@@ -26,7 +26,6 @@ const SQLITE_NOT_A_DATABASE = 26;
 export class DirectoryLockedError extends Error {
   override readonly name = "DirectoryLockedError";
   readonly directory: string;
-  /** Describes the process that holds the lock, for messages. */
   readonly holder: string;
   /** The id of the process that holds the lock, if known. */
   readonly pid: number | undefined;

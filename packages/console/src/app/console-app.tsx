@@ -106,7 +106,6 @@ function CurrentPage({ route }: { readonly route: Route }): JSX.Element {
   );
 }
 
-/** Returns the counts that the navigation shows, by section. */
 function navigationCounts(
   counts: ServerCounts | undefined,
   health: HealthInfo | undefined,

@@ -44,7 +44,6 @@ function readAuditQuery(query: Route["query"]): AuditQuery & { readonly cursor?:
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
-/** Returns the arguments of the equivalent `holdfast` command. */
 function auditCliArgs({ name, action, contains, since }: AuditQuery): readonly string[] {
   const options = [
     ...(name === undefined ? [] : [`--name=${name}`]),

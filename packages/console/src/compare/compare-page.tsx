@@ -237,7 +237,6 @@ function Step({ step }: { readonly step: ComparedStep }): JSX.Element {
 
 type SideProps = { readonly side: ComparedStepOutcome | undefined };
 
-/** Shows a short summary of a step's outcome and duration. */
 function StepSummary({ side }: SideProps): JSX.Element {
   if (side === undefined) return <span class="none">–</span>;
   const { isOpen, failure, tookMs } = side;

@@ -4,7 +4,6 @@ import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/clie
 import { actionInfo, type InvocationAction, type InvocationStatus } from "@holdfast/protocol";
 
 export type BulkActionSpec = {
-  /** The button label. */
   readonly name: string;
   readonly request: Omit<BulkRequest, "filter">;
   /** The statuses that the action applies to. Invocations with other statuses are left unchanged. */

@@ -5,7 +5,6 @@ import { formatCount, type BadgeState } from "@holdfast/ui";
 
 import type { BarSegment } from "./stacked-bar.tsx";
 
-/** Returns a heading such as "Cancel 412 invocations". */
 export function jobHeading({ action, matched }: BulkProgress): string {
   return `${actionInfo(action).title} ${countNoun(matched, "invocation")}`;
 }
@@ -26,7 +25,6 @@ export function jobRequester({ by }: BulkProgress): string {
   return by?.name ?? by?.role ?? "an anonymous user";
 }
 
-/** Splits a job's invocations by outcome, for its progress bar. */
 export function jobBarSegments({
   action,
   matched,

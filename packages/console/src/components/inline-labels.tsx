@@ -78,7 +78,6 @@ export function InvocationLink({ id }: { readonly id: string }): JSX.Element {
 
 type Rejection = { readonly id: string; readonly message: string };
 
-/** Lists the invocations that a bulk action did not change, each with the reason. */
 export function BulkRejectionList({ items }: { readonly items: readonly Rejection[] }): JSX.Element {
   return (
     <ul class="lines">

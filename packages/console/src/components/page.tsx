@@ -20,11 +20,9 @@ const CLI_ADDRESS = "http://localhost:9070";
 export type EquivalentCommands = {
   /** The arguments of the equivalent `holdfast` command. Undefined if there is none. */
   readonly cli: readonly string[] | undefined;
-  /** The path and query of the equivalent admin API request. */
   readonly path: string;
   /** The body to POST. If absent, the request is a GET. */
   readonly body?: unknown;
-  /** The equivalent SQL statement. */
   readonly sql?: string | undefined;
 };
 
@@ -41,7 +39,6 @@ export function Page({ title, heading = title, commands, ...rest }: PageProps): 
 }
 
 type PlaceholderText = Pick<PageProps, "title" | "heading" | "crumbs"> & {
-  /** The sentence that precedes an error. */
   readonly failed: string;
   /** The text shown while loading is slow. Defaults to "Loading…". */
   readonly slow?: string;

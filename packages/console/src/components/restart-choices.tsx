@@ -36,7 +36,6 @@ function withChoice(
 }
 
 type QuestionsProps = RestartChoiceProps & {
-  /** The questions of the latest preview. */
   readonly questions: readonly Question[] | undefined;
   readonly canReread: boolean;
 };

@@ -2,7 +2,6 @@
 import { formatCount, type BarFill } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-/** One segment of a bar. */
 export type BarSegment = { readonly title: string; readonly fill: BarFill; readonly amount: number };
 
 export function StackedBar({ parts }: { readonly parts: readonly BarSegment[] }): JSX.Element {

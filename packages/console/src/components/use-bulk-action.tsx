@@ -43,7 +43,6 @@ export type BulkRunner = {
   /** Starts an action. If `confirms` is true, first shows the count and waits for confirmation. */
   readonly begin: (offer: BulkActionSpec, filter: InvocationFilter, confirms: boolean) => void;
   readonly isBusy: boolean;
-  /** The id of the current action, once the server has accepted it. */
   readonly jobId: string | undefined;
   /** True if the token's role allows bulk actions. */
   readonly isAllowed: boolean;
@@ -286,7 +285,6 @@ function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
   );
 }
 
-/** Lists the invocations that were or would be left unchanged, with the reasons. */
 function UnchangedList({ progress }: { readonly progress: BulkProgress }): JSX.Element | null {
   const { dryRun, failedCount, failed, leftOutCount, leftOut } = progress;
   if (failedCount + leftOutCount === 0) return null;

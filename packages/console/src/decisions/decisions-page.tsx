@@ -185,7 +185,6 @@ type InvocationDecisionsProps = {
   readonly onDone: () => void;
 };
 
-/** Shows the decisions that an invocation is waiting for, on the invocation's page. */
 export function InvocationDecisions({
   decisions,
   invocation,

@@ -129,7 +129,6 @@ function summarize(
 
 type CountCaveatsProps = { readonly report: FailureReport; readonly now: number };
 
-/** Explains which failures the counts do not include. */
 function CountCaveats({ report, now }: CountCaveatsProps): JSX.Element | null {
   const { completeSince, isOld } = report;
   if (completeSince === undefined && isOld !== true) return null;

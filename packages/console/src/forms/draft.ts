@@ -19,7 +19,6 @@ export const EMPTY_DRAFT: FormDraft = { text: "", parts: {} };
 /** The longest input that is quoted in a validation message. */
 const SHOWN_MAX = 60;
 
-/** Returns the JSON pointer of a nested field. */
 export function fieldPointer(at: string, name: string): string {
   return `${at}/${name.replaceAll("~", "~0").replaceAll("/", "~1")}`;
 }

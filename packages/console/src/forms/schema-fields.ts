@@ -55,13 +55,11 @@ type Schema = TextLimits &
     readonly additionalProperties?: unknown;
   };
 
-/** The maximum nesting depth of groups. */
 const DEPTH_MAX = 3;
 /** The maximum number of fields in a group. An object with more fields is entered as JSON. */
 const FIELDS_MAX = 40;
 /** A string field gets a multiline input if its schema allows more than this many characters. */
 const LINE_LENGTH = 200;
-/** The maximum length of a chain of `$ref`s. */
 const REFERENCES_MAX = 10;
 
 export function schemaToField(schema: unknown): FormField {
@@ -149,7 +147,6 @@ function variantLabel(schema: Schema, field: FormField, index: number): string {
   return typeof schema.type === "string" ? schema.type : `variant ${index + 1}`;
 }
 
-/** Splits a schema that has several types into one schema per type. */
 function splitTypes(schema: Schema): readonly Schema[] | undefined {
   const { type } = schema;
   return Array.isArray(type)

@@ -21,7 +21,6 @@ import { schemaToField, type FormField, type NamedFormField } from "./schema-fie
 const RADIOS_MAX = 4;
 const NO_PROBLEMS: FieldErrors = new Map();
 
-/** A value, and its JSON for display. */
 type EnteredValue = { readonly value: unknown; readonly text: string };
 
 export type ValueForm = {
@@ -302,7 +301,6 @@ function Label({ name = "", field, isRequired }: InputProps): JSX.Element {
   );
 }
 
-/** Shows a field's hint and its validation problem. */
 function Notes({ field, id, at, problems }: InputProps & { readonly id: string }): JSX.Element {
   const problem = problems.get(at);
   const hint = [field.hint, limitsText(field)].filter(Boolean).join(". ");
@@ -354,7 +352,6 @@ function limitsText(field: FormField): string {
 
 type OtherErrorsProps = { readonly problems: FieldErrors; readonly field: FormField | undefined };
 
-/** Shows the validation errors that do not belong to any field of the form. */
 function OtherErrors({ problems, field }: OtherErrorsProps): JSX.Element | null {
   const pointers = new Set(field && fieldPointers(field, ""));
   const others = [...problems].filter(([at]) => !pointers.has(at));

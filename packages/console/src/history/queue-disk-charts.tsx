@@ -54,7 +54,6 @@ export function QueueChart({ service, name, scope, range }: QueueProps): JSX.Ele
   );
 }
 
-/** The server needs this much history for a forecast. */
 const FORECAST_AFTER_MS = 7 * HOUR;
 
 export function DiskChart({ range, freeBytes, markers = [] }: DiskProps): JSX.Element {

@@ -15,7 +15,6 @@ export type TrafficMetrics = {
   readonly completed: IntervalValues;
   /** The invocations that completed with a failure. */
   readonly failed: IntervalValues;
-  /** The attempts that failed and are retried. */
   readonly retried: IntervalValues;
   /** `completed` plus `retried`. Failure rates are shares of this count. */
   readonly outcomes: IntervalValues;

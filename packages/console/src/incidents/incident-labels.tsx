@@ -22,7 +22,6 @@ export function incidentBadge(incident: Incident): BadgeState {
     : { word: "Closed", mark: "cancelled" };
 }
 
-/** Shows a message from the server, with its times converted to the browser's time zone. */
 export function LocalTimeText({ children }: { readonly children: string }): JSX.Element {
   return <MessageText>{localizeTimes(children, Date.now())}</MessageText>;
 }

@@ -6,7 +6,6 @@ import { incidentBadge, incidentTitle, LocalTimeText } from "./incident-labels.t
 
 type IncidentRowsProps = { readonly incidents: readonly Incident[]; readonly label: string };
 
-/** Lists incidents as compact rows that link to their pages. */
 export function IncidentRows({ incidents, label }: IncidentRowsProps): JSX.Element {
   return (
     <ul class="lines incident-rows" aria-label={label}>

@@ -141,7 +141,6 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
   );
 }
 
-/** The restart actions for a completed invocation. */
 function Restarts({
   detail: { status, result, journalKept, restartedAs, journal, endedBy, cancelRequested, attempt, failure },
   onRestart,

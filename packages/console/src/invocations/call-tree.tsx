@@ -92,7 +92,6 @@ export function CallTree({ id }: { readonly id: string }): JSX.Element {
   );
 }
 
-/** Counts the invocations by status, and says what lies above the tree. */
 function Counts({ tree: { nodes, isTruncated, caller } }: { readonly tree: Tree }): JSX.Element {
   const states = Map.groupBy(nodes, (node) => invocationBadge(node).word);
   return (

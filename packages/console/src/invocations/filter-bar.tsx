@@ -100,7 +100,6 @@ function filterLabels(name: FilterName, value: string): readonly string[] {
   return tags === undefined ? value.split(",").map((each) => valueLabel(name, each)) : formatTags(tags);
 }
 
-/** Returns a filter value as the list displays it. */
 function valueLabel(name: FilterName, value: string): string {
   const reason = name === "reason" ? WAIT_REASONS.find((each) => each === value) : undefined;
   return reason === undefined ? value : waitBadge(reason).word;

@@ -74,7 +74,6 @@ const DIRECTION_NAMES = {
   text: { desc: "Z to A", asc: "A to Z" },
 } as const;
 
-/** Fetches the data for the list: its rows, the total count, and the services for the filter. */
 function useInvocations(list: ListQuery) {
   const { admin } = useSession();
   const { filters, sort } = list;
@@ -366,7 +365,6 @@ function SortedHeading({ sort, text, list, onSort }: SortedHeadingProps): JSX.El
 
 type RowProps = {
   readonly summary: InvocationSummary;
-  /** The names of the tags that have columns. */
   readonly tags: readonly string[];
   readonly filters: ListFilters;
   readonly shortId: string;

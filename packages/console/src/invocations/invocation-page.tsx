@@ -164,7 +164,6 @@ function TerminationError({ detail: { failure } }: { readonly detail: Invocation
 
 type AuditLogProps = { readonly detail: InvocationDetail; readonly now: number };
 
-/** Shows the audit log entries for the invocation. */
 function AuditLog({ detail, now }: AuditLogProps): JSX.Element | null {
   const { admin } = useSession();
   const { id, status, scheduledAt, restartedAs, cancelRequested } = detail;

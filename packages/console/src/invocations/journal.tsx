@@ -134,7 +134,6 @@ function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element 
 }
 
 type RowProps = Omit<RowsProps, "detail" | "entries"> & {
-  /** The id of the invocation. */
   readonly id: string;
   readonly row: JournalRow;
 };
@@ -187,7 +186,6 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
   );
 }
 
-/** The contents of an expanded row. */
 function RowDetails({ id, row, scale, now, onRestart, onRecorded }: RowProps): JSX.Element {
   const { command, outcome, event, from } = row;
   const failure = outcome?.failure ?? command?.failure ?? event?.failure ?? command?.lastStepFailure;

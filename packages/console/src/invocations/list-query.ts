@@ -116,7 +116,6 @@ function optionName(name: FilterName): string | undefined {
   return info.option;
 }
 
-/** Returns the path of the equivalent admin API request. */
 export function toListApiPath(query: ListQuery, now: number): string {
   const { filters, sort, order } = query;
   const filter = Object.entries({ ...toApiFilter(filters, now), tags: filters.tags })

@@ -40,14 +40,12 @@ import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx
 import { useSession, withAuditReason } from "../session/session.ts";
 
 export type RestartRequest = {
-  /** The question shown as the dialog's title. */
   readonly title: string;
   readonly fromCommand: number | "failed";
   /** The result of the command `fromCommand` as JSON, for the operator to edit. */
   readonly result?: string;
   /** The input as JSON, for the operator to edit. */
   readonly input?: string;
-  /** The initial choices. */
   readonly choices?: RestartChoices;
 };
 

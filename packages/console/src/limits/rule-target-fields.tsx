@@ -18,7 +18,6 @@ export function RuleTargetFields(): JSX.Element {
   );
 }
 
-/** Returns the rule's pattern from the submitted form. */
 export function readRulePattern(event: SubmitEvent): string {
   const [scope, handler] = [fieldValue(event, "pattern"), fieldValue(event, "handler")];
   if ((scope === "") === (handler === "")) throw new Error("Enter either a scope or a handler.");

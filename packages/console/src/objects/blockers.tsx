@@ -28,7 +28,6 @@ export function BlockerChain({ by: { chain, circleFrom } }: { readonly by: Block
   );
 }
 
-/** Lists the invocations that hold the concurrency slots that another invocation is waiting for. */
 export function SlotHolders({ holders }: { readonly holders: readonly InvocationSummary[] }): JSX.Element {
   return (
     <>

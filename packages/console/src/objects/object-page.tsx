@@ -145,7 +145,6 @@ function Queue({ value: { queue, queued }, now, all }: QueueProps): JSX.Element 
   );
 }
 
-/** Shows the caller of an invocation. */
 function Caller({ of: { invokedBy } }: { readonly of: InvocationSummary }): JSX.Element {
   if (invokedBy?.kind === "schedule") return <>called by schedule {invokedBy.name}</>;
   if (invokedBy?.kind === "subscription") return <>called from Kafka topic {invokedBy.topic}</>;

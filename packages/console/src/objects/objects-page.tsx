@@ -29,7 +29,6 @@ import { useFetch } from "../session/use-fetch.ts";
 
 const PATH = ["objects"];
 const EVERY_MS = 5_000;
-/** The delay between the last keystroke and the search. */
 const TYPING_MS = 250;
 
 export function ObjectsPage({ query }: { readonly query: Route["query"] }): JSX.Element {

@@ -26,7 +26,6 @@ const PARTITIONED_FORMAT = 2;
 export const BACKUP_GENERATION = 1;
 const MANIFEST_FILE = "backup.json";
 const HASHES_FILE = "SHA256SUMS";
-/** The maximum size of the manifest and the hashes file, which are read into memory. */
 const TEXT_BYTES_MAX = 1024 * 1024;
 const HASH_LENGTH = 64;
 /** A tar archive ends with two zero blocks. */
@@ -36,7 +35,6 @@ const NAMES =
 
 export type BackupManifest = {
   readonly format: number;
-  /** The version of Holdfast that created the backup. */
   readonly version: string;
   /** The time of the backup, in ISO 8601 format. The backup contains everything that was acknowledged up to this time. */
   readonly time: string;

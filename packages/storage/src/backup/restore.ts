@@ -62,7 +62,6 @@ export const SYNC_CHUNK_BYTES = 8 * 1024 * 1024;
  */
 const SKIPPED_PER_SECOND = 10_000;
 const SKIPPED_MIN = 1_000_000_000;
-/** The number of log batches that are appended together. */
 const APPENDED = 256;
 
 export type RestoreOptions = {

@@ -32,7 +32,6 @@ export type EmbeddedLogOptions = {
   /** The position that the newest checkpoint reflects. The log is damaged if it cannot continue from this position. */
   readonly minimumTail?: number;
   readonly tailWitness?: DurableTailRecord | undefined;
-  /** Receives each new tail once it is durable. */
   readonly onDurable?: (tail: number) => void;
   /**
    * A substitute disk, for tests. The writer then runs in this thread, because a disk object cannot be sent to another

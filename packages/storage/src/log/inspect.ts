@@ -37,7 +37,6 @@ export type InspectedSegment = {
   readonly lastPosition: number;
   readonly epoch: number | undefined;
   readonly bytes: number | undefined;
-  /** The reason that the file cannot be used. */
   readonly damage: string | undefined;
 };
 

@@ -81,7 +81,6 @@ export interface PartitionLog {
   close(): Promise<void>;
 }
 
-/** The requested batches were trimmed. */
 export class LogTrimmedError extends Error {
   override readonly name = "LogTrimmedError";
   readonly head: number;

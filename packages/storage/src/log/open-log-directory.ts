@@ -28,7 +28,6 @@ export type ActiveSegment = {
   offset: number;
 };
 
-/** A report of what was found and done while opening the log, for the server's logging output. */
 export type LogOpenReport = {
   readonly directory: string;
   readonly epoch: number;

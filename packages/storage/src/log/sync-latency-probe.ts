@@ -36,7 +36,6 @@ const DOUBTFUL_FILE_SYSTEMS: Readonly<Record<string, string>> = {
 export type SyncLatencyReport = {
   /** The median time of a 4 KiB write and its sync, in microseconds. */
   readonly p50Micros: number;
-  /** Warning messages for the server to log. */
   readonly warnings: readonly string[];
 };
 
@@ -94,7 +93,6 @@ function measure(disk: Disk, path: string, nowMicros: () => number): number {
   }
 }
 
-/** Creates the probe file, replacing one that a crash may have left behind. */
 function createFresh(disk: Disk, path: string): ReturnType<Disk["open"]> {
   try {
     return disk.open(path, "create");

@@ -53,7 +53,6 @@ export type WriterFailure = {
 /** The maximum size of merged groups, so that one write stays bounded when many batches are waiting. */
 const MERGED_BYTES_MAX = 8 * 1024 * 1024;
 
-/** Executes queued requests on the writer, with or without a thread. */
 export class WriterRequestHandler {
   readonly #writer: LogWriter;
   readonly #reply: (reply: WriterReply) => void;

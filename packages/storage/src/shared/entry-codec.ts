@@ -38,7 +38,6 @@ export type SharedLogEntry<Payload = Uint8Array> = {
   readonly edition: number;
   readonly epoch: number;
   readonly position: number;
-  /** The mark of the previous entry. */
   readonly previous: string;
   /** The server that wrote the entry, with the address at which the other servers can reach it. */
   readonly writer: string;
@@ -112,7 +111,6 @@ export function decodeEntry(
   };
 }
 
-/** Creates the error for a shared log that has violated its guarantees. */
 export function sharedLogCorruption(position: number, what: string): LogCorruptError {
   return new LogCorruptError(`The shared log is damaged at position ${position}: ${what}`, {
     file: SHARED_LOG,

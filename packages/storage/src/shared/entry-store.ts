@@ -85,7 +85,6 @@ export class FileIncompleteError extends Error {
   }
 }
 
-/** Large files that all servers can read. */
 export interface SharedFiles {
   /** Returns the names of the complete files, in sorted order. */
   list(): Promise<readonly string[]>;

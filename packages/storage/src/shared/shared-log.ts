@@ -160,7 +160,6 @@ export class SharedLog implements PartitionLog {
     return this.#epoch;
   }
 
-  /** The newest entry that this process has seen. */
   get end(): LogEnd {
     return this.#end;
   }

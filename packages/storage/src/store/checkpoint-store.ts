@@ -40,7 +40,6 @@ export type InvocationConditions = {
   readonly key?: string;
   readonly deployment?: string;
   readonly result?: string;
-  /** Excludes invocations with this result. */
   readonly exceptResult?: string;
   readonly reason?: readonly string[];
   /**
@@ -144,7 +143,6 @@ export type TagCounts = {
   readonly without: Counted | undefined;
 };
 
-/** Selects the failures to group. */
 export type FailureQuery = {
   readonly service?: string;
   readonly handler?: string;
@@ -200,7 +198,6 @@ export type FoundFailures = {
   /** The groups, largest first. */
   readonly groups: readonly FailureGroup[];
   readonly looked: number;
-  /** The number of invocations that might have failed. */
   readonly total: number;
   /** The start of the period for which all failures were examined, in epoch milliseconds. */
   readonly completeFrom: number;
@@ -332,7 +329,6 @@ export class StoreUpgradeError extends Error {
   override readonly name = "StoreUpgradeError";
 }
 
-/** The location of damage in a store. */
 export type StoreDamageReport = {
   readonly file: string;
   readonly table: string;
@@ -350,7 +346,6 @@ export class StoreCorruptError extends Error {
   }
 }
 
-/** Adapts the checkpoint store to the interface from which the engine's tables read. */
 export function rowSource(store: CheckpointStore): RowSource {
   return {
     get: (table, key) => store.get(table as StoreTable, key),

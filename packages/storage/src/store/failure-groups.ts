@@ -17,7 +17,6 @@ import { TagValueCounter } from "./tag-counts.ts";
  * and an operator would not read more.
  */
 const GROUPS_MAX = 500;
-/** The maximum number of values that a group lists for each tag. */
 export const TAG_VALUES_MAX = 5;
 
 /** The attributes that the failures in a group share. `message` and `at` come from the newest failure that was read. */

@@ -28,7 +28,6 @@ const CAUSES_MAX = 60_000;
 
 /** The time budget for reading rows in one search, in milliseconds. The next search reads the remaining rows. */
 const READING_MS_MAX = 1_000;
-/** The number of rows to read between checks of the clock. */
 const STEP_ROWS = 100;
 
 /** Selects retrying and paused invocations first, then completed ones, newest first. The rows are chosen from an index. */

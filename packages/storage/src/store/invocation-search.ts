@@ -75,9 +75,7 @@ type Candidate = InvocationCursor & { readonly number: number };
 
 export type InvocationSearchOptions = {
   readonly prepare: (sql: string) => StatementSync;
-  /** Returns the stored groups. */
   readonly groups: () => readonly InvocationGroupRow[];
-  /** The path of the store's file, for error messages. */
   readonly path: string;
 };
 

@@ -17,7 +17,6 @@ import { IS_COMPRESSED_SQL } from "./value-compression.ts";
 
 type Prepare = (sql: string) => StatementSync;
 
-/** The maximum number of index lookups in a search for keys. */
 const KEY_LOOKUPS_MAX = 2_000;
 /** The number of rows that a search for labels examines. Rows above `ROW_BYTES_MAX` are skipped without being read. */
 const LABEL_ROWS_MAX = 5_000;

@@ -29,7 +29,6 @@ import { StoreRows } from "./store-rows.ts";
 import { scrubStore } from "./store-scrub.ts";
 import { SELECT_STORE_SUMMARY, parseStoreSummary, type StoreSummary } from "./store-summary.ts";
 
-/** The argument and the result of each kind of request. */
 export type SearchSignatures = {
   find: { query: SearchQuery; result: readonly InvocationHit[] };
   count: { query: IndexedConditions; result: readonly MatchingCount[] };

@@ -5,7 +5,6 @@ import { toCorruptError } from "./store-damage.ts";
 import { OLD_FORMATS, CURRENT_FORMAT, SAME_SCHEMA_FORMATS, type StoreFormat } from "./store-format.ts";
 import { SQLITE_APPLICATION_ID } from "./store-schema.ts";
 
-/** The result code SQLITE_NOTADB. */
 const NOT_A_DATABASE = 26;
 
 /**

@@ -24,7 +24,6 @@ const FRAME_HEADER_BYTES = 24;
 
 export type StoreCopyOptions = {
   readonly path: string;
-  /** The descriptor of the store's file. */
   readonly file: number;
   readonly pages: number;
   readonly pageBytes: number;
@@ -32,7 +31,6 @@ export type StoreCopyOptions = {
 
 export class StoreCopy {
   readonly #options: StoreCopyOptions;
-  /** The number of pages copied so far. */
   #copied = 0;
   /** The file that holds the saved pages, in sequence. It is unlinked, so that a crash leaves nothing behind. */
   #savedFile: number | undefined;

@@ -3,7 +3,6 @@
 import { errorMessage } from "../error-message.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
 
-/** SQLite's primary result codes for a damaged or foreign file. */
 const SQLITE_ERROR = 1;
 const SQLITE_CORRUPT = 11;
 const SQLITE_MISMATCH = 20;

@@ -11,7 +11,6 @@ import type { StoreReply, StoreRequest, StoreWorkerOptions } from "./store-worke
 type Waiting = {
   readonly resolve: (reply: StoreReply) => void;
   readonly reject: (reason: Error) => void;
-  /** The operation's name, for error messages. */
   readonly what: string;
 };
 type ReplyOf<Kind extends StoreReply["kind"]> = Extract<StoreReply, { readonly kind: Kind }>;

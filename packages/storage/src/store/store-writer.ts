@@ -63,7 +63,6 @@ type Chunk = { readonly first: number; readonly value: Uint8Array; readonly chec
 
 type Group = Omit<InvocationGroupRow, "count"> & { count: number; isChanged: boolean };
 
-/** The invocation groups during one transaction. */
 class Groups {
   readonly #byId = new Map<number, Group>();
   readonly #byName = new Map<string, Group>();

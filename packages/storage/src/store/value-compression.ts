@@ -31,7 +31,6 @@ const LEVEL = { [zlib.constants.ZSTD_c_compressionLevel]: 1 };
 const PIECE_BYTES_MIN = 64;
 const PIECE_BYTES_MAX = 1024 * 1024;
 
-/** Returns the form in which the value is written to the file. */
 export function compressValue(value: Uint8Array): Uint8Array {
   if (!hasZstandard()) return value;
   if (value[0] !== MARK && (value.length < COMPRESSED_BYTES_MIN || !seemsCompressible(value))) return value;

@@ -25,7 +25,6 @@ export type ChartSpec = {
   readonly lines: readonly ChartLine[];
   /** The figure that summarizes the chart, such as "12.4". */
   readonly figure: string;
-  /** The unit or the meaning of the figure, such as "per minute". */
   readonly caption: string;
   /** The color of the figure, if it needs attention. */
   readonly tone?: StatusTone | undefined;
@@ -33,7 +32,6 @@ export type ChartSpec = {
   readonly link?: { readonly name: string; readonly href: string };
 };
 
-/** A named point in time, such as a release. */
 export type ChartMarker = { readonly at: number; readonly name: string };
 
 const FORMATS: Readonly<Record<AxisQuantity, (value: number) => string>> = {
@@ -48,7 +46,6 @@ export function formatChartValue({ quantity, unit = "" }: ChartSpec, value: numb
   return `${FORMATS[quantity](value)}${unit}`;
 }
 
-/** Returns the color of a failure rate: amber from 1%, and red from 5%. */
 export function failureRateColor(share = 0): StatusTone | undefined {
   return share >= 0.05 ? "stop" : share >= 0.01 ? "retry" : undefined;
 }

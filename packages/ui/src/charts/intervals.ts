@@ -63,7 +63,6 @@ export function chooseRateUnit({ from, to }: Intervals, total: number): RateUnit
   return RATE_UNITS.find(({ ms }) => total * ms >= to - from) ?? PER_HOUR;
 }
 
-/** Converts counts per interval to rates. */
 export function toRates(intervals: Intervals, counts: IntervalValues, unit: RateUnit): IntervalValues {
   return estimatedCounts(intervals, counts).map((count) => (count * unit.ms) / intervals.stepMs);
 }

@@ -3,7 +3,6 @@ import type { JSX } from "preact";
 type SparklineProps = {
   /** One count for each interval, oldest first. */
   readonly counts: readonly number[];
-  /** The part of each count that failed. */
   readonly failures?: readonly number[];
   /** The part of `failures` that is not retried. Defaults to all of them. */
   readonly permanent?: readonly number[];

@@ -41,7 +41,6 @@ export function refreshIntervalMs(range: TimeRange): number | undefined {
   return Math.min(5 * MINUTE, Math.max(10 * SECOND, rangeLengthMs(range) / 1_000));
 }
 
-/** Returns a link to the current page with a different range. */
 function rangeLink(range: Readonly<Record<string, string | undefined>>): string {
   const { path, query } = parseRoute(location.hash);
   return linkTo(path, { ...query, from: undefined, to: undefined, ...range });
@@ -73,11 +72,9 @@ export function TimeRangePicker({ range, presets = RANGE_PRESETS }: PickerProps)
 
 type ZoomBarProps = {
   readonly range: TimeRange;
-  /** Links to what happened in the range. */
   readonly children?: ComponentChildren;
 };
 
-/** Names the selected range while the charts are zoomed in. */
 export function ZoomBar({ range, children }: ZoomBarProps): JSX.Element | null {
   if ("last" in range) return null;
   return (

@@ -2,7 +2,6 @@ import type { JSX } from "preact";
 
 import { CopyButton } from "./copy-button.tsx";
 
-/** Shows a shell command with a button that copies it. */
 export function CopyableCommand({ command }: { readonly command: string }): JSX.Element {
   return (
     <div class="command-line">

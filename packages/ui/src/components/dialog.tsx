@@ -35,7 +35,6 @@ export function Dialog({ isFinal = false, onClose, ...props }: DialogProps): JSX
   );
 }
 
-/** Closes the surrounding dialog without performing its action. */
 export function DismissButton({ children }: { readonly children: ComponentChildren }): JSX.Element {
   return (
     <button

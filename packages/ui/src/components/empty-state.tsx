@@ -6,13 +6,11 @@ import { Icon, type IconName } from "./icon.tsx";
 type EmptyStateProps = {
   readonly icon: IconName;
   readonly title: string;
-  /** What the user can do next. */
   readonly children: ComponentChildren;
   /** A shell command that does it. */
   readonly command?: string;
 };
 
-/** Takes the place of a list that has no items. */
 export function EmptyState({ icon, title, children, command }: EmptyStateProps): JSX.Element {
   return (
     <div class="empty-state">

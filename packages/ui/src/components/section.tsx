@@ -10,7 +10,6 @@ type SectionProps = {
   readonly children: ComponentChildren;
 };
 
-/** A titled part of a page. */
 export function Section({ title, note, actions, children }: SectionProps): JSX.Element {
   const id = useId();
   return (

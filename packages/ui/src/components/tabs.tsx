@@ -10,7 +10,6 @@ type TabsProps = {
   readonly children?: ComponentChildren;
 };
 
-/** Links to alternative views of a page. */
 export function Tabs({ label, tabs, children }: TabsProps): JSX.Element {
   const list = useRef<HTMLUListElement>(null);
   // On a phone, the row scrolls. Keep the current tab in view.

@@ -9,7 +9,6 @@ type Request = {
   /** The consequences of the action. */
   readonly text: string;
   readonly details?: ComponentChildren;
-  /** The label of the button that confirms the action. */
   readonly yes: string;
   readonly onYes: () => void;
 };

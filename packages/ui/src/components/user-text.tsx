@@ -11,7 +11,6 @@ export function UserText({ children }: { readonly children: string }): JSX.Eleme
 
 type TextLinkProps = { readonly href: string; readonly text: string; readonly class?: string };
 
-/** A link whose text is user-supplied. */
 export function TextLink({ text, ...link }: TextLinkProps): JSX.Element {
   return (
     <a {...link}>

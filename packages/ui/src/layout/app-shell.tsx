@@ -10,11 +10,9 @@ import { Navigation, type NavigationEntry } from "./navigation.tsx";
 import { SearchBox, type SearchSource } from "./search-box.tsx";
 
 type AppShellProps = {
-  /** The product name. */
   readonly name: string;
   readonly logo: IconName;
   readonly route: Route;
-  /** The pages, in navigation order. */
   readonly pages: readonly NavigationEntry[];
   readonly search: SearchSource;
   /** Shown in the header, after the search box. */

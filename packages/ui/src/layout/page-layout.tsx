@@ -11,7 +11,6 @@ export type Breadcrumb = { readonly name: string; readonly href: string };
 
 /** A command that returns the same data as a page. */
 export type EquivalentCommand = {
-  /** The label, such as "CLI" or "curl". */
   readonly name: string;
   readonly command: string;
   /** A link to a page that runs the command. */
@@ -19,9 +18,7 @@ export type EquivalentCommand = {
 };
 
 export type PageLayoutProps = {
-  /** The title of the browser window or tab. */
   readonly title: string;
-  /** The name of what the page shows. */
   readonly heading: ComponentChildren;
   /** Links to the pages above this one, outermost first. */
   readonly crumbs?: readonly Breadcrumb[];

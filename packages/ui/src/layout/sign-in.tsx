@@ -13,9 +13,7 @@ type SignInProps = {
   readonly logo: IconName;
   readonly heading: string;
   readonly label: string;
-  /** Explains where to get the token. */
   readonly children: ComponentChildren;
-  /** Sends a request with the token. */
   readonly check: (token: string) => Promise<unknown>;
   readonly isUnauthorized: (error: unknown) => boolean;
   readonly onToken: (token: string) => void;

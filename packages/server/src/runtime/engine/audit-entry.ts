@@ -10,7 +10,6 @@ import { toIso } from "../../base/clock.ts";
 import { shape, type ShapeCheck, StoredDocument } from "../../base/stored-document.ts";
 
 const PREFIX = "audit/";
-/** The key prefix of all audit entries in the engine's table. */
 export const AUDIT_KEY_PREFIX: string = documentKey(PREFIX);
 const TIME_DIGITS = 16;
 const LAST_TIME = 999_999_999_999_999;

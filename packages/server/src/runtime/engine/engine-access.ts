@@ -95,7 +95,6 @@ export interface EngineAccess {
    * `runOf` to find a workflow's existing run.
    */
   invocationIdFor(target: InvocationAddress): string;
-  /** Returns the ID for a new deployment. */
   deploymentId(): string;
   /** Fetches and validates the manifest of an endpoint. Rejects with a `HoldfastError` whose status is never 5xx. */
   discover(
@@ -139,7 +138,6 @@ export type EngineHealth = {
   readonly waitingAttempts?: number;
   /** The number of invocations that are paused or backing off. Absent if unknown. */
   readonly stopped?: number;
-  /** The number of callers that are waiting for an invocation to complete. */
   readonly waitingCallers: number;
   readonly deploymentsUnreachable: readonly string[];
   /** The reason for each deployment that counts as unreachable because it rejects this engine's requests, by deployment ID. */

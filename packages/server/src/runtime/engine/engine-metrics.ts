@@ -36,7 +36,6 @@ const REASONS: ReadonlyArray<{ readonly reason: string; readonly status: Invocat
 ];
 /** The maximum number of deployments with their own series. The rest share one series. */
 const DEPLOYMENTS_MAX = 100;
-/** The maximum number of handler rules that get a series. */
 const RULES_MAX = 100;
 /**
  * The number of stored invocations examined to find the oldest with a given status. Some may have changed status since the
@@ -159,7 +158,6 @@ function hostOf({ url }: Readonly<DeploymentRow>): string {
   return url.startsWith(IN_PROCESS_SCHEME) ? "in-process" : (URL.parse(url)?.host ?? "");
 }
 
-/** Measures the disk usage of the data directory. */
 export async function measureDisk(directory: string): Promise<MetricSample[]> {
   const use = await readDiskUsage(directory);
   if (use === undefined) return [];

@@ -26,7 +26,6 @@ export type EngineLimits = {
   readonly pendingBytesMax: number;
   /** The maximum size of a session message, in bytes. */
   readonly messageBytesMax: number;
-  /** The maximum number of concurrent attempts. */
   readonly attemptsMax: number;
   /** The total size of the large journals in flight at which further attempts with a large journal wait, in bytes. */
   readonly journalBudgetBytes: number;
@@ -89,7 +88,6 @@ export type EngineOptions = {
   readonly usesBodyThreads?: boolean;
   /** The maximum size of the bodies that wait for one body thread, in bytes. */
   readonly bodyQueueBytesMax?: number;
-  /** The interval between retention sweeps, in ms. */
   readonly retentionIntervalMs?: number;
   /**
    * True if an outbox feeds this engine. Idempotency keys and workflow runs then do not expire until `releaseKeys` allows
@@ -122,9 +120,7 @@ export type EngineOptions = {
   readonly onOptionWarning?: (message: string) => void;
 };
 
-/** The external dependencies of an engine, other than its clock, log and store. */
 export type EngineEnvironment = {
-  /** Creates the transport to a deployment at a URL. */
   readonly connect: (deployment: DeployedCode, whenLeading: WhenLeading | undefined) => Transport;
   readonly discover: (
     url: string,

@@ -183,7 +183,6 @@ export class Engine implements EngineAccess {
     processor.meters.onCompleting = (row) => this.#retention.recordCompletion(row);
   }
 
-  /** Recovers the partition, registers the in-process handlers, and starts the engine. */
   static async open(options: EngineOptions): Promise<Engine> {
     const engine = await Engine.recover(options);
     await engine.start();
@@ -457,7 +456,6 @@ export class Engine implements EngineAccess {
       if (!transport.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) transport.rescan?.();
   }
 
-  /** The clock that `now` and the engine's timers use. */
   get clock(): Clock {
     return this.#processor.clock;
   }
@@ -601,7 +599,6 @@ function addressOf({ url, headers, manifest }: DeploymentRow): string {
   return JSON.stringify([url, headers, manifest.restate]);
 }
 
-/** Converts a record's rejection into an error from the error catalog. */
 export function outcomeError(outcome: Extract<ApplyOutcome, { ok: false }>): HoldfastError {
   const code = isErrorCode(outcome.code) ? outcome.code : "request-invalid";
   return new HoldfastError(code, {}, { message: outcome.message });

@@ -43,7 +43,6 @@ export class ExpiredEventSweep {
   }
 }
 
-/** Removes the selected markers of this partition. */
 export async function forgetExpiredEvents(
   engine: Engine,
   isSelected: (topic: string, marker: Readonly<ExpiredEventRow>) => boolean,

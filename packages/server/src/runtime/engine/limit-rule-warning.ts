@@ -27,7 +27,6 @@ export function newRuleWarning(tables: Tables, pattern: string): string | undefi
   return `This rule is for a scope named ${scope}. For the service, use the pattern "${HANDLER_RULE_PREFIX}${pattern}".`;
 }
 
-/** The reason why a handler pattern matches nothing. */
 export type RuleMismatch =
   | { readonly kind: "no service"; readonly name: string }
   | { readonly kind: "no keys"; readonly service: ServiceRow }

@@ -13,7 +13,6 @@ import {
 import { formatDuration, truncateText, formatRate, formatPattern } from "@holdfast/protocol";
 
 export type LimitWaitText = {
-  /** A description of the condition that the invocation is waiting for. */
   readonly detail: string;
   readonly sentence: string;
   /** The time at which the rate limits will let the invocation start, unless other invocations overtake it. */

@@ -19,7 +19,6 @@ export function partitionNumbers({ tables }: Pick<EngineAccess, "tables">): numb
   return Array.from({ length: tables.partitions.placement?.count ?? 1 }, (_, partition) => partition);
 }
 
-/** Lets other partitions call the implementations of these procedures. */
 export function serveProcedures(
   engine: EngineAccess,
   procedures: ReadonlyArray<Procedure<never, unknown>>,
@@ -69,7 +68,6 @@ export async function callAllPartitions<Input, Output>(
   return gatherPartitions(engine, procedure, input, LONG_TIMEOUT);
 }
 
-/** Runs a procedure in the partition of an invocation. */
 export function callOwner<Input, Output>(
   engine: EngineAccess,
   id: string,
@@ -80,7 +78,6 @@ export function callOwner<Input, Output>(
   return callPartition(engine, engine.tables.partitions.remoteOwnerOf(id), procedure, input, options);
 }
 
-/** Groups invocation IDs by partition. */
 export function groupByOwner({ tables }: EngineAccess, ids: Iterable<string>): string[][] {
   return [...Map.groupBy(ids, (id) => tables.partitions.remoteOwnerOf(id)).values()];
 }

@@ -142,7 +142,6 @@ export async function* streamJob<Input, Output>(
   }
 }
 
-/** Runs a job that has one output in one partition. */
 export async function runJob<Input, Output>(
   ...parameters: Parameters<typeof streamJob<Input, Output>>
 ): Promise<Output> {

@@ -15,7 +15,6 @@ export class RemoteTableOverlay {
   readonly tables: Tables;
   /** The remote IDs that were looked up without a copy. Such a lookup returns undefined. */
   readonly missing = new Set<string>();
-  /** The size of the copies. */
   bytes = 0;
   readonly #engine: EngineAccess;
   readonly #copies = new Map<string, InvocationCopy>();

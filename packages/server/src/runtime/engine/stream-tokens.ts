@@ -32,7 +32,6 @@ export type StreamGrant = {
   readonly invocationId: string | undefined;
 };
 
-/** The rights of a trusted caller. */
 export const FULL_GRANT: StreamGrant = { expiresAt: Infinity, mayCancel: true, invocationId: undefined };
 export const STREAM_TOKEN_PREFIX = "hfs_";
 

@@ -21,7 +21,6 @@ export class TimeSlicer {
   readonly #options: TimeSlicerOptions;
   /** The background tasks that are waiting for a slice, in order. */
   readonly #waiting: Array<() => void> = [];
-  /** True while the next slice is scheduled but has not started. */
   #isScheduled = false;
   #isInSlice = false;
   #startedAt = 0;

@@ -46,7 +46,6 @@ type Wait = { readonly info: WaitInfo; readonly sentence: string | ((tables: Tab
 
 /** The maximum number of waits named in a sentence. The rest are only counted. */
 const PARTS_MAX = 2;
-/** The maximum length of a failure message in a sentence. */
 const MESSAGE_LENGTH_MAX = 200;
 /** A shorter wait outside `ctx` is not shown. */
 const OUTSIDE_WAIT_MS_MIN = 8_000;
@@ -128,7 +127,6 @@ function formatTimes(count: number): string {
   return count === 1 ? "once" : `${count} times`;
 }
 
-/** Collapses a message to one line, and truncates it. */
 function toOneLine(message: string): string {
   const line = truncateForList(message).trim().replaceAll(/\s+/g, " ");
   return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, MESSAGE_LENGTH_MAX)}…` : line;

@@ -49,7 +49,6 @@ export function timeoutLoss(step: string | undefined, abortTimeoutMs: number): A
   return { code: "abort-timeout", message, counted: true, pause: false };
 }
 
-/** Returns the error code that operators see. */
 export function publicLossCode({ code }: AttemptLoss): string {
   return code === DEPLOYMENT_BUSY || code === SESSION_CLOSED ? DEPLOYMENT_UNAVAILABLE : code;
 }

@@ -45,7 +45,6 @@ export type FailureMessage = ErrorMessage | RunAttemptFailedMessage;
 
 const NO_FAILURES: readonly FailureMessage[] = [];
 
-/** The maximum number of messages in one record. */
 export const RECORD_MESSAGES_MAX = 250;
 /** A command for an existing invocation counts as this many messages, because that invocation may have to be read from the store. */
 export const ADDRESSED_COMMAND_COST = 5;
@@ -80,12 +79,9 @@ export type TimeoutAction = "none" | "request-suspend" | "abort";
 export class AttemptSession {
   readonly id: string;
   readonly attempt: number;
-  /** The start time of the attempt. */
   readonly begun: number;
   readonly meter: HandlerMeter;
-  /** Set once the transport has opened the session. */
   session: Session | undefined;
-  /** Receives the session's events. */
   listener: HashingListener | undefined;
   readonly target: HandlerTarget;
   readonly usesRestateSdk: boolean;
@@ -206,7 +202,6 @@ export class AttemptSession {
     this.#pending.length = 0;
   }
 
-  /** Returns the time since the last message, in ms. */
   silentMs(now: number): number {
     return now - this.#lastActivity;
   }

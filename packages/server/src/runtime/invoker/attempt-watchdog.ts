@@ -14,7 +14,6 @@ import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
 import { SUSPEND_IDLE_MS, SuspensionPass } from "./early-suspension.ts";
 
-/** The minimum interval between timeout checks. */
 const SWEEP_MS_MIN = 20;
 const SWEEP_MS_MAX = 1_000;
 /** The number of checks per shortest timeout. This determines how late a timeout can be detected. */
@@ -22,7 +21,6 @@ const SWEEPS_PER_TIMEOUT = 4;
 /** The minimum interval between checks for each running attempt, in ms. This limits the CPU share of the checks. */
 const SWEEP_MS_PER_ATTEMPT = 0.01;
 
-/** The number of attempts that a scan visits in one tick. */
 const VISITS_PER_TICK = 250;
 /** The idle time before a handler with a deferred cancel is asked to suspend, which reveals what it is waiting for. */
 const HELD_CANCEL_SILENCE_MS = 250;

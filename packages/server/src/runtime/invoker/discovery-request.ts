@@ -29,7 +29,6 @@ export type DiscoveryResponse = {
   readonly http: "1.1" | "2";
 };
 
-/** Returns the manifest path of the endpoint at `base`. */
 export function discoveryPath(base: URL): string {
   return `${base.pathname.replace(/\/$/, "")}/discover${base.search}`;
 }

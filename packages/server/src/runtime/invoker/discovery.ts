@@ -100,7 +100,6 @@ export type DiscoveryOptions = {
   readonly isLambda?: boolean;
   /** Creates the authentication headers. Called for each request, because endpoints accept a signature only once. */
   readonly sign?: () => Readonly<Record<string, string>>;
-  /** The highest version of Restate's protocol to use. */
   readonly restateVersionMax?: number;
 };
 
@@ -234,7 +233,6 @@ function statusHint(status: number): string {
   return ". The endpoint may require additional headers, or this server's key in its identityKeys (`holdfast version --server` shows the key)";
 }
 
-/** Parses and validates the manifest in an endpoint's response. */
 export function parseManifest(url: string, text: string): EndpointManifest {
   const manifest = checkManifest(url, parseJson(url, text));
   // Only `parseRestateManifest` may set this field. An endpoint that uses Holdfast's SDK must not send it.
@@ -243,7 +241,6 @@ export function parseManifest(url: string, text: string): EndpointManifest {
   return manifest;
 }
 
-/** Like `parseManifest`, but for an endpoint that uses one of Restate's SDKs. */
 export function parseRestateManifest(url: string, text: string, response: ManifestOrigin): EndpointManifest {
   return checkManifest(url, translateManifest(url, parseJson(url, text), response));
 }

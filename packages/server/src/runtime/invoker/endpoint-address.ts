@@ -10,7 +10,6 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import type { NetworkRules } from "./network-rules.ts";
 
-/** Resolves a name to all of its addresses. */
 export type ResolveHost = (
   name: string,
   done: (error: Error | null, addresses: readonly LookupAddress[]) => void,

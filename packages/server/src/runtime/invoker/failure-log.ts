@@ -38,7 +38,6 @@ const LINES_MAX = 100;
 
 export type FailureLogOptions = {
   readonly log: LogSink;
-  /** A sentence that explains how to add a missing service to this engine. */
   readonly howToServe: string;
 };
 
@@ -86,7 +85,6 @@ export class FailureLog implements FailureListener {
   }
 }
 
-/** Logs an engine message about an invocation. */
 export function logForInvocation(
   log: LogSink,
   { id, target }: Readonly<Invocation>,

@@ -112,16 +112,13 @@ type InvokerOptions = {
   readonly submit: (body: RecordBody, done: () => void) => void;
   /** Requests a call to `flush` at the end of the current tick. */
   readonly requestTick: () => void;
-  /** Returns the position up to which the log is durable. */
   readonly position: () => number;
   /** Calls `act` once it is certain that no other process has taken over. Waits only if the log is shared. */
   readonly whenLeading: (act: () => void) => void;
-  /** Returns the transport for a deployment, or the reason why there is none. */
   readonly transportFor: (deployment: string) => Transport | NoTransport;
   /** Returns undefined if there is only one partition. */
   readonly eventBarrier?: () => EventBarrier | undefined;
   readonly onDeploymentsChanged: () => void;
-  /** Flushes the buffered messages of every transport. */
   readonly flushTransports: () => void;
   /** Undefined if tracing is off. */
   readonly tracer: InvocationTracer | undefined;
@@ -137,7 +134,6 @@ const MESSAGES_MS_PER_TICK = 8;
 /** Reading and decoding a stored row takes as long as applying this many messages to rows that are in memory. */
 const MESSAGES_PER_STORE_READ = 3;
 
-/** The interval at which draining attempts are polled. */
 const DRAIN_POLL_MS = 10;
 /** The idle time after which a drain stops waiting for an attempt that has no running step. */
 const DRAIN_SILENCE_MS = 500;

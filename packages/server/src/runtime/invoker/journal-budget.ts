@@ -16,7 +16,6 @@ import { requiredIdleMs } from "./early-suspension.ts";
 const SMALL_JOURNAL_BYTES_MAX = 1024 * 1024;
 /** The age at which a reservation expires, in ms. */
 const RESERVATION_MS_MAX = 10_000;
-/** The interval at which reservations are checked while attempts are waiting, in ms. */
 const CHECK_INTERVAL_MS = 100;
 
 export type JournalBudgetOptions = {

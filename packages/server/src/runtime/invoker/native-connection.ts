@@ -76,7 +76,6 @@ type OpenSession = {
   readonly listener: SessionListener;
   /** The number of bytes that the engine may still send. One large message can make it negative. */
   credit: number;
-  /** Frames that are waiting for credit. */
   readonly queue: Array<{ readonly type: number; readonly body: Uint8Array }>;
   /** The number of bytes that the peer may still send. One large message can make it negative. */
   allowance: number;
@@ -462,7 +461,6 @@ export class NativeConnection {
     }
   }
 
-  /** Closes the connection and ends its sessions. */
   close(reason: string): void {
     if (this.#isClosed) return;
     this.#writer.appendGoAway(reason);

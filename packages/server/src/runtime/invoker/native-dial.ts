@@ -26,7 +26,6 @@ const INSTANCE = /^[A-Za-z0-9_-]{1,64}$/;
 
 export type DialTarget = {
   readonly url: string;
-  /** The headers to send with the upgrade request. */
   readonly headers: Readonly<Record<string, string>>;
 };
 
@@ -51,7 +50,6 @@ export type DialListener = {
  */
 export type Dial = (target: DialTarget, listener: DialListener) => () => void;
 
-/** The request signer and the deployment that the requests are for. */
 export type DialIdentity = { readonly signer: RequestSigner; readonly deployment: string };
 
 /**

@@ -16,7 +16,6 @@ import type { Dial, DialResponse } from "./native-dial.ts";
 import { InstanceSearch, type DialResult } from "./replica-discovery.ts";
 import type { RemoteTransportOptions, Session, SessionListener, Transport } from "./transport.ts";
 
-/** The interval between searches for new processes while there is work. */
 const SEARCH_AGAIN_MS = 10_000;
 /**
  * The initial limit on sessions per process. It applies until the first search ends, or until `SPREAD_MS` after the first
@@ -32,7 +31,6 @@ const INSTANCES_MAX = 100;
 const HOMES_MAX = 10_000;
 /** Entries are evicted in batches, because each new iteration of a `Map` passes over the recently deleted entries. */
 const HOMES_EVICTED = 1_000;
-/** The maximum number of pending sessions that are opened in one tick. */
 const PLACED_PER_TICK = 500;
 /** The id used for a process whose SDK sends none. */
 const UNNAMED = "";
@@ -42,7 +40,6 @@ export type NativeTransportOptions = RemoteTransportOptions & {
   readonly sessionNumberMax?: number;
   /** See `NativeConnectionOptions`. */
   readonly creditBytes?: number;
-  /** Opens connections. */
   readonly dial: Dial;
 };
 
@@ -257,7 +254,6 @@ export class NativeTransport implements Transport {
     this.#cancelRescan = this.#options.clock.after(SEARCH_AGAIN_MS, () => this.#rescan());
   }
 
-  /** Searches for newly started processes, as long as there is work. */
   #rescan(): void {
     this.#isCoolingDown = !this.#isUsed;
     this.#isUsed = false;

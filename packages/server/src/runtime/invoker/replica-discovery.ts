@@ -31,7 +31,6 @@ export type InstanceSearchOptions = {
    * attempt.
    */
   readonly dial: (found: (what: DialResult) => void, failed: (reason: string) => void) => () => void;
-  /** Returns the number of connected processes. */
   readonly connected: () => number;
   /** The search ends when this many processes are connected. */
   readonly instancesMax: number;

@@ -99,7 +99,6 @@ export function authorityOf(base: URL, headers: Readonly<Record<string, string>>
   return own === undefined ? base.host : trimHeaderValue(own[1]);
 }
 
-/** Derives the channel key from the signed request and both key shares. */
 function channelKey(own: KeyObject, endpointShare: string, text: string): Uint8Array {
   const share = decodeBase64Url(endpointShare);
   if (share?.length !== SHARE_BYTES) throw new Error("the endpoint's key share is malformed");

@@ -28,14 +28,12 @@ import {
   type Transport,
 } from "./transport.ts";
 
-/** The number of slices of long journals that are read or sent in one tick. */
 const JOURNAL_SLICES_PER_TICK = 4;
 
 export type SessionOpenerOptions = {
   readonly clock: EngineClock;
   readonly tables: Tables;
   readonly tracer: InvocationTracer | undefined;
-  /** Requests a call to `flush` at the end of the current tick. */
   readonly requestTick: () => void;
   readonly whenLeading: WhenLeading;
 };

@@ -16,7 +16,6 @@ type Group<Item> = {
 
 /** A queue whose items belong to groups. The groups are served in rotation, and the items of a group in order. */
 class RoundRobinQueue<Item> {
-  /** The groups that have items. */
   readonly #groups = new Map<unknown, Group<Item>>();
   /** The same groups as a list, least recently served first. Reordering the `Map` instead would reallocate it constantly. */
   #first: Group<Item> | undefined;

@@ -22,11 +22,9 @@ export interface SessionListener {
 
 export type LossCode = "connection-lost" | "protocol-violation" | "message-too-large" | "endpoint-refused";
 
-/** Overrides the general rules for retrying a lost attempt. */
 export type RetryOverride = {
   /** True if the attempt counts against the retry policy, which eventually pauses the invocation. */
   readonly isCounted: boolean;
-  /** Overrides the retry policy's delay. */
   readonly delayMs?: number;
   /** True if the attempt is retried like one that was rejected, although its handler may have started. */
   readonly mayHaveStarted?: true;
@@ -63,7 +61,6 @@ export interface Session {
   consumed(bytes: number): void;
 }
 
-/** Maps an error from encoding or decoding a message to a loss code. */
 export function lossCodeOf(error: unknown): LossCode {
   const isTooLarge = error instanceof ProtocolError && error.reason === "frame-too-large";
   return isTooLarge ? "message-too-large" : "protocol-violation";
@@ -99,18 +96,15 @@ export const NOT_TRACED: RestateAttempt = { version: 0, trace: () => ({}) };
  */
 export type WhenLeading = (act: () => void) => void;
 
-/** The options of every transport to a deployment in another process. */
 export type RemoteTransportOptions = {
   readonly clock: Clock;
   readonly url: string;
-  /** The headers to send with each request. */
   readonly headers: Readonly<Record<string, string>>;
   readonly messageBytesMax: number;
   /** If omitted, the transport assumes that no other server can take over. */
   readonly whenLeading?: WhenLeading | undefined;
 };
 
-/** The connection to one deployment. */
 export interface Transport {
   /**
    * Opens a session and sends `start`, followed by `journal` (exactly `start.knownEntries` entries). `restate` is for
@@ -128,7 +122,6 @@ export interface Transport {
   readonly sessionsMax?: number | undefined;
   /** Sends buffered messages now instead of at the end of the tick. */
   send(): void;
-  /** False while the deployment is not responding. */
   readonly isReachable: boolean;
   /** The reason and a suggested fix, if the deployment's handlers are running but reject this engine. */
   readonly refusal?: string | undefined;
@@ -144,7 +137,6 @@ export interface Transport {
   close(): void;
 }
 
-/** The reason why a deployment cannot be reached. */
 export type NoTransport = {
   /** True if the deployment is no longer registered. Otherwise it may become reachable again. */
   readonly isGone: boolean;

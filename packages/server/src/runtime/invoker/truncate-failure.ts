@@ -7,7 +7,6 @@
 
 import { encodeMessage, MessageType, truncateText, type SdkMessage } from "@holdfast/protocol";
 
-/** The maximum length of a stored string, in characters. */
 const TEXT_LENGTH_MAX = 16_384;
 
 /**

@@ -5,7 +5,6 @@ import type { AwaitingSet } from "@holdfast/protocol";
 import type { Clock } from "../../base/index.ts";
 import type { AttemptSession } from "./attempt-session.ts";
 
-/** The maximum wait for a handler's response, in ms. */
 const RESPONSE_MS_MAX = 100;
 
 type WaitListener = (awaiting: AwaitingSet | undefined) => void;

@@ -48,7 +48,6 @@ const UNCONTESTED_MS = 750;
 export type RecordBatch = {
   readonly position: number;
   readonly effects: Effect[];
-  /** The proposers' callbacks, which receive the outcomes of their records. */
   readonly proposers: Array<(outcome: ApplyOutcome) => void>;
   readonly outcomes: ApplyOutcome[];
   /** Holds the encoded records until they are durable. It refers to their large values, which never change. */
@@ -200,7 +199,6 @@ export class Batcher {
     encodeRecord(this.#open.writer, record);
   }
 
-  /** Adds the outcome and effects of the most recently encoded record. */
   add(
     { outcome, effects }: ApplyResult,
     done: ((outcome: ApplyOutcome) => void) | undefined,

@@ -101,7 +101,6 @@ export class Checkpointer {
     this.#position = deps.store.appliedPosition();
   }
 
-  /** The log position of the latest durable checkpoint. */
   get position(): number {
     return this.#position;
   }
@@ -111,7 +110,6 @@ export class Checkpointer {
     return this.#commitFailure;
   }
 
-  /** The number of commits that failed and were retried. */
   get failures(): number {
     return this.#failures;
   }

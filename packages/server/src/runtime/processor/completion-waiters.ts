@@ -11,7 +11,6 @@ export class CompletionWaiters {
   readonly #listeners = new HighChurnMap<string, Set<CompletionListener>>();
   #count = 0;
 
-  /** The total number of listeners across all invocations. */
   get count(): number {
     return this.#count;
   }

@@ -14,7 +14,6 @@ import type { CheckpointThresholds } from "./checkpointer.ts";
 
 const COUNT_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
-/** The number of proposals submitted per tick once the wait is over. */
 const RELEASED_PER_TICK = 200;
 /** The estimated memory overhead of a proposal, in bytes. It covers the proposal's objects and the caller's open request. */
 const BYTES_EACH = 500;

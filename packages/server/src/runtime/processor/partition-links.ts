@@ -32,13 +32,11 @@ const BATCH_BYTES_MAX = 1024 * 1024;
 /** The sender pauses while this much is unacknowledged. The receiver acknowledges early at a quarter of it. */
 const WINDOW_MESSAGES = 4_000;
 const WINDOW_BYTES = 8 * 1024 * 1024;
-/** The delay that lets one acknowledgement cover many batches, in ms. */
 const ACKNOWLEDGE_MS = 100;
 /** How long a deferrable message waits for the next message, in ms. */
 const DEFERRABLE_MS = 5;
 /** The delay after which acknowledged messages get their own record for their removal, in ms. */
 const REMOVE_MS = 1_000;
-/** The maximum number of messages that one record removes. */
 const REMOVED_MAX = 1_000;
 /** The interval at which a batch or a flush checks whether the records that it needs have been applied, in ms. */
 const POLL_MS = 5;
@@ -82,7 +80,6 @@ export type LinkDeps = {
   readonly submit: (record: RecordBody, done: (outcome: ApplyOutcome) => void) => void;
   /** Also confirms that this process is still the leader. */
   readonly whenDurable: (notify: () => void, reject: () => void) => void;
-  /** Prepares a message for its record. */
   readonly reservedIdFor: (message: NonNullable<ReceivedMessage["decoded"]>) => string | undefined;
 };
 
@@ -141,7 +138,6 @@ export class PartitionLinks {
     flush();
   }
 
-  /** Performs the effects of a durable batch. */
   send(effects: readonly FlushOutboxEffect[]): void {
     for (const effect of effects) this.#outbox(effect.to).add(effect);
     if (effects.length > 0) for (const outbox of this.#outboxes.values()) outbox.sendWhenDue();
@@ -199,7 +195,6 @@ export class PartitionLinks {
     return promise.finally(stop);
   }
 
-  /** The state of the outbox for each other partition. */
   outboxes(): LinkState[] {
     return [...this.#outboxes.values()].map((outbox) => outbox.state());
   }
@@ -252,7 +247,6 @@ export type LinkState = {
   readonly hasDiverged: boolean;
 };
 
-/** The sending side. */
 class Outbox {
   /** The messages with a lower number are durable. */
   #durableTail: number;
@@ -422,7 +416,6 @@ type InboxDeps = LinkDeps & {
   readonly flushEvents: (partitions: readonly number[], done: () => void) => void;
 };
 
-/** The receiving side of one connection. */
 class Inbox implements LinkEndpoint<MessageBatch> {
   readonly #deps: InboxDeps;
   readonly #from: number;

@@ -23,7 +23,6 @@ export type ProcessorOptions = {
   readonly afterCrash: CrashRules;
   /** Reads the space on the disk that holds the log and the store. See `DiskReserve`. */
   readonly diskSpace?: () => LocalDiskSpace | undefined;
-  /** The number of timers kept in memory. */
   readonly timerWindow?: number;
   /** Callers that were already waiting before this partition was opened. Defaults to none. */
   readonly completions?: CompletionWaiters;

@@ -37,7 +37,6 @@ import { restartAttempts, runningInvocations } from "./running-invocations.ts";
 import { StreamWatchers } from "./stream-watchers.ts";
 import { TimerService } from "./timer-service.ts";
 
-/** The time that `close` waits for a shared log. */
 const SHARED_CLOSE_MS = 3_000;
 
 /** Performs the effects that concern attempts. Implemented by the invoker. */
@@ -279,7 +278,6 @@ export class PartitionProcessor {
     return this.#completions.count;
   }
 
-  /** Returns metric samples for the log, checkpoints and waiting callers. */
   measure(): MetricSample[] {
     const { ageMs, pendingBytes, failures, durations } = this.#checkpointer;
     return [
@@ -420,7 +418,6 @@ export class PartitionProcessor {
     }
   }
 
-  /** Requests a flush of the sessions at the end of this tick. */
   requestTick(): void {
     this.#batcher.requestTick();
   }

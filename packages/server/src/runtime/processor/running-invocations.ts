@@ -15,7 +15,6 @@ import {
   type CrashSuspect,
 } from "./crash-suspects.ts";
 
-/** The number of invocations to read from the store at a time. */
 const RECOVERY_PAGE = 1_000;
 const RESTARTS_PER_TICK = 200;
 

@@ -60,7 +60,6 @@ export class TimerService {
     this.#window = options.window ?? WINDOW_DEFAULT;
   }
 
-  /** The number of timers in memory. */
   get liveCount(): number {
     return this.#live.size;
   }

@@ -136,7 +136,6 @@ function retainedMeaning(field: LintedField, value: string): string {
   return `Until you change it, it keeps its current meaning${words === undefined ? "" : `: ${words}`}.`;
 }
 
-/** Prefixes a warning with the schedule's name, for use in a log. */
 export function withScheduleName(name: string, warning: string): string {
   return `Schedule "${name}": ${warning}`;
 }

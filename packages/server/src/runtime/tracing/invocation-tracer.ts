@@ -53,7 +53,6 @@ export interface SpanSink {
   add(span: Span): void;
 }
 
-/** The span of a running attempt. */
 export interface AttemptSpan {
   /** Returns the trace headers for the handler, so that the handler's own spans become children of the attempt. */
   headers(): TraceHeaders;

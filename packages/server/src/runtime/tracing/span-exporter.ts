@@ -9,7 +9,6 @@ import type { Clock } from "../../base/index.ts";
 import type { SpanSink } from "./invocation-tracer.ts";
 import { encodeSpans, type Span, type TracedService } from "./otlp-encoder.ts";
 
-/** A connection to a collector. */
 export interface SpanSender {
   /** Rejects if the collector does not accept the request, or shortly after `signal` aborts. */
   send(request: Uint8Array, signal: AbortSignal): Promise<void>;
@@ -43,7 +42,6 @@ export class SpanExporter implements SpanSink {
   readonly #end = new AbortController();
   /** The number of spans lost since the last warning. */
   #lost = 0;
-  /** The reason for the most recent loss. */
   #reason = "";
   /** The error of the last request, or undefined if that request succeeded. */
   #failure: string | undefined;
@@ -111,7 +109,6 @@ export class SpanExporter implements SpanSink {
     this.#lost = 0;
   }
 
-  /** Flushes the remaining spans, waiting at most `CLOSE_MS`. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#stopTimer?.();

@@ -9,7 +9,6 @@ import { formatValue, type JsonObject } from "../manifest-check.ts";
 /** Type and subtype, either of which may be a wildcard, with optional parameters. */
 const MEDIA_RANGE = /^(\*|[\w!#$&^.+-]+)\/(\*|[\w!#$&^.+-]+)\s*(;.*)?$/;
 
-/** The error that explains why a manifest is rejected. */
 export class RuleProblem extends Error {}
 
 export function readInputRule(owner: string, input: unknown): { readonly inputRule?: InputRule } {

@@ -41,7 +41,6 @@ export function discoverLambda(discovery: DiscoveryRequest): Promise<DiscoveryRe
   return discoverOver(transport, { method: "GET", path: "/discover", headers }, url, "1.1");
 }
 
-/** Sends the request and then closes the transport. */
 async function discoverOver(
   transport: HttpTransport,
   request: ExchangeRequest,

@@ -31,7 +31,6 @@ export type FencedSocketOptions = {
   readonly tcp: Socket;
 };
 
-/** Returns the stream that an HTTP/2 session uses in place of the socket. */
 export function fencedSocket(options: FencedSocketOptions): Duplex {
   const { socket, whenLeading } = options;
   const onMessage = watchUnsent(options);

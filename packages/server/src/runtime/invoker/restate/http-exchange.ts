@@ -25,7 +25,6 @@ export type ExchangeRequest = {
 export interface HttpExchange {
   /** Call only after `onWritable`. If it returns false, wait for the next `onWritable`. */
   write(bytes: Uint8Array): boolean;
-  /** Ends the request body. */
   end(): void;
   /** Stops reading until `resume` is called. Bytes in flight may still arrive. */
   pause(): void;
@@ -47,14 +46,11 @@ export interface ExchangeListener {
   onBroken(reason: string, isReached: boolean): void;
 }
 
-/** Opens exchanges with one endpoint. */
 export interface HttpTransport {
   open(request: ExchangeRequest, listener: ExchangeListener): HttpExchange;
-  /** False while the endpoint is not responding. */
   readonly isReachable: boolean;
   /** The number of concurrent exchanges that the endpoint is expected to accept, if known. */
   readonly exchangesMax?: number | undefined;
-  /** Ends all open exchanges. */
   close(): void;
 }
 

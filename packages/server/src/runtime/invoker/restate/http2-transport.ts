@@ -58,9 +58,7 @@ export class Http2Transport implements HttpTransport {
   readonly #connections = new Set<Http2Connection>();
   /** Exchanges without a connection, oldest first. */
   readonly #waiting = new Set<Http2Exchange>();
-  /** The number of connections that are being opened. */
   #connecting = 0;
-  /** The target number of connections for the current number of streams. */
   #targetSize = 1;
   /** The estimated fraction of streams that are long-lived. */
   #longLivedShare = 1;

@@ -7,7 +7,6 @@ import { encodeBase64Url } from "@holdfast/protocol";
 const KEY_PREFIX = "publickeyv1_";
 /** How long a token is valid before and after its creation, in seconds. */
 const VALIDITY_S = 60;
-/** The maximum number of tokens cached for the current second. */
 const KEPT_MAX = 1_000;
 
 export class IdentitySigner {

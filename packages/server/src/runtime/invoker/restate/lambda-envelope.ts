@@ -16,7 +16,6 @@ import type { ExchangeRequest } from "./http-exchange.ts";
 export const LAMBDA_REQUEST_BYTES_MAX: number = 64 * 1024 * 1024;
 /** The maximum size of a response including the envelope, and of its body after decompression. */
 export const LAMBDA_RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
-/** The minimum body size for compression. */
 const COMPRESSED_FROM_BYTES: number = 256 * 1024;
 
 /** The error for an invalid function response. The message contains the reason. */

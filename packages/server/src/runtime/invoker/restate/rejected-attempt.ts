@@ -9,7 +9,6 @@ import type { LossCode, RetryOverride } from "../transport.ts";
  * could run in a tight, endless loop.
  */
 const RETRY_AFTER_MS_MIN = 100;
-/** The maximum retry delay that an endpoint can request. */
 const RETRY_AFTER_MS_MAX: number = 24 * 60 * 60 * 1_000;
 
 export type AttemptRejection = {

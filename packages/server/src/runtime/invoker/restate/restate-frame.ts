@@ -31,7 +31,6 @@ export function writeRestateFrame(into: Uint8Array, at: number, type: number, bo
   return at + HEADER_BYTES + body.length;
 }
 
-/** Splits one response into frames, regardless of chunk boundaries. */
 export class RestateFrameReader {
   readonly #bodyBytesMax: number;
   readonly #header = new Uint8Array(HEADER_BYTES);
