@@ -2,11 +2,11 @@
 export type { Disk, DiskFile } from "./log/disk.ts";
 export { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 export { EmbeddedLog } from "./log/embedded-log.ts";
-export { decodeFrame, decodeFrameHeader, encodeFrame, frameBytes, type FrameHeader } from "./log/frame.ts";
+export { decodeFrame, decodeFrameHeader, encodeFrame, frameBytes } from "./log/frame.ts";
 export { readBatches } from "./log/log-reader.ts";
 export { NodeDisk } from "./log/node-disk.ts";
 export { measureSyncLatency } from "./log/sync-latency-probe.ts";
-export { recoverLog, type LogRecovery, scanLog } from "./log/recover.ts";
+export { recoverLog, scanLog } from "./log/recover.ts";
 export {
   decodeSegmentHeader,
   encodeSegmentHeader,

@@ -86,11 +86,9 @@ export const BULK_RESTART: BulkActionSpec = {
 };
 
 export const BULK_RESTART_FAILED: BulkActionSpec = {
+  ...BULK_RESTART,
   name: "Restart from failed step",
   request: { action: "restart", fromCommand: "failed" },
-  statuses: actionInfo("restart").appliesTo,
-  toDo: (what) => `Restart ${what}`,
-  done: "restarted",
   warning:
     "New invocations on the latest deployment keep the steps that succeeded and run the remaining steps. The original invocations are not changed.",
 };

@@ -3,8 +3,7 @@ import { it } from "node:test";
 
 import { stringifyExactJson } from "@holdfast/protocol";
 
-import { parseJsonInput } from "./json-input.ts";
-import { formatJson } from "./value-text.ts";
+import { parseJsonInput, formatJson } from "./value-text.ts";
 
 it("a value is unchanged after a round trip through an editor", () => {
   for (const text of [

@@ -40,8 +40,6 @@ export function Page({ title, heading = title, commands, ...rest }: PageProps): 
 
 type PlaceholderText = Pick<PageProps, "title" | "heading" | "crumbs"> & {
   readonly failed: string;
-  /** The text shown while loading is slow. Defaults to "Loading…". */
-  readonly slow?: string;
 };
 
 /**
@@ -49,9 +47,9 @@ type PlaceholderText = Pick<PageProps, "title" | "heading" | "crumbs"> & {
  * same DOM element when the data arrives.
  */
 export function placeholderPage({ error, isSlow }: FetchState<unknown>, words: PlaceholderText): JSX.Element {
-  const { failed, slow = "Loading…", ...page } = words;
+  const { failed, ...page } = words;
   return (
-    <Page {...page} summary={error === undefined ? isSlow && slow : `${failed}.`}>
+    <Page {...page} summary={error === undefined ? isSlow && "Loading…" : `${failed}.`}>
       {error !== undefined && (
         <p class="notice stop sentence">
           <MessageText>{errorText(error)}</MessageText>

@@ -5,9 +5,9 @@ import { errorText, fieldValue, Form, formatCount, TextInput, UserText } from "@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { parseJsonInput } from "./json-input.ts";
 import { RerunStepToggle, type RestartChoiceProps } from "./restart-choices.tsx";
 import { ErrorMessage } from "./use-async-action.tsx";
+import { parseJsonInput } from "./value-text.ts";
 
 export type RestartEdit = Pick<BulkRequest, "patch" | "result">;
 

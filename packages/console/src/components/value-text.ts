@@ -1,5 +1,5 @@
 /** Formats values as text. */
-import { stringifyExactJson, type ValuePreview } from "@holdfast/protocol";
+import { stringifyExactJson, type ValuePreview, parseExactJson } from "@holdfast/protocol";
 
 /** Longer values are truncated and cannot be edited in the console. */
 export const VALUE_LENGTH_MAX = 100_000;
@@ -20,4 +20,16 @@ export function toValuePreview(text: string): ValuePreview {
 
 export function sqlLiteral(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
+}
+
+/** Parses JSON that the user has typed or edited. */
+
+/** Parses the JSON without altering its numbers, or throws an error to show next to the field. */
+export function parseJsonInput(text: string): unknown {
+  try {
+    return parseExactJson(text);
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
+    throw new Error('Invalid JSON. Strings need double quotes, as in "yes".', { cause });
+  }
 }

@@ -8,8 +8,7 @@ import { useState } from "preact/hooks";
 import { StoredValue } from "../components/stored-value.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { toValuePreview } from "../components/value-text.ts";
-import { requireSafeNumbers } from "../forms/unsafe-number-check.ts";
-import { useValueForm } from "../forms/value-form.tsx";
+import { requireSafeNumbers, useValueForm } from "../forms/value-form.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
 
 type DecisionFormProps = {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { schemaExample } from "./schema-example.ts";
+import { schemaExample } from "./schema-fields.ts";
 
 test("an example has the fields that the schema requires", () => {
   const schema = {

@@ -2,7 +2,6 @@
  * Derives form fields from a JSON Schema. A value that the schema does not describe, or that is nested too deeply, is
  * entered as JSON.
  */
-import { schemaExample } from "./schema-example.ts";
 
 export type FieldChoice = { readonly label: string; readonly value: unknown };
 
@@ -177,4 +176,41 @@ function resolveRef(provided: unknown, root: unknown): Schema {
 
 function asSchema(value: unknown): Schema {
   return typeof value === "object" && value !== null ? (value as Schema) : {};
+}
+
+/**
+ * Returns an example value, as JSON, that contains the fields that a JSON Schema requires. Returns an empty string if the
+ * schema does not specify a type.
+ */
+export function schemaExample(schema: unknown): string {
+  const example = exampleValue(schema, 0);
+  return example === undefined ? "" : JSON.stringify(example, null, 2);
+}
+
+const EXAMPLE_DEPTH_MAX = 5;
+
+function exampleValue(provided: unknown, depth: number): unknown {
+  if (typeof provided !== "object" || provided === null || depth > EXAMPLE_DEPTH_MAX) return undefined;
+  const schema = provided as Schema;
+  const fixed = schema.default ?? schema.const ?? schema.enum?.[0];
+  if (fixed !== undefined) return fixed;
+  switch (schema.type) {
+    case "object": {
+      const required = schema.required ?? [];
+      return Object.fromEntries(
+        required.map((name) => [name, exampleValue(schema.properties?.[name], depth + 1) ?? null]),
+      );
+    }
+    case "boolean":
+      return true;
+    case "string":
+      return "";
+    case "number":
+    case "integer":
+      return schema.minimum ?? 0;
+    case "array":
+      return [];
+    default:
+      return undefined;
+  }
 }

@@ -1,6 +1,6 @@
 /** A form for entering a value, either through the named fields of its schema or as JSON. */
-import { HoldfastClientError } from "@holdfast/client";
-import { escapeLine } from "@holdfast/protocol";
+import { HoldfastClientError, type AdminClient } from "@holdfast/client";
+import { escapeLine, oversizedNumbers, precisionLossMessage } from "@holdfast/protocol";
 import { VERBATIM_TEXT_PROPS } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
@@ -14,8 +14,7 @@ import {
   type FormDraft,
   type FieldErrors,
 } from "./draft.ts";
-import { schemaExample } from "./schema-example.ts";
-import { schemaToField, type FormField, type NamedFormField } from "./schema-fields.ts";
+import { schemaExample, schemaToField, type FormField, type NamedFormField } from "./schema-fields.ts";
 
 /** The maximum number of choices that are shown as radio buttons. Longer lists use a dropdown. */
 const RADIOS_MAX = 4;
@@ -371,4 +370,13 @@ function fieldPointers(field: FormField, at: string): readonly string[] {
   if (field.kind === "variants") return field.variants.flatMap((each) => fieldPointers(each.field, at));
   if (field.kind !== "group") return [at];
   return field.fields.flatMap(({ name, field: part }) => fieldPointers(part, fieldPointer(at, name)));
+}
+
+/** Checks the values of calls, promises and awakeables, which the server stores without reading their numbers. */
+
+/** Throws if a JavaScript handler of the service would round a number in `json`. */
+export async function requireSafeNumbers(admin: AdminClient, service: string, json: string): Promise<void> {
+  const [number] = oversizedNumbers(json);
+  if (number !== undefined && (await admin.services.get(service)).acceptsLargeNumbers !== true)
+    throw new Error(precisionLossMessage("This value", number));
 }

@@ -1,16 +1,39 @@
 /** The page of an incident, which alerts link to. The page remains available after the incident is resolved. */
-import { incidentClosureReason, formatIncidentPeriod, type Incident } from "@holdfast/protocol";
-import { DetailList, EmptyState, errorText, linkTo, type Route, Section, UserText } from "@holdfast/ui";
+import {
+  incidentClosureReason,
+  formatIncidentPeriod,
+  type Incident,
+  pluralize,
+  type IncidentTagValues,
+  type IncidentEvent,
+  acknowledgementText,
+  AUDIT_REASON_LENGTH_MAX,
+} from "@holdfast/protocol";
+import {
+  DetailList,
+  EmptyState,
+  errorText,
+  linkTo,
+  type Route,
+  Section,
+  UserText,
+  formatCount,
+  TextLink,
+  Icon,
+  StatusIcon,
+  ConfirmDialog,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 
+import { Timestamp } from "../components/inline-labels.tsx";
 import { Page, placeholderPage } from "../components/page.tsx";
-import { ErrorMessage } from "../components/use-async-action.tsx";
-import { useAcknowledgement } from "./acknowledge.tsx";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { useSession, useHasRole } from "../session/session.ts";
+import { useFetch } from "../session/use-fetch.ts";
 import { IncidentActions } from "./incident-actions.tsx";
 import { IncidentCharts } from "./incident-charts.tsx";
-import { IncidentImpact } from "./incident-impact.tsx";
 import { incidentBadge, incidentTitle, LocalTimeText } from "./incident-labels.tsx";
-import { IncidentTimeline } from "./incident-timeline.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
 const CRUMBS = [{ name: "Incidents", href: linkTo(["incidents"]) }];
@@ -99,4 +122,170 @@ function Diagnosis({
       <DetailList class="card diagnosis" rows={rows} />
     </Section>
   );
+}
+
+/** Lists what an incident affects: the values of each tag, such as customers, and single invocations or schedules. */
+
+function IncidentImpact({ incident }: { readonly incident: Incident }): JSX.Element {
+  const { tags, invocations = [], schedules = [] } = incident;
+  return (
+    <>
+      {tags.map((tag) => (
+        <TagValues key={tag.name} {...tag} />
+      ))}
+      <Names title="Affected invocations" section="invocations" names={invocations} listedMax={200} />
+      <Names title="Affected schedules" section="schedules" names={schedules} listedMax={20} />
+    </>
+  );
+}
+
+function TagValues({ name, distinct, values }: IncidentTagValues): JSX.Element {
+  return (
+    <Section title={`Affected ${pluralize(name)}`} note={formatCount(distinct)}>
+      <ul class="card affected">
+        {values.map(({ value, count, page }) => (
+          <li key={value}>
+            <a href={`#${page}`}>
+              <UserText>{value}</UserText> <small>{formatCount(count)}</small>
+            </a>
+          </li>
+        ))}
+        {distinct > values.length && <li class="soft">and {formatCount(distinct - values.length)} more</li>}
+      </ul>
+    </Section>
+  );
+}
+
+type NamesProps = {
+  readonly title: string;
+  readonly section: string;
+  readonly names: readonly string[];
+  /** The most names that the server lists. */
+  readonly listedMax: number;
+};
+
+function Names({ title, section, names, listedMax }: NamesProps): JSX.Element | null {
+  if (names.length === 0) return null;
+  return (
+    <Section title={title} note={names.length < listedMax ? names.length : `first ${names.length}`}>
+      <ul class="card affected">
+        {names.map((name) => (
+          <li key={name}>
+            <TextLink href={linkTo([section, name])} text={name} />
+          </li>
+        ))}
+      </ul>
+    </Section>
+  );
+}
+
+/** The events of an incident, oldest first. */
+
+const ICONS: Readonly<Record<IncidentEvent["kind"], JSX.Element>> = {
+  release: <Icon name="rocket" />,
+  started: <StatusIcon mark="fail" />,
+  detected: <Icon name="siren" />,
+  severity: <StatusIcon mark="warn" />,
+  alert: <Icon name="bell" />,
+  acknowledged: <Icon name="approval" />,
+  unacknowledged: <Icon name="retry" />,
+  action: <Icon name="terminal" />,
+  resolved: <StatusIcon mark="done" />,
+};
+
+type IncidentTimelineProps = {
+  readonly id: string;
+  /** The time of the server's last incident check. The timeline is fetched again when it changes. */
+  readonly checkedAt: string;
+};
+
+function IncidentTimeline({ id, checkedAt }: IncidentTimelineProps): JSX.Element {
+  const { admin } = useSession();
+  const { value, error, at = 0 } = useFetch(() => admin.incident(id), [id, checkedAt]);
+  return (
+    <Section title="Timeline">
+      {error !== undefined && <ErrorMessage text={errorText(error)} />}
+      <ol class="card events">
+        {value?.timeline.map((event, index) => (
+          <li key={index}>
+            {ICONS[event.kind]}
+            <LocalTimeText>{event.text}</LocalTimeText>
+            <small>
+              <Timestamp at={event.at} now={at} />
+              {event.by !== undefined && <UserText>{` · ${event.by}`}</UserText>}
+            </small>
+          </li>
+        ))}
+      </ol>
+    </Section>
+  );
+}
+
+/** Acknowledges an open incident with an optional note, or removes the acknowledgement. */
+
+type Acknowledgement = {
+  /** The button for the head of the page, and its dialog. */
+  readonly button: JSX.Element | undefined;
+  /** The current acknowledgement, and the error of the last request. */
+  readonly notice: JSX.Element | undefined;
+};
+
+function useAcknowledgement(incident: Incident | undefined, onChange: () => void): Acknowledgement {
+  const { admin } = useSession();
+  const isAllowed = useHasRole("operator");
+  const { isBusy, problem, perform } = useAsyncAction();
+  /** The incident's call count when the dialog was opened. The page keeps updating the count while the operator types. */
+  const [seenCalls, setSeenCalls] = useState<number>();
+  const [note, setNote] = useState("");
+  if (incident === undefined) return { button: undefined, notice: undefined };
+  const { id, acknowledged, healedAt, requiresAcknowledgement = false } = incident;
+  const send = (request: Promise<unknown>): void => void perform(() => request.then(onChange));
+  const notice = (
+    <>
+      <ErrorMessage text={problem} />
+      {acknowledged !== undefined && (
+        <p class="notice">
+          <Icon name="approval" /> <LocalTimeText>{acknowledgementText(acknowledged)}</LocalTimeText>
+        </p>
+      )}
+    </>
+  );
+  if (!isAllowed || (healedAt !== undefined && (acknowledged === undefined || !requiresAcknowledgement)))
+    return { button: undefined, notice };
+  const button = (
+    <>
+      <button
+        disabled={isBusy}
+        onClick={() =>
+          acknowledged === undefined ? setSeenCalls(incident.calls) : send(admin.unacknowledgeIncident(id))
+        }
+      >
+        {acknowledged === undefined ? "Acknowledge…" : healedAt === undefined ? "Unacknowledge" : "Reopen"}
+      </button>
+      {seenCalls !== undefined && (
+        <ConfirmDialog
+          title="Acknowledge this incident?"
+          yes="Acknowledge"
+          onYes={() => send(admin.acknowledgeIncident(id, { note: note.trim(), calls: seenCalls }))}
+          onEnd={() => setSeenCalls(undefined)}
+        >
+          <p>
+            {requiresAcknowledgement
+              ? "This closes the incident. Holdfast does not repair anything."
+              : "The incident stays open, and needs attention again if it gets worse."}
+          </p>
+          <label class="why-field">
+            Note <span>optional</span>
+            <input
+              value={note}
+              maxLength={AUDIT_REASON_LENGTH_MAX}
+              autocomplete="off"
+              onInput={({ currentTarget }) => setNote(currentTarget.value)}
+            />
+          </label>
+        </ConfirmDialog>
+      )}
+    </>
+  );
+  return { button, notice };
 }

@@ -5,8 +5,7 @@ import { ConfirmDialog, errorText, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { parseJsonInput } from "../components/json-input.ts";
-import { formatJson } from "../components/value-text.ts";
+import { parseJsonInput, formatJson } from "../components/value-text.ts";
 import { useIdentity, useHasRole, useSession, withAuditReason } from "../session/session.ts";
 import type { RestartRequest } from "./restart-dialog.tsx";
 

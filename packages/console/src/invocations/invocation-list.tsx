@@ -11,6 +11,7 @@ import {
   getTag,
   defaultSortDirection,
   type InvocationSort,
+  TAG_GROUP_PREFIX,
 } from "@holdfast/protocol";
 import {
   Badge,
@@ -29,12 +30,11 @@ import { Timestamp, shortIds, TargetLabel } from "../components/inline-labels.ts
 import { invocationBadge, statusText } from "../components/invocation-badges.ts";
 import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
 import { Page } from "../components/page.tsx";
-import { TagLink } from "../components/tags.tsx";
+import { TagLink, TagCounts } from "../components/tags.tsx";
 import { ErrorMessage } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../components/use-bulk-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch, type FetchState } from "../session/use-fetch.ts";
-import { CountsByTag } from "./counts-by-tag.tsx";
 import { FilterBar } from "./filter-bar.tsx";
 import {
   toListApiPath,
@@ -427,5 +427,51 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
         <code>{shortId}</code>
       </TableCell>
     </tr>
+  );
+}
+
+/**
+ * Counts the listed invocations by tag. The count runs only when the user asks for it, because the server has to read every
+ * matching invocation.
+ */
+
+const VALUES_SHOWN = 20;
+
+type CountsByTagProps = { readonly names: readonly string[]; readonly filters: ListFilters };
+
+function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element | null {
+  const { admin } = useSession();
+  const requested = JSON.stringify(filters);
+  const [shown, setShown] = useState<{ readonly requested: string; readonly what: JSX.Element | string }>();
+  if (names.length === 0) return null;
+
+  const count = async (name: string): Promise<void> => {
+    const counting = { requested, what: "Counting…" };
+    setShown(counting);
+    const what = await admin.invocations
+      .count(`${TAG_GROUP_PREFIX}${name}`, toApiFilter(filters, Date.now()))
+      .then(({ distinct = 0, items }) => {
+        const top = items.flatMap(({ value, count }) => (value === undefined ? [] : { value, count }));
+        const values = { distinct, top: top.slice(0, VALUES_SHOWN) };
+        return (
+          <TagCounts
+            name={name}
+            values={values}
+            query={filters}
+            others={parseTagFilter(filters.tags ?? "")}
+          />
+        );
+      }, errorText);
+    setShown((last) => (last === counting ? { requested, what } : last));
+  };
+  return (
+    <p class="by-tag">
+      {names.map((name) => (
+        <>
+          <button onClick={() => void count(name)}>Count by {name}</button>{" "}
+        </>
+      ))}
+      <span role="status">{shown?.requested === requested && shown.what}</span>
+    </p>
   );
 }

@@ -1,7 +1,18 @@
 /** The invocation details page. Shows why the invocation is waiting, the available actions, and its history. */
 
 import type { InvocationDetail } from "@holdfast/client";
-import { countNoun, isUnlimitedTime } from "@holdfast/protocol";
+import {
+  countNoun,
+  isUnlimitedTime,
+  TIME_SPENT_LABELS,
+  BREAKDOWN_ENTRIES_MAX,
+  capitalize,
+  timeSpent,
+  type TimeSpentKind,
+  parseDuration,
+  parseInstant,
+  type Duration,
+} from "@holdfast/protocol";
 import {
   CopyButton,
   DetailList,
@@ -14,6 +25,12 @@ import {
   Tabs,
   TextLink,
   UserText,
+  type BarFill,
+  fieldValue,
+  Form,
+  formatTime,
+  TextInput,
+  useConfirmation,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -25,19 +42,20 @@ import { Timestamp, ShortId, TargetLabel } from "../components/inline-labels.tsx
 import { invocationBadge, statusText } from "../components/invocation-badges.ts";
 import { InvocationValues } from "../components/invocation-values.tsx";
 import { Page, placeholderPage } from "../components/page.tsx";
+import { BarWithLegend } from "../components/stacked-bar.tsx";
 import { TagLink } from "../components/tags.tsx";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { InvocationDecisions } from "../decisions/decisions-page.tsx";
 import { UpcomingPromises } from "../decisions/upcoming-promises.tsx";
 import { BlockerChain, SlotHolders } from "../objects/blockers.tsx";
-import { useSession } from "../session/session.ts";
+import { useSession, useHasRole } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { InvocationActions } from "./actions.tsx";
 import { CallTree } from "./call-tree.tsx";
 import { isFailingStep } from "./journal-rows.ts";
 import { StepExecutions, Journal } from "./journal.tsx";
-import { RescheduleForm } from "./reschedule-form.tsx";
 import { RestartDialog, type RestartRequest } from "./restart-dialog.tsx";
-import { TimeBreakdown } from "./time-spent.tsx";
+import { useJournalEntries } from "./use-journal-entries.ts";
 
 /** The refresh interval. It is short so that the user can watch the invocation make progress. */
 const EVERY_MS = 400;
@@ -141,7 +159,14 @@ function Failure({ detail }: { readonly detail: InvocationDetail }): JSX.Element
   const { failure, lastFailure, status, journal } = detail;
   const shown = failure ?? (status === "completed" ? undefined : lastFailure);
   if (shown === undefined) return null;
-  if (detail.endedBy !== undefined) return <TerminationError detail={detail} />;
+  // The error of a cancelled or killed invocation can name a replacing call, or steps that were not undone.
+  if (detail.endedBy !== undefined)
+    return (
+      <section class={failure?.hint === undefined ? "notice" : "notice retry"}>
+        <h2>Returned to callers</h2>
+        {failure && <FailureText failure={failure} />}
+      </section>
+    );
   const step = journal.findLast((entry) => isFailingStep(entry, detail));
   return (
     <section class={failure === undefined ? "notice retry" : "notice stop"}>
@@ -152,19 +177,9 @@ function Failure({ detail }: { readonly detail: InvocationDetail }): JSX.Element
   );
 }
 
-/** Shows the error of a cancelled or killed invocation. It can name a replacing call, or steps that were not undone. */
-function TerminationError({ detail: { failure } }: { readonly detail: InvocationDetail }): JSX.Element {
-  return (
-    <section class={failure?.hint === undefined ? "notice" : "notice retry"}>
-      <h2>Returned to callers</h2>
-      {failure && <FailureText failure={failure} />}
-    </section>
-  );
-}
+type DetailProps = { readonly detail: InvocationDetail; readonly now: number };
 
-type AuditLogProps = { readonly detail: InvocationDetail; readonly now: number };
-
-function AuditLog({ detail, now }: AuditLogProps): JSX.Element | null {
+function AuditLog({ detail, now }: DetailProps): JSX.Element | null {
   const { admin } = useSession();
   const { id, status, scheduledAt, restartedAs, cancelRequested } = detail;
   const { value } = useFetch(
@@ -259,5 +274,97 @@ function Link({ id }: { readonly id: string }): JSX.Element {
     <a href={linkTo(["invocations", id])}>
       <ShortId id={id} />
     </a>
+  );
+}
+
+/** A stacked bar that breaks down an invocation's total duration. */
+
+const FILLS: Readonly<Record<TimeSpentKind, BarFill>> = {
+  steps: "run",
+  retry: "retry",
+  queue: "queue",
+  call: "call",
+  decision: "ask",
+  sleep: "sleep",
+  paused: "stop",
+  other: "rest",
+  unread: "rest",
+};
+
+function TimeBreakdown({ detail, now }: DetailProps): JSX.Element | null {
+  // If the journal cannot be fetched, the bar shows the unaccounted time as "unread".
+  const { entries } = useJournalEntries(detail, BREAKDOWN_ENTRIES_MAX);
+  if (detail.breaks === undefined || !detail.journalKept) return null;
+  const { totalMs, parts } = timeSpent(detail, entries, now);
+  if (parts.length === 0) return null;
+  const bar = parts.map(({ kind, ms }) => ({
+    title: capitalize(TIME_SPENT_LABELS[kind]),
+    fill: FILLS[kind],
+    amount: ms,
+  }));
+  return (
+    <section class="card time-spent">
+      <h2>
+        Time breakdown <span>{formatElapsed(totalMs)} total</span>
+      </h2>
+      <BarWithLegend parts={bar} shown={formatElapsed} />
+    </section>
+  );
+}
+
+/** A form that reschedules an invocation that has not started. */
+
+type RescheduleProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
+
+function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX.Element | null {
+  const { admin } = useSession();
+  const [message, setMessage] = useState("");
+  const { isBusy, problem, setProblem, perform } = useAsyncAction();
+  const { ask, dialog } = useConfirmation();
+  const mayAct = useHasRole("operator");
+
+  const move = (event: SubmitEvent): void => {
+    const text = fieldValue(event, "start");
+    const at = parseInstant(text);
+    setProblem(undefined);
+    if (at === undefined && parseDuration(text) === undefined) {
+      setProblem(
+        `"${text}" is not a valid time. Enter a delay such as 3d, or a date such as 2030-01-31T09:00:00Z.`,
+      );
+      return;
+    }
+    const when = at === undefined ? `in ${text}` : `at ${formatTime(at, Date.now())}`;
+    const send = (): void =>
+      void perform(async () => {
+        await admin.invocations.reschedule(
+          id,
+          at === undefined ? { delay: text as Duration } : { at: new Date(at) },
+        );
+        setMessage(`Rescheduled to start ${when}.`);
+        onDone();
+      });
+    if (at === undefined ? parseDuration(text) !== 0 : at > Date.now()) return send();
+    ask({
+      title: "Start this invocation now?",
+      text: "The new start time is not in the future, so the handler runs immediately.",
+      yes: "Start now",
+      onYes: send,
+    });
+  };
+  if (!mayAct) return null;
+  return (
+    <>
+      <Form onSubmit={move} aria-label="Reschedule invocation">
+        <div class="actions">
+          <label>
+            New start time <TextInput name="start" placeholder="3d, or a date" required />
+          </label>
+          <button disabled={isBusy}>Reschedule</button>
+          <span role="status">{message}</span>
+        </div>
+        <ErrorMessage text={problem} />
+      </Form>
+      {dialog}
+    </>
   );
 }

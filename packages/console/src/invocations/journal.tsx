@@ -1,11 +1,12 @@
 /** Shows an invocation's journal as a timeline. Callees expand in place, on the same time scale. */
-import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
+import type { InvocationDetail, JournalEntryInfo, StepOutput } from "@holdfast/client";
 import {
   attemptPeriods,
   countNoun,
   formatExecutionCount,
   formatStepOutcome,
   escapeLine,
+  escapeLines,
 } from "@holdfast/protocol";
 import {
   CopyButton,
@@ -20,7 +21,7 @@ import {
   type TimeScale,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useState, useLayoutEffect, useRef } from "preact/hooks";
 
 import { FailureText } from "../components/failure-text.tsx";
 import { Timestamp } from "../components/inline-labels.tsx";
@@ -31,7 +32,6 @@ import { useFetch } from "../session/use-fetch.ts";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
 import { StepOutcomeForm } from "./record-outcome.tsx";
 import type { RestartRequest } from "./restart-dialog.tsx";
-import { LiveStepOutput, useStepOutput } from "./step-output.tsx";
 import { useJournalEntries } from "./use-journal-entries.ts";
 
 type JournalProps = {
@@ -293,4 +293,65 @@ function Callee({ id, scale, now }: CalleeProps): JSX.Element {
       {value !== undefined && <Rows detail={value} entries={value.journal} scale={scale} now={now} />}
     </div>
   );
+}
+
+/** Shows what the running steps are writing to streams. The server sends only the newest items, which bounds the page. */
+
+const OUTPUT_EVERY_MS = 250;
+
+/** Sends requests only while an invocation that has written to a stream is running. */
+function useStepOutput({ id, status, streams }: InvocationDetail): readonly StepOutput[] {
+  const { admin } = useSession();
+  const isLive = useHasRole("operator") && status === "running" && streams !== undefined;
+  const { value } = useFetch(
+    async () => (isLive ? await admin.invocations.stepOutput(id) : []),
+    [id, String(isLive)],
+    isLive ? OUTPUT_EVERY_MS : undefined,
+  );
+  return value ?? [];
+}
+
+function LiveStepOutput({
+  output: { stream, items, truncated },
+}: {
+  readonly output: StepOutput;
+}): JSX.Element {
+  const box = useRef<HTMLPreElement>(null);
+  const isAtEnd = useRef(true);
+  const text = joinItems(items);
+  // Follow the output, unless the user has scrolled up.
+  useLayoutEffect(() => {
+    if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
+  }, [text]);
+  const label = `Live output to ${escapeLine(stream.name)}`;
+  return (
+    <figure class="value live-output">
+      <figcaption>
+        <bdi>{label}</bdi>
+        {truncated && <span>last {countNoun(items.length, "item")}</span>}
+      </figcaption>
+      <pre
+        ref={box}
+        tabIndex={0}
+        aria-label={label}
+        onScroll={({ currentTarget: { scrollTop, scrollHeight, clientHeight } }) => {
+          isAtEnd.current = scrollHeight - scrollTop - clientHeight < 2;
+        }}
+      >
+        {escapeLines(text)}
+      </pre>
+    </figure>
+  );
+}
+
+/** Joins strings that bring their own line breaks or spaces, such as a model's tokens. Other items get one line each. */
+function joinItems(items: StepOutput["items"]): string {
+  const texts = items.map(({ bytes, json, text, base64, truncated, encrypted }) => {
+    if (encrypted === true) return `(encrypted item, ${countNoun(bytes, "byte")})`;
+    if (typeof json === "string") return json;
+    return (text ?? base64 ?? JSON.stringify(json) ?? "") + (truncated === true ? "…" : "");
+  });
+  const areChunks =
+    items.every(({ json }) => typeof json === "string") && texts.some((text) => /^ \S|\S $|\n$/.test(text));
+  return texts.join(areChunks ? "" : "\n");
 }

@@ -7,10 +7,9 @@ import { fieldValue, Form, TextInput, useConfirmation, UserText } from "@holdfas
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { parseJsonInput } from "../components/json-input.ts";
 import { StoredValue } from "../components/stored-value.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { toValuePreview, formatJson } from "../components/value-text.ts";
+import { parseJsonInput, toValuePreview, formatJson } from "../components/value-text.ts";
 
 type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly remove?: readonly string[] };
 

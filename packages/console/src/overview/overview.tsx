@@ -1,5 +1,5 @@
 /** The overview: the charts of the whole server, the open incidents, the in-flight invocations and the services. */
-import type { IncidentReport } from "@holdfast/protocol";
+import { type IncidentReport, OPEN_STATUSES, type WaitReason } from "@holdfast/protocol";
 import {
   errorText,
   linkTo,
@@ -8,10 +8,14 @@ import {
   parseTimeRange,
   TimeRangePicker,
   type Route,
+  Badge,
+  formatCount,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { waitBadge } from "../components/invocation-badges.ts";
 import { Page } from "../components/page.tsx";
+import { ErrorMessage } from "../components/use-async-action.tsx";
 import { ZoomedRangeBar, TrafficCharts } from "../history/traffic-charts.tsx";
 import { LocalTimeText } from "../incidents/incident-labels.tsx";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
@@ -19,7 +23,6 @@ import { useIncidents } from "../incidents/use-incidents.ts";
 import { NoServices, ServiceTable } from "../services/service-table.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { InFlightCounts } from "./in-flight-counts.tsx";
 
 const SERVICES_EVERY_MS = 5_000;
 const INCIDENTS_SHOWN = 6;
@@ -82,6 +85,57 @@ function Incidents({ report: { open, healed } }: { readonly report: IncidentRepo
           fixes.
         </p>
       )}
+    </Section>
+  );
+}
+
+/** Counts the in-flight invocations by what they are waiting for. */
+
+/** The refresh interval for the counts. Counting requires a checkpoint, which a busy server writes at this interval anyway. */
+const COUNTS_EVERY_MS = 10_000;
+
+/** The pages that explain a wait reason in more detail. */
+const DETAILS: Readonly<Partial<Record<WaitReason, readonly [section: string, link: string]>>> = {
+  retry: ["failures", "Causes"],
+  decision: ["decisions", "Resolve"],
+  key: ["objects", "Lock holders"],
+  limit: ["limits", "Rules"],
+};
+
+/**
+ * @param incidents Identifies the open incidents. The invocations are counted again when it changes, so that the counts do
+ * not contradict the incidents.
+ */
+function InFlightCounts({ incidents }: { readonly incidents: string }): JSX.Element {
+  const { admin } = useSession();
+  const { value, error } = useFetch(
+    () => admin.invocations.count("reason", { status: OPEN_STATUSES }),
+    [incidents],
+    COUNTS_EVERY_MS,
+  );
+  return (
+    <Section title="In flight" note={value && formatCount(value.total)}>
+      {error !== undefined && <ErrorMessage text={errorText(error)} />}
+      {value?.total === 0 && (
+        <p class="card all-clear">
+          <span>
+            No invocations are in flight. <a href={linkTo(["invocations"])}>View completed invocations</a>
+          </span>
+        </p>
+      )}
+      <ul class="lines in-flight">
+        {value?.items.map(({ reason = "running", count }) => {
+          const [section, link] = DETAILS[reason] ?? [];
+          return (
+            <li key={reason}>
+              <a class="name" href={linkTo(["invocations"], { reason })}>
+                <b class="number">{formatCount(count)}</b> <Badge {...waitBadge(reason)} />
+              </a>
+              {section !== undefined && <a href={linkTo([section])}>{link}</a>}
+            </li>
+          );
+        })}
+      </ul>
     </Section>
   );
 }

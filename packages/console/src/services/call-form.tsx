@@ -14,8 +14,7 @@ import { FailureText } from "../components/failure-text.tsx";
 import { invocationBadge, statusText } from "../components/invocation-badges.ts";
 import { StoredValue } from "../components/stored-value.tsx";
 import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { requireSafeNumbers } from "../forms/unsafe-number-check.ts";
-import { useValueForm } from "../forms/value-form.tsx";
+import { requireSafeNumbers, useValueForm } from "../forms/value-form.tsx";
 import { useHasRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 

@@ -7,6 +7,8 @@ import {
   UNLIMITED,
   type HandlerInfo,
   type ServiceInfo,
+  type HistoryInfo,
+  type MetricSeries,
 } from "@holdfast/protocol";
 import {
   DetailList,
@@ -18,13 +20,20 @@ import {
   TimeRangePicker,
   type DetailRow,
   type Route,
+  ChartGroup,
+  formatElapsed,
+  formatTime,
+  type ChartSpec,
+  type TimeRange,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, placeholderPage } from "../components/page.tsx";
-import { StepCharts } from "../history/step-charts.tsx";
-import { ZoomedRangeBar, TrafficCharts } from "../history/traffic-charts.tsx";
+import { MetricsErrorMessage } from "../history/metrics-error.tsx";
+import { ZoomedRangeBar, TrafficCharts, type ChartSubject } from "../history/traffic-charts.tsx";
+import { intervalMeans } from "../history/traffic.ts";
+import { releaseMarkers, useMetrics } from "../history/use-metrics.ts";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
 import { PauseButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
@@ -201,4 +210,65 @@ function optionRows(handler: HandlerInfo): readonly DetailRow[] {
     ],
     ...[...formatHandlerDurations(handler).values()].map(({ label, text }): DetailRow => [label, text]),
   ];
+}
+
+/** The mean duration of each step of a service or a handler. Steps that became slower with a release come first. */
+
+/** The number of charts that are added at a time. */
+const PAGE = 4;
+
+type StepChartsProps = {
+  readonly subject: ChartSubject;
+  readonly range: TimeRange;
+  readonly namesHandler: boolean;
+};
+
+function StepCharts({ subject, range, namesHandler }: StepChartsProps): JSX.Element {
+  const { value: history, error } = useMetrics(range, { ...subject, kinds: ["step"] });
+  const [count, setCount] = useState(PAGE);
+  if (history === undefined || history.series.length === 0) return <MetricsErrorMessage error={error} />;
+  const steps = history.series.toSorted(
+    (a, b) =>
+      Number(b.slower !== undefined) - Number(a.slower !== undefined) || sumColumn(b, 2) - sumColumn(a, 2),
+  );
+  return (
+    <Section title="Steps" note="mean duration">
+      <MetricsErrorMessage error={error} />
+      <ChartGroup
+        charts={steps.slice(0, count).map((series) => stepChart(history, series, namesHandler))}
+        intervals={history}
+        markers={releaseMarkers(history, false)}
+      />
+      {steps.length > count && (
+        <p class="pages">
+          {count} of {steps.length} steps <button onClick={() => setCount(count + PAGE)}>Show more</button>
+        </p>
+      )}
+    </Section>
+  );
+}
+
+function stepChart(history: HistoryInfo, series: MetricSeries, namesHandler: boolean): ChartSpec {
+  const { handler, step, slower } = series;
+  return {
+    title: namesHandler ? `${handler}: ${step}` : `${step}`,
+    quantity: "duration",
+    figure: formatElapsed(slower?.afterMs ?? sumColumn(series, 2) / sumColumn(series, 1)),
+    caption:
+      slower === undefined
+        ? "on average"
+        : `since the release at ${formatTime(slower.since, history.now)}, previously ${formatElapsed(slower.beforeMs)}`,
+    tone: slower === undefined ? undefined : "retry",
+    lines: [
+      {
+        name: "Mean",
+        color: slower === undefined ? "blue" : "amber",
+        values: intervalMeans(history, series),
+      },
+    ],
+  };
+}
+
+function sumColumn({ points }: MetricSeries, column: 1 | 2): number {
+  return points.reduce((total, point) => total + point[column], 0);
 }

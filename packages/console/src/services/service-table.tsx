@@ -65,47 +65,35 @@ export function ServiceTable({ services, incidents, range, limit }: ServiceTable
   return (
     <>
       <MetricsErrorMessage error={error} />
-      <Table rows={visible} history={history} range={range} />
+      <table class="list service-table" role="table" aria-label="Services">
+        <TableHead>
+          <ColumnHeader>Service</ColumnHeader>
+          <ColumnHeader>Status</ColumnHeader>
+          <ColumnHeader>Activity</ColumnHeader>
+          <ColumnHeader class="number">Completed</ColumnHeader>
+          <ColumnHeader class="number">Failure rate</ColumnHeader>
+          <ColumnHeader class="number optional">p50</ColumnHeader>
+          <ColumnHeader class="number optional">p99</ColumnHeader>
+          <ColumnHeader class="number">Backlog</ColumnHeader>
+        </TableHead>
+        <tbody role="rowgroup">
+          {visible.map(({ service: { name, kind, public: isPublic }, state, traffic }) => (
+            <tr key={name} role="row">
+              <TableCell class="wide">
+                <TextLink class="name" href={linkTo(["services", name], rangeToQuery(range))} text={name} />{" "}
+                <small>
+                  {[kind === "service" ? "" : kind, isPublic ? "" : "private"].filter(Boolean).join(", ")}
+                </small>
+              </TableCell>
+              <TableCell class="state">{state && <Badge {...state} />}</TableCell>
+              {history !== undefined && traffic !== undefined && (
+                <Figures intervals={history} traffic={traffic} />
+              )}
+            </tr>
+          ))}
+        </tbody>
+      </table>
     </>
-  );
-}
-
-type TableProps = {
-  readonly rows: readonly Row[];
-  readonly history: Intervals | undefined;
-  readonly range: TimeRange;
-};
-
-function Table({ rows, history, range }: TableProps): JSX.Element {
-  return (
-    <table class="list service-table" role="table" aria-label="Services">
-      <TableHead>
-        <ColumnHeader>Service</ColumnHeader>
-        <ColumnHeader>Status</ColumnHeader>
-        <ColumnHeader>Activity</ColumnHeader>
-        <ColumnHeader class="number">Completed</ColumnHeader>
-        <ColumnHeader class="number">Failure rate</ColumnHeader>
-        <ColumnHeader class="number optional">p50</ColumnHeader>
-        <ColumnHeader class="number optional">p99</ColumnHeader>
-        <ColumnHeader class="number">Backlog</ColumnHeader>
-      </TableHead>
-      <tbody role="rowgroup">
-        {rows.map(({ service: { name, kind, public: isPublic }, state, traffic }) => (
-          <tr key={name} role="row">
-            <TableCell class="wide">
-              <TextLink class="name" href={linkTo(["services", name], rangeToQuery(range))} text={name} />{" "}
-              <small>
-                {[kind === "service" ? "" : kind, isPublic ? "" : "private"].filter(Boolean).join(", ")}
-              </small>
-            </TableCell>
-            <TableCell class="state">{state && <Badge {...state} />}</TableCell>
-            {history !== undefined && traffic !== undefined && (
-              <Figures intervals={history} traffic={traffic} />
-            )}
-          </tr>
-        ))}
-      </tbody>
-    </table>
   );
 }
 

@@ -1,7 +1,7 @@
 /** Lists the callable services and the deployments that serve them. */
 
-import type { AdminClient, DeploymentInfo, ServiceInfo } from "@holdfast/client";
-import { OPEN_STATUSES, countNoun } from "@holdfast/protocol";
+import type { AdminClient, DeploymentInfo, ServiceInfo, SinceName } from "@holdfast/client";
+import { OPEN_STATUSES, countNoun, formatSinceUsage, unservedHeadline } from "@holdfast/protocol";
 import {
   Badge,
   linkTo,
@@ -12,18 +12,20 @@ import {
   TimeRangePicker,
   type Route,
   type BadgeState,
+  Form,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Timestamp } from "../components/inline-labels.tsx";
 import { Page, placeholderPage } from "../components/page.tsx";
+import { ReplayCheckGroups } from "../components/replay-check-groups.tsx";
+import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { DeploymentActions } from "./deployment-actions.tsx";
 import { RegisterDeploymentForm } from "./register-form.tsx";
-import { VersionMarkerList, UnservedInvocations } from "./required-versions.tsx";
 import { NoServices, ServiceTable } from "./service-table.tsx";
 
 const EVERY_MS = 5_000;
@@ -174,5 +176,77 @@ function Drain({ id, open }: { readonly id: string; readonly open: number }): JS
         {formatCount(ended)} of {countNoun(ended + open, "invocation")} completed.
       </p>
     </>
+  );
+}
+
+/** Shows the code that in-flight invocations still depend on: versions that no deployment serves, and `ctx.since` names. */
+
+const UNSERVED_EVERY_MS = 15_000;
+
+/**
+ * Lists the invocations that need a code version that no deployment serves. `deployments` contains all deployment ids as one
+ * string. When it changes, the list is refetched immediately.
+ */
+function UnservedInvocations({ deployments }: { readonly deployments: string }): JSX.Element | null {
+  const { admin } = useSession();
+  const { value } = useFetch(() => admin.deployments.unserved(), [deployments], UNSERVED_EVERY_MS);
+  if (value === undefined || value.total === 0) return null;
+  return (
+    <section aria-label="Unavailable code versions">
+      <h2>{unservedHeadline(value.total)}</h2>
+      <ReplayCheckGroups groups={value.groups} />
+    </section>
+  );
+}
+
+/**
+ * Lists the `ctx.since` names. The list is fetched only when the user asks for it, because the server has to replay every
+ * in-flight journal.
+ */
+function VersionMarkerList(): JSX.Element {
+  const { admin } = useSession();
+  const [names, setNames] = useState<readonly SinceName[]>();
+  const { isBusy, problem, submitting } = useAsyncAction();
+  return (
+    <Form
+      aria-label="ctx.since usage"
+      onSubmit={submitting(async () => setNames(await admin.deployments.since()))}
+    >
+      <h2>
+        In-place handler changes <span>names passed to ctx.since</span>
+      </h2>
+      {names !== undefined && (
+        <ul class="lines">
+          {names.length === 0 && <li>No in-flight invocation has reached a ctx.since call.</li>}
+          {names.map((name) => (
+            <Since key={name.name} since={name} />
+          ))}
+        </ul>
+      )}
+      <div class="actions">
+        <button disabled={isBusy}>Check ctx.since usage</button>
+        <span role="status">{isBusy && "Replaying in-flight invocations…"}</span>
+      </div>
+      <ErrorMessage text={problem} />
+    </Form>
+  );
+}
+
+function Since({ since }: { readonly since: SinceName }): JSX.Element {
+  const [example] = since.examples;
+  return (
+    <li>
+      <span>
+        <UserText>{since.name}</UserText>: {formatSinceUsage(since)}
+      </span>
+      <span class="more">
+        in <UserText>{since.handlers.join(", ")}</UserText>
+        {example !== undefined && (
+          <>
+            , for example by <a href={linkTo(["invocations", example])}>{example}</a>
+          </>
+        )}
+      </span>
+    </li>
   );
 }

@@ -125,19 +125,10 @@ function openHost(
   options: LogWorkerOptions,
   reply: (message: WriterReply) => void,
 ): WriterRequestHandler | undefined {
-  const { directory, segmentBytes, minimumTail, tailWitness } = options;
   const nonce = (): Uint8Array => randomBytes(NONCE_BYTES);
   try {
-    const writer = LogWriter.open({
-      disk,
-      directory,
-      segmentBytes,
-      minimumTail,
-      tailWitness,
-      crc32,
-      nonce,
-    });
-    disk.keepOpen(directory);
+    const writer = LogWriter.open({ ...options, disk, crc32, nonce });
+    disk.keepOpen(options.directory);
     return new WriterRequestHandler(writer, reply);
   } catch (error) {
     reply({ kind: "failed", failure: serializeWriterError(error) });

@@ -38,6 +38,7 @@ const FILL_SLICE_BYTES = 1024 * 1024;
  * zeros.
  */
 const SPARES_MAX = 2;
+const NO_SPACE = Symbol("no space");
 
 /**
  * The only writer of a log directory. It is synchronous: each call returns once its bytes are durable. It runs in the log's
@@ -290,7 +291,7 @@ export class LogWriter {
       nonce: this.#options.nonce(),
     };
     const promoted = this.#unlessFull("roll", () => spare.promote(header, new Uint8Array(0), crc32));
-    if (promoted === undefined) return this.#outOfSpace();
+    if (promoted === NO_SPACE) return this.#outOfSpace();
     if (reused === undefined) this.#spare = undefined;
     else this.#reusable.shift();
 
@@ -320,21 +321,16 @@ export class LogWriter {
   /** Grows the spare file to `size`. Returns false if the disk is full. */
   #fillSpare(size: number): boolean {
     const { disk, directory } = this.#options;
-    const filled = this.#unlessFull("extend", () => {
+    const outcome = this.#unlessFull("extend", () => {
       this.#spare ??= SpareSegment.create(disk, directory, this.#nextSpare++);
       this.#spare.fill(size);
-      return true;
     });
-    return filled === true;
+    return outcome !== NO_SPACE;
   }
 
   /** Syncs each slice of zeros separately, so that no later sync has to write all of them. Returns false if the disk is full. */
   #syncSpare(): boolean {
-    const synced = this.#unlessFull("extend", () => {
-      this.#spare?.datasync();
-      return true;
-    });
-    return synced === true;
+    return this.#unlessFull("extend", () => this.#spare?.datasync()) !== NO_SPACE;
   }
 
   #discardSpare(): void {
@@ -352,11 +348,7 @@ export class LogWriter {
    */
   #write(bytes: Uint8Array): boolean {
     const { file, offset } = this.#active;
-    const written = this.#unlessFull("write", () => {
-      pwriteAll(file, bytes, offset);
-      return true;
-    });
-    if (written === true) return true;
+    if (this.#unlessFull("write", () => pwriteAll(file, bytes, offset)) !== NO_SPACE) return true;
     this.#run("repair", () => {
       pwriteAll(file, new Uint8Array(bytes.length), offset);
       file.datasync();
@@ -364,12 +356,12 @@ export class LogWriter {
     return false;
   }
 
-  /** Runs `step`, and returns undefined if it ran out of space. Any other failure is fatal to the log. */
-  #unlessFull<T>(what: string, step: () => T): T | undefined {
+  /** Runs `step`, and returns `NO_SPACE` if it ran out of space. Any other failure is fatal to the log. */
+  #unlessFull<T>(what: string, step: () => T): T | typeof NO_SPACE {
     try {
       return step();
     } catch (error) {
-      if (isOutOfSpace(error)) return undefined;
+      if (isOutOfSpace(error)) return NO_SPACE;
       throw this.#fail(what, error);
     }
   }

@@ -81,6 +81,14 @@ export interface PartitionLog {
   close(): Promise<void>;
 }
 
+/** Returns an error if an append does not continue the log at its `next` position. */
+export function checkAppendPosition(position: number, expectedTail: number, next: number): Error | undefined {
+  if (position === next && expectedTail === position - 1) return undefined;
+  return new Error(
+    `Cannot append position ${position} after ${expectedTail} to the log: the next position is ${next}`,
+  );
+}
+
 export class LogTrimmedError extends Error {
   override readonly name = "LogTrimmedError";
   readonly head: number;

@@ -7,6 +7,7 @@ import {
   type LogBatch,
   type NewBatch,
   type PartitionLog,
+  checkAppendPosition,
 } from "./log.ts";
 import { queueMicrotask } from "./microtask.ts";
 
@@ -26,11 +27,7 @@ export type MemoryLogOptions = {
   readonly defer?: (run: () => void) => void;
 };
 
-type Waiting = {
-  readonly batch: NewBatch;
-  readonly resolve: (outcome: AppendOutcome) => void;
-  readonly reject: (reason: Error) => void;
-};
+type Waiting = { readonly batch: NewBatch; readonly resolve: (outcome: AppendOutcome) => void };
 
 /** An in-memory log for tests and the test engine. It implements the whole contract without files. */
 export class MemoryLog implements PartitionLog {
@@ -65,16 +62,11 @@ export class MemoryLog implements PartitionLog {
   append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
     const { position } = batch;
     if (this.#closed) return Promise.reject(new LogFailedError("Cannot append to the log: it is closed"));
-    if (position !== this.#next || expectedTail !== position - 1) {
-      return Promise.reject(
-        new Error(
-          `Cannot append position ${position} after ${expectedTail} to the log: the next position is ${this.#next}`,
-        ),
-      );
-    }
+    const rejection = checkAppendPosition(position, expectedTail, this.#next);
+    if (rejection !== undefined) return Promise.reject(rejection);
     this.#next += 1;
-    const { promise, resolve, reject } = Promise.withResolvers<AppendOutcome>();
-    this.#waiting.push({ batch, resolve, reject });
+    const { promise, resolve } = Promise.withResolvers<AppendOutcome>();
+    this.#waiting.push({ batch, resolve });
     if (this.#waiting.length === 1) this.#defer(() => this.#store());
     return promise;
   }

@@ -5,7 +5,14 @@ import { packFrameGroup } from "./frame-group.ts";
 import { alignUp, encodeFrame, frameBytes, SEAL_FRAME_BYTES, type Crc32 } from "./frame.ts";
 import { readBatches, type ReadableSegment } from "./log-reader.ts";
 import type { LogBatch } from "./log.ts";
-import { recoverLog, scanLog, type LogRecovery, type TornTail, type DurableTailRecord } from "./recover.ts";
+import {
+  recoverLog,
+  scanLog,
+  type LogRecovery,
+  type TornTail,
+  type DurableTailRecord,
+  type RecoveredSegment,
+} from "./recover.ts";
 import { FIRST_SEGMENT_BYTES, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
 import { SpareSegment } from "./spare-segment.ts";
 
@@ -86,11 +93,7 @@ export function openLogDirectory(options: LogWriterOptions): OpenedLogDirectory 
   for (const name of goneFiles) disk.unlink(join(directory, name));
   if (goneFiles.length > 0) disk.syncDirectory(directory);
 
-  const kept = older.map((segment) => ({
-    fileName: segment.fileName,
-    firstPosition: segment.header.firstPosition,
-  }));
-  const segments = [...kept, { fileName, firstPosition }];
+  const segments = [...older.map(toReadable), { fileName, firstPosition }];
   const report: LogOpenReport = {
     directory,
     epoch: active.header.epoch,
@@ -103,16 +106,17 @@ export function openLogDirectory(options: LogWriterOptions): OpenedLogDirectory 
   return { segments, active, tail: recovery.tail, report };
 }
 
+function toReadable({ fileName, header }: RecoveredSegment): ReadableSegment {
+  return { fileName, firstPosition: header.firstPosition };
+}
+
 function readUnproven(
   disk: Disk,
   directory: string,
   crc32: Crc32,
   recovery: LogRecovery,
 ): Iterable<LogBatch> {
-  const segments = recovery.segments.map(({ fileName, header }) => ({
-    fileName,
-    firstPosition: header.firstPosition,
-  }));
+  const segments = recovery.segments.map(toReadable);
   const head = segments[0]?.firstPosition ?? 1;
   const from = recovery.durable + 1;
   return readBatches({ disk, directory, crc32, segments, from, to: recovery.tail, head: () => head });

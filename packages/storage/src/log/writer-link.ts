@@ -7,7 +7,6 @@ import { LogWriter } from "./log-writer.ts";
 import { LogFailedError, type NewBatch } from "./log.ts";
 import { queueMicrotask } from "./microtask.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
-import type { DurableTailRecord } from "./recover.ts";
 import { MAILBOX_SLOTS, MailboxSender } from "./writer-mailbox.ts";
 import {
   serializeWriterError,
@@ -38,11 +37,7 @@ export type WriterControlRequest = Exclude<WriterRequest, { readonly kind: "appe
  */
 export type LogWorkerMessage = WriterReply | number;
 
-export type LogWorkerOptions = {
-  readonly directory: string;
-  readonly segmentBytes: number;
-  readonly minimumTail: number | undefined;
-  readonly tailWitness: DurableTailRecord | undefined;
+export type LogWorkerOptions = Omit<LogWriterOptions, "disk" | "crc32" | "nonce"> & {
   readonly mailbox: SharedArrayBuffer;
 };
 

@@ -44,6 +44,8 @@ export type SharedLogEntry<Payload = Uint8Array> = {
   readonly payload: Payload;
 };
 
+export type DecodedEntry = SharedLogEntry & { readonly mark: EntryHash };
+
 /** A 16-byte hash as a Latin-1 string, which is faster to compare than a buffer. */
 export type EntryHash = string;
 
@@ -79,10 +81,7 @@ export function encodeEntry(entry: SharedLogEntry<ByteParts>): {
 }
 
 /** Decodes the entry that was found at `position`. Throws `LogCorruptError`, or `LogVersionError` for a newer format. */
-export function decodeEntry(
-  stored: Uint8Array,
-  position: number,
-): SharedLogEntry & { readonly mark: EntryHash } {
+export function decodeEntry(stored: Uint8Array, position: number): DecodedEntry {
   const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.length);
   const markAt = bytes.length - MARK_BYTES;
   const isEntry = markAt >= HEADER_BYTES && bytes.readUInt32BE(0) >>> 8 === MAGIC >>> 8;

@@ -29,6 +29,7 @@ import {
   type LogBatch,
   type NewBatch,
   type PartitionLog,
+  checkAppendPosition,
 } from "../log/log.ts";
 import {
   sharedLogCorruption,
@@ -37,6 +38,7 @@ import {
   type SharedLogEntry,
   type EntryKind,
   type EntryHash,
+  type DecodedEntry,
 } from "./entry-codec.ts";
 import type { EntryStore, StoredEntry } from "./entry-store.ts";
 import { readVerifiedEntries } from "./verified-read.ts";
@@ -72,9 +74,7 @@ export type SharedLogOptions = {
 };
 
 /** The newest entry that this process has seen, which identifies the leader. */
-export type LogEnd = Pick<SharedLogEntry, "kind" | "epoch" | "position" | "writer"> & {
-  readonly mark: EntryHash;
-};
+export type LogEnd = Pick<DecodedEntry, "kind" | "epoch" | "position" | "writer" | "mark">;
 
 type Append = {
   readonly position: number;
@@ -318,7 +318,7 @@ export class SharedLog implements PartitionLog {
     at: number,
     previous: EntryHash | undefined,
     stored?: readonly StoredEntry[],
-  ): Promise<ReadonlyArray<SharedLogEntry & { readonly mark: EntryHash }>> {
+  ): Promise<readonly DecodedEntry[]> {
     const entries = await readVerifiedEntries(this.#store, at, previous, stored);
     const newest = entries.find(({ edition }) => edition > this.#options.edition);
     if (newest !== undefined) {
@@ -372,13 +372,8 @@ export class SharedLog implements PartitionLog {
     const { position, payload } = batch;
     if (this.#isClosed || !this.#isLeading)
       return Promise.reject(new LogFailedError("Cannot append to the log: it is closed"));
-    if (position !== next || expectedTail !== position - 1) {
-      return Promise.reject(
-        new Error(
-          `Cannot append position ${position} after ${expectedTail} to the log: the next position is ${next}`,
-        ),
-      );
-    }
+    const rejection = checkAppendPosition(position, expectedTail, next);
+    if (rejection !== undefined) return Promise.reject(rejection);
     return this.#append("records", payload);
   }
 
@@ -593,13 +588,7 @@ export class SharedLog implements PartitionLog {
   }
 }
 
-function toLogEnd({
-  kind,
-  epoch,
-  position,
-  writer,
-  mark,
-}: SharedLogEntry & { readonly mark: EntryHash }): LogEnd {
+function toLogEnd({ kind, epoch, position, writer, mark }: DecodedEntry): LogEnd {
   return { kind, epoch, position, writer, mark };
 }
 

@@ -1,6 +1,6 @@
 /** Reads entries of a shared log, and verifies their checksums and their chain. */
 
-import { sharedLogCorruption, decodeEntry, type SharedLogEntry, type EntryHash } from "./entry-codec.ts";
+import { sharedLogCorruption, decodeEntry, type EntryHash, type DecodedEntry } from "./entry-codec.ts";
 import type { EntryStore, StoredEntry } from "./entry-store.ts";
 
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
@@ -15,7 +15,7 @@ export async function readVerifiedEntries(
   at: number,
   previous?: EntryHash,
   stored?: readonly StoredEntry[],
-): Promise<ReadonlyArray<SharedLogEntry & { readonly mark: EntryHash }>> {
+): Promise<readonly DecodedEntry[]> {
   let found = stored ?? (await store.read(at));
   for (let elsewhere = 0; ; elsewhere++) {
     try {
@@ -34,8 +34,8 @@ function verifyEntries(
   stored: readonly StoredEntry[],
   from: number,
   before?: EntryHash,
-): ReadonlyArray<SharedLogEntry & { readonly mark: EntryHash }> {
-  const entries: Array<SharedLogEntry & { readonly mark: EntryHash }> = [];
+): readonly DecodedEntry[] {
+  const entries: DecodedEntry[] = [];
   let previous = before;
   for (const { position, bytes } of stored) {
     if (position !== from + entries.length)

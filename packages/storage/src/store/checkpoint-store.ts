@@ -16,7 +16,8 @@
 import type { InvocationColumns, RowSource, Tags, TagValues } from "@holdfast/engine";
 
 export const KEY_VALUE_TABLES = ["objects", "inbox", "promises", "timers", "deployments", "meta"] as const;
-export type StoreTable = "invocations" | "journal" | (typeof KEY_VALUE_TABLES)[number];
+export type KeyValueTable = (typeof KEY_VALUE_TABLES)[number];
+export type StoreTable = "invocations" | "journal" | KeyValueTable;
 
 /** All tables except `journal`. Journal chunks are read individually, because the invocation's row lists them. */
 export type ScannableTable = Exclude<StoreTable, "journal">;

@@ -14,11 +14,10 @@ import {
   type InvocationOrder,
   type InvocationCursor,
   type InvocationQuery,
+  type InvocationHit,
 } from "./checkpoint-store.ts";
 
-type Found = { readonly id: string; readonly columns: InvocationColumns };
-
-export function matchesQuery(query: InvocationQuery, { id, columns }: Found): boolean {
+export function matchesQuery(query: InvocationQuery, { id, columns }: InvocationHit): boolean {
   if (!meetsConditions(query, id, columns)) return false;
   const position = sortPosition(query.order, id, columns);
   if (position === undefined) return false;
@@ -119,7 +118,7 @@ export function invocationDuration({ createdAt, completedAt }: InvocationColumns
   return completedAt === undefined ? undefined : completedAt - createdAt;
 }
 
-export function compareInvocations(order: InvocationOrder, a: Found, b: Found): number {
+export function compareInvocations(order: InvocationOrder, a: InvocationHit, b: InvocationHit): number {
   const [first, second] = [sortPosition(order, a.id, a.columns), sortPosition(order, b.id, b.columns)];
   return first === undefined || second === undefined ? 0 : compareSortCursors(order, first, second);
 }

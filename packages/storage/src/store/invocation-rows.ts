@@ -2,7 +2,7 @@
 
 import type { InvocationColumns } from "./checkpoint-store.ts";
 import { UnreadableValueError } from "./store-damage.ts";
-import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { readStoredKey, selectKeySql, type SqlRow } from "./stored-key.ts";
 import { decompressValue } from "./value-compression.ts";
 
 /**
@@ -14,9 +14,7 @@ export const SELECT_INVOCATIONS = `
     value, checksum
   FROM main.invocations AS i LEFT JOIN main.invocation_groups AS g ON g.id = i.group_id`;
 
-type Row = Readonly<Record<string, unknown>>;
-
-export function readInvocationColumns(row: Row): InvocationColumns {
+export function readInvocationColumns(row: SqlRow): InvocationColumns {
   const createdAt = Number(row["created_at"]);
   return {
     status: String(row["status"]),

@@ -32,6 +32,7 @@ import { readBlob, readInvocationColumns, SELECT_INVOCATIONS } from "./invocatio
 import { invocationChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import type { InvocationGroupRow } from "./store-summary.ts";
+import type { SqlRow } from "./stored-key.ts";
 import { IS_COMPRESSED_SQL } from "./value-compression.ts";
 
 const SELECT_BY_ID = `${SELECT_INVOCATIONS} WHERE i.id = ?`;
@@ -225,10 +226,7 @@ export class InvocationSearch {
     throw this.#damage(found.id, "it does not match its index entry");
   }
 
-  #checked(
-    id: string,
-    row: Readonly<Record<string, unknown>>,
-  ): InvocationHit & { readonly value: Uint8Array } {
+  #checked(id: string, row: SqlRow): InvocationHit & { readonly value: Uint8Array } {
     const columns = readInvocationColumns(row);
     const value = readBlob(row["value"]);
     if (row["checksum"] === invocationChecksum(id, columns, value)) return { id, value, columns };

@@ -6,14 +6,12 @@
 
 import type { StatementSync } from "node:sqlite";
 
-import type { StoreTable } from "./checkpoint-store.ts";
+import type { ScannableTable } from "./checkpoint-store.ts";
 import { readBlob } from "./invocation-rows.ts";
 import { rowChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
-import { readStoredKey } from "./stored-key.ts";
+import { readStoredKey, type SqlRow } from "./stored-key.ts";
 
-type KeyedTable = Exclude<StoreTable, "journal">;
-type Row = Readonly<Record<string, unknown>>;
 type Queries = Readonly<Record<"before" | "from" | "after", StatementSync>>;
 /** Two adjacent keys. An undefined key is the start or the end of the table. */
 type Gap = { readonly low: string | undefined; readonly high: string | undefined };
@@ -26,8 +24,8 @@ const SLICE_MS = 3;
 export class KeyVerifier {
   readonly #statement: (sql: string) => StatementSync;
   readonly #path: string;
-  readonly #queries: Partial<Record<KeyedTable, Queries>> = {};
-  readonly #gaps = new Map<KeyedTable, readonly Gap[]>();
+  readonly #queries: Partial<Record<ScannableTable, Queries>> = {};
+  readonly #gaps = new Map<ScannableTable, readonly Gap[]>();
 
   constructor(statement: (sql: string) => StatementSync, path: string) {
     this.#statement = statement;
@@ -35,7 +33,7 @@ export class KeyVerifier {
   }
 
   /** Throws `StoreCorruptError` if a key next to `key` is damaged. */
-  verifyGap(table: KeyedTable, key: string): void {
+  verifyGap(table: ScannableTable, key: string): void {
     const gaps = this.#gaps.get(table) ?? [];
     for (const { low, high } of gaps)
       if ((low === undefined || low < key) && (high === undefined || key < high)) return;
@@ -52,7 +50,7 @@ export class KeyVerifier {
   }
 
   /** Returns up to `limit` verified keys, in SQLite's order. Only an empty result marks the end of the table. */
-  keysAfter(table: KeyedTable, after: string, limit: number): string[] {
+  keysAfter(table: ScannableTable, after: string, limit: number): string[] {
     this.verifyGap(table, `${after}\0`);
     const keys: string[] = [];
     const deadline = performance.now() + SLICE_MS;
@@ -61,7 +59,7 @@ export class KeyVerifier {
     return keys;
   }
 
-  #queriesOf(table: KeyedTable): Queries {
+  #queriesOf(table: ScannableTable): Queries {
     return (this.#queries[table] ??= {
       before: this.#statement(selectFrom(table, "<")),
       from: this.#statement(selectFrom(table, ">=")),
@@ -69,7 +67,7 @@ export class KeyVerifier {
     });
   }
 
-  #verifiedKey(table: KeyedTable, row: Row): string {
+  #verifiedKey(table: ScannableTable, row: SqlRow): string {
     const key = typeof row["key_bytes"] === "string" ? row["key_bytes"] : readStoredKey(row);
     if (table === "invocations") {
       if (row["is_intact"] === 1) return key;
@@ -81,7 +79,7 @@ export class KeyVerifier {
 }
 
 /** An invocation's ID is in both the index and the row. Comparing the two is cheaper than computing the checksum. */
-function selectFrom(table: KeyedTable, operator: "<" | ">" | ">="): string {
+function selectFrom(table: ScannableTable, operator: "<" | ">" | ">="): string {
   const [column, evidence] =
     table === "invocations"
       ? ["id", "id IS (SELECT id FROM main.invocations WHERE number = entry.number) AS is_intact"]

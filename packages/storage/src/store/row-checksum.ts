@@ -8,15 +8,11 @@
 
 import { crc32 } from "node:zlib";
 
-import type { InvocationColumns, StoreTable } from "./checkpoint-store.ts";
+import type { InvocationColumns, KeyValueTable } from "./checkpoint-store.ts";
 
 const SEPARATOR = "\0";
 
-export function rowChecksum(
-  table: Exclude<StoreTable, "invocations" | "journal">,
-  key: string,
-  value: Uint8Array,
-): number {
+export function rowChecksum(table: KeyValueTable, key: string, value: Uint8Array): number {
   return checksum(table + SEPARATOR + key, value);
 }
 

@@ -19,15 +19,20 @@ import {
   type TagCountQuery,
 } from "./checkpoint-store.ts";
 import { FailureSearch } from "./failure-search.ts";
-import { countByTag, countMatching } from "./invocation-count.ts";
-import { InvocationSearch } from "./invocation-search.ts";
+import { InvocationSearch, containsTextSql, indexRanges } from "./invocation-search.ts";
 import { findKeysByPrefix, findTagsAndKeys } from "./prefix-search.ts";
 import { openForReading } from "./store-connection.ts";
 import { toCorruptError, UnreadableValueError } from "./store-damage.ts";
 import { statementCache } from "./store-file.ts";
 import { StoreRows } from "./store-rows.ts";
 import { scrubStore } from "./store-scrub.ts";
-import { SELECT_STORE_SUMMARY, parseStoreSummary, type StoreSummary } from "./store-summary.ts";
+import {
+  SELECT_STORE_SUMMARY,
+  parseStoreSummary,
+  type StoreSummary,
+  type InvocationGroupRow,
+} from "./store-summary.ts";
+import { TagValueCounter, tagSearchStrings } from "./tag-counts.ts";
 
 export type SearchSignatures = {
   find: { query: SearchQuery; result: readonly InvocationHit[] };
@@ -132,3 +137,54 @@ function main({ path }: SearchWorkerOptions): void {
 }
 
 main(workerData as SearchWorkerOptions);
+
+/** Counts the matches using an index, without reading rows. A million entries take about 100 ms. */
+function countMatching(
+  prepare: (sql: string) => StatementSync,
+  groups: readonly InvocationGroupRow[],
+  conditions: IndexedConditions,
+): MatchingCount[] {
+  const isByDuration = conditions.longerThan !== undefined || conditions.shorterThan !== undefined;
+  const order = isByDuration ? "shortest" : "oldest";
+  return groups.flatMap((stored) => {
+    const { id: _id, ...group } = stored;
+    const [range] = indexRanges({ ...conditions, order, limit: 1 }, [stored]);
+    if (range === undefined) return [];
+    const where = range.conditions.map(({ sql }) => sql).join(" AND ");
+    // If the group is the only condition, skip counting. The group's size is already known, and its first index entry is the
+    // oldest.
+    const isWhole = range.conditions.length === 1;
+    const sql = `
+      SELECT ${isWhole ? "0" : "count(*)"} AS count, min(created_at) AS oldest
+      FROM invocations INDEXED BY ${range.index} WHERE ${where}`;
+    const found = prepare(sql).get(...range.conditions.flatMap(({ parameters }) => parameters));
+    const count = isWhole ? group.count : Number(found?.["count"]);
+    return count === 0 ? [] : [{ ...group, count, oldest: Number(found?.["oldest"]) }];
+  });
+}
+
+/** Counts invocations by tag value. Decodes only the rows that contain the tags' strings. */
+function countByTag(
+  prepare: (sql: string) => StatementSync,
+  rows: StoreRows,
+  groups: readonly InvocationGroupRow[],
+  query: TagCountQuery,
+): TagCounts {
+  const tally = new TagValueCounter();
+  const requested = tagSearchStrings(query.tags).map(containsTextSql);
+  const named = containsTextSql(`${JSON.stringify(query.name)}:"`);
+  for (const range of indexRanges({ ...query, order: "oldest", limit: 1 }, groups)) {
+    const conditions = [...range.conditions, ...requested];
+    const sql = `
+      SELECT number, created_at, ${named.sql} AS is_named FROM invocations INDEXED BY ${range.index}
+      WHERE ${conditions.map((each) => each.sql).join(" AND ")}`;
+    const parameters = [named, ...conditions].flatMap((each) => each.parameters);
+    for (const { number, created_at, is_named } of prepare(sql).iterate(...parameters)) {
+      const stored =
+        is_named === 0 && requested.length === 0 ? undefined : rows.invocationByNumber(Number(number));
+      if (stored === undefined) tally.add(undefined, Number(created_at));
+      else tally.addRow(query, stored);
+    }
+  }
+  return tally.counts(query.valuesMax);
+}

@@ -34,7 +34,7 @@ import { SearchThread } from "./search-thread.ts";
 import { openForReading } from "./store-connection.ts";
 import { toCorruptError, storeCorruptError, type DamageLocation } from "./store-damage.ts";
 import { statementCache } from "./store-file.ts";
-import { markDamaged, prepareStoreFile } from "./store-preparation.ts";
+import { markDamaged, prepareStoreFile, type PrepareStoreOptions } from "./store-preparation.ts";
 import { StoreRows } from "./store-rows.ts";
 import { SELECT_STORE_SUMMARY, parseStoreSummary, type StoreSummary } from "./store-summary.ts";
 import { StoreThread } from "./store-thread.ts";
@@ -49,16 +49,10 @@ const COPY_RETRY_MS = 50;
 /** A commit yields to the event loop after sending this many bytes to the store's thread, usually in two blocks. */
 const SLICE_BYTES = 384 * 1024;
 
-export type SqliteStoreOptions = {
+export type SqliteStoreOptions = PrepareStoreOptions & {
   readonly dir: string;
-  /** The maximum size of the file. A commit that would exceed it fails. */
-  readonly fileBytesMax?: number;
-  /** The size of the largest store that is fully checked when it is opened. Default: 8 MiB. */
-  readonly checkedBytesMax?: number;
   /** The delay before the first background check, in ms. Default: 30 seconds. */
   readonly firstScrubMs?: number;
-  /** Called when a store in an older format is migrated, which can take minutes, and when a background check cannot run. */
-  readonly onNotice?: (message: string) => void;
 };
 
 /**

@@ -7,10 +7,8 @@ import { STORE_VERSION } from "@holdfast/engine/versions";
 import type { InvocationGroup } from "./checkpoint-store.ts";
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { SCHEMA_SQL } from "./store-schema.ts";
-import { SELECT_STORE_SUMMARY, parseStoreSummary } from "./store-summary.ts";
-import { selectKeySql } from "./stored-key.ts";
-
-type StateRow = Readonly<Record<string, unknown>>;
+import { SELECT_STORE_SUMMARY, parseStoreSummary, parseGroup } from "./store-summary.ts";
+import { selectKeySql, type SqlRow } from "./stored-key.ts";
 
 /** The number of invocations per service, handler and status. Format 3 did not count by any other column. */
 export type LegacyInvocationCount = Pick<InvocationGroup, "service" | "handler" | "status"> & {
@@ -26,14 +24,14 @@ export type StoreFormat = {
   readonly selectInvocations: string;
   readonly selectState: string;
   /** Returns the store's summary, or undefined if the rows are damaged. */
-  readonly summaryOf: (rows: readonly StateRow[]) => Summary | undefined;
+  readonly summaryOf: (rows: readonly SqlRow[]) => Summary | undefined;
 };
 
 type OldSummary = Summary & { readonly counts: readonly LegacyInvocationCount[] };
 
 /** A format that `store-upgrade.ts` reads. */
 export type OldFormat = Omit<StoreFormat, "summaryOf"> & {
-  readonly summaryOf: (rows: readonly StateRow[]) => OldSummary | undefined;
+  readonly summaryOf: (rows: readonly SqlRow[]) => OldSummary | undefined;
 };
 
 export const CURRENT_FORMAT: StoreFormat = {
@@ -116,30 +114,21 @@ const FORMAT_4: OldFormat = {
   selectInvocations: SELECT_INVOCATIONS.replace("reason,", "'' AS reason,"),
   selectState: SELECT_STORE_SUMMARY.replace("reason,", ""),
   summaryOf(rows) {
-    const counts = rows
-      .filter((row) => row["group_id"] !== null)
-      .map((row) => ({
-        id: Number(row["group_id"]),
-        service: String(row["service"]),
-        handler: String(row["handler"]),
-        status: String(row["status"]),
-        deployment: String(row["deployment"]),
-        result: String(row["result"]),
-        count: Number(row["count"]),
-      }));
+    const groups = rows.filter((row) => row["group_id"] !== null).map(parseGroup);
+    const counts = groups.map(({ reason: _reason, ...group }) => group);
     return verifiedSummary(rows, counts);
   },
 };
 
 export const OLD_FORMATS: readonly OldFormat[] = [FORMAT_3, FORMAT_4];
 
-function parseCount({ service, handler, status, count }: StateRow): LegacyInvocationCount {
+function parseCount({ service, handler, status, count }: SqlRow): LegacyInvocationCount {
   return { service: String(service), handler: String(handler), status: String(status), count: Number(count) };
 }
 
 /** The checksum covers the values of each count in the order of its properties. */
 function verifiedSummary(
-  [first]: readonly StateRow[],
+  [first]: readonly SqlRow[],
   counts: readonly LegacyInvocationCount[],
 ): OldSummary | undefined {
   if (first === undefined) return undefined;

@@ -36,10 +36,11 @@ export function markDamaged(path: string): void {
 }
 
 export type PrepareStoreOptions = {
-  /** The size of the largest store that is fully checked. */
+  /** The size of the largest store that is fully checked when it is opened. Default: 8 MiB. */
   readonly checkedBytesMax?: number | undefined;
+  /** The maximum size of the file. A commit that would exceed it fails. */
   readonly fileBytesMax?: number | undefined;
-  /** Called when a store in an older format is migrated to the current one. */
+  /** Called when a store in an older format is migrated, which can take minutes, and when a background check cannot run. */
   readonly onNotice?: ((message: string) => void) | undefined;
 };
 

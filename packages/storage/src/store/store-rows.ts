@@ -4,17 +4,14 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 
 import type { RowSource } from "@holdfast/engine";
 
-import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
+import { KEY_VALUE_TABLES, type KeyValueTable } from "./checkpoint-store.ts";
 import { readBlob, readInvocationColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { parseChunkKey, chunkKeySql } from "./journal-chunk-key.ts";
 import { scanByCodeUnit } from "./key-range.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import { statementCache } from "./store-file.ts";
-import { readStoredKey, selectKeySql } from "./stored-key.ts";
-
-type Row = Readonly<Record<string, unknown>>;
-type KeyValueTable = (typeof KEY_VALUE_TABLES)[number];
+import { readStoredKey, selectKeySql, type SqlRow } from "./stored-key.ts";
 
 export class StoreRows implements RowSource {
   readonly #path: string;
@@ -82,11 +79,11 @@ export class StoreRows implements RowSource {
     }
   }
 
-  #invocation(row: Row | undefined): Uint8Array | undefined {
+  #invocation(row: SqlRow | undefined): Uint8Array | undefined {
     return row === undefined ? undefined : this.#checkedInvocation(row);
   }
 
-  #checkedInvocation(row: Row): Uint8Array {
+  #checkedInvocation(row: SqlRow): Uint8Array {
     const id = String(row["id"]);
     const value = readBlob(row["value"]);
     if (row["checksum"] === invocationChecksum(id, readInvocationColumns(row), value)) return value;
@@ -102,7 +99,7 @@ export class StoreRows implements RowSource {
     throw this.#damage("journal", key);
   }
 
-  #checked(table: KeyValueTable, key: string, row: Row): Uint8Array {
+  #checked(table: KeyValueTable, key: string, row: SqlRow): Uint8Array {
     const value = readBlob(row["value"]);
     if (row["checksum"] === rowChecksum(table, key, value)) return value;
     throw this.#damage(table, key);

@@ -21,7 +21,7 @@ import {
   pageDamage,
   SELECT_UNORDERED_CHUNKS,
 } from "./store-verification.ts";
-import { selectKeySql } from "./stored-key.ts";
+import { selectKeySql, type SqlRow } from "./stored-key.ts";
 
 /** The number of consecutive slices in which pages must look damaged before SQLite checks the file. */
 const SUSPECT_SLICES = 5;
@@ -33,7 +33,7 @@ type TableCheck = {
   /** The primary key. "key" is text, and the others are integers. */
   readonly column: "key" | "number" | "place";
   readonly lookup: string;
-  readonly isIntact: (row: Readonly<Record<string, unknown>>) => boolean;
+  readonly isIntact: (row: SqlRow) => boolean;
 };
 
 /** Returns the SQL condition that an index leads to the invocation `i`. */

@@ -7,6 +7,7 @@
 import { crc32 } from "node:zlib";
 
 import type { InvocationCount } from "./checkpoint-store.ts";
+import type { SqlRow } from "./stored-key.ts";
 
 /** A stored group. Invocation rows refer to it by `id`. */
 export type InvocationGroupRow = InvocationCount & { readonly id: number };
@@ -17,8 +18,6 @@ export type StoreSummary = {
   /** The groups, in ascending order of id. */
   readonly groups: readonly InvocationGroupRow[];
 };
-
-type StateRow = Readonly<Record<string, unknown>>;
 
 /** Selects the summary in a single statement, so that another process cannot commit between two reads. */
 export const SELECT_STORE_SUMMARY = `
@@ -40,7 +39,7 @@ export function summaryChecksum({ appliedPosition, completedBytes, groups }: Sto
 }
 
 /** Parses the rows of `SELECT_STORE_SUMMARY`. Returns undefined if they are damaged. */
-export function parseStoreSummary(rows: readonly StateRow[]): StoreSummary | undefined {
+export function parseStoreSummary(rows: readonly SqlRow[]): StoreSummary | undefined {
   const [first] = rows;
   if (first === undefined) return undefined;
   const state: StoreSummary = {
@@ -51,7 +50,7 @@ export function parseStoreSummary(rows: readonly StateRow[]): StoreSummary | und
   return first["checksum"] === summaryChecksum(state) ? state : undefined;
 }
 
-function parseGroup(row: StateRow): InvocationGroupRow {
+export function parseGroup(row: SqlRow): InvocationGroupRow {
   return {
     id: Number(row["group_id"]),
     service: String(row["service"]),

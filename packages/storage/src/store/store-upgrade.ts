@@ -38,7 +38,7 @@ import {
   SELECT_CHUNKS,
   type FoundDamage,
 } from "./store-verification.ts";
-import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { readStoredKey, selectKeySql, type SqlRow } from "./stored-key.ts";
 
 const FILE_MODE = 0o600;
 const PROGRESS_MS = 5_000;
@@ -48,8 +48,6 @@ const ROWS_PER_TURN = 1_000;
 /** SQLITE_IOERR (which includes SQLITE_IOERR_WRITE) and SQLITE_FULL. */
 const SQLITE_IO_ERROR = 10;
 const SQLITE_FULL = 13;
-
-type Row = Readonly<Record<string, unknown>>;
 
 export type UpgradeOptions = {
   readonly path: string;
@@ -254,7 +252,7 @@ class Copy {
       .run(appliedPosition, completedBytes, summaryChecksum({ appliedPosition, completedBytes, groups }));
   }
 
-  async #each(sql: string, what: string, copy: (row: Row) => void): Promise<void> {
+  async #each(sql: string, what: string, copy: (row: SqlRow) => void): Promise<void> {
     this.#rows = 0;
     for (const row of this.#old.prepare(sql).iterate()) {
       copy(row);
@@ -272,7 +270,7 @@ class Copy {
   }
 }
 
-function insertRow(insert: StatementSync, row: Row, ...names: readonly string[]): void {
+function insertRow(insert: StatementSync, row: SqlRow, ...names: readonly string[]): void {
   insert.run(...names.map((name) => row[name] as string | number | Uint8Array));
 }
 

@@ -11,7 +11,7 @@ import { readBlob, readInvocationColumns } from "./invocation-rows.ts";
 import { ENTRY_INDEX_BITS } from "./journal-chunk-key.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import type { StoreFormat } from "./store-format.ts";
-import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { readStoredKey, selectKeySql, type SqlRow } from "./stored-key.ts";
 
 export type FoundDamage = { readonly table: string; readonly key?: string; readonly what: string };
 
@@ -22,8 +22,6 @@ export const SELECT_UNORDERED_CHUNKS = `
   SELECT CAST(place AS TEXT) AS storage_key, id, place & ${2 ** ENTRY_INDEX_BITS - 1} AS first, journal.value, journal.checksum
   FROM journal LEFT JOIN invocations ON number = place >> ${ENTRY_INDEX_BITS}`;
 export const SELECT_CHUNKS = `${SELECT_UNORDERED_CHUNKS} ORDER BY place`;
-
-type Row = Readonly<Record<string, unknown>>;
 
 /** Yields all damage in the store. Stops early if SQLite cannot read any further. */
 export function* findDamage(
@@ -92,7 +90,7 @@ function* changedRows(
   }
 }
 
-export function isInvocationIntact(row: Row): boolean {
+export function isInvocationIntact(row: SqlRow): boolean {
   return (
     row["checksum"] ===
     invocationChecksum(String(row["id"]), readInvocationColumns(row), readBlob(row["value"]))
@@ -100,17 +98,17 @@ export function isInvocationIntact(row: Row): boolean {
 }
 
 /** Describes the damage in a row of `SELECT_CHUNKS`, or returns undefined if the row is intact. */
-export function chunkDamage(row: Row): string | undefined {
+export function chunkDamage(row: SqlRow): string | undefined {
   const id = String(row["id"]);
   if (row["id"] === null) return "it does not belong to any invocation";
   const checksum = chunkChecksum(id, Number(row["first"]), readBlob(row["value"]));
   return row["checksum"] === checksum ? undefined : CHECKSUM_MISMATCH;
 }
 
-export function describeChunk(row: Row): string {
+export function describeChunk(row: SqlRow): string {
   return `${String(row["id"])}/${Number(row["first"])}`;
 }
 
-export function isRowIntact(table: (typeof KEY_VALUE_TABLES)[number], row: Row): boolean {
+export function isRowIntact(table: (typeof KEY_VALUE_TABLES)[number], row: SqlRow): boolean {
   return row["checksum"] === rowChecksum(table, readStoredKey(row), readBlob(row["value"]));
 }

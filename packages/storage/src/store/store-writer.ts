@@ -2,13 +2,13 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 
 import type { WriteBlock } from "@holdfast/engine/packed-writes";
 
-import type { InvocationGroup, RowWrite, StoreTable } from "./checkpoint-store.ts";
+import type { InvocationGroup, RowWrite, KeyValueTable } from "./checkpoint-store.ts";
 import { parseChunkKey, chunkKeySql } from "./journal-chunk-key.ts";
 import { unpackWrites } from "./packed-writes.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { BUSY_TIMEOUT_MS, openForWriting } from "./store-connection.ts";
 import { StoreCopy } from "./store-copy.ts";
-import { storeCorruptError } from "./store-damage.ts";
+import { storeCorruptError, type DamageLocation } from "./store-damage.ts";
 import { limitFileSize, statementCache } from "./store-file.ts";
 import {
   SELECT_STORE_SUMMARY,
@@ -16,6 +16,7 @@ import {
   parseStoreSummary,
   type InvocationGroupRow,
 } from "./store-summary.ts";
+import type { SqlRow } from "./stored-key.ts";
 import { compressValue } from "./value-compression.ts";
 
 /** The size in pages (16 MiB) at which the write-ahead log is moved into the database. */
@@ -51,8 +52,6 @@ const DELETE_CHUNK = `
 const DELETE_JOURNAL = `DELETE FROM journal WHERE place >= ${chunkKeySql("?1", "0")} AND place < ${chunkKeySql("?1 + 1", "0")}`;
 const WRITE_STATE = "UPDATE store SET applied_position = ?, completed_bytes = ?, checksum = ?";
 const WRITE_GROUP = "INSERT OR REPLACE INTO invocation_groups VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
-
-type KeyValueTable = Exclude<StoreTable, "invocations" | "journal">;
 
 /** A row's contribution to the stored counts. */
 type Counted = { readonly group: Group; readonly isCompleted: boolean; readonly size: number };
@@ -205,7 +204,7 @@ export class StoreWriter {
     const { log, checkpointed } = this.#withoutWaiting(() => this.#moveLog());
     if (log !== checkpointed) return undefined;
     const state = parseStoreSummary(this.#statement(SELECT_STORE_SUMMARY).all());
-    if (state === undefined) throw this.#damage("store");
+    if (state === undefined) throw this.#damage({ table: "store" });
     const pages = this.#pages("page_count");
     const pageBytes = Number(this.#statement("PRAGMA page_size").get()?.["page_size"]);
     this.#copy = new StoreCopy({ path: this.#path, file, pages, pageBytes });
@@ -256,7 +255,7 @@ export class StoreWriter {
   }
 
   /** Moves the write-ahead log into the database and empties it. `busy` is 1 if a query with an older snapshot prevents that. */
-  #moveLog(): Readonly<Record<string, unknown>> {
+  #moveLog(): SqlRow {
     return this.#database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").get() ?? {};
   }
 
@@ -287,7 +286,7 @@ export class StoreWriter {
     this.#database.exec("BEGIN IMMEDIATE");
     // Verify the stored state first, so that damaged values never get a new checksum.
     const state = parseStoreSummary(this.#statement(SELECT_STORE_SUMMARY).all());
-    if (state === undefined) throw this.#damage("store");
+    if (state === undefined) throw this.#damage({ table: "store" });
     this.#completedBytes = state.completedBytes;
     return (this.#groups = new Groups(state.groups));
   }
@@ -297,8 +296,7 @@ export class StoreWriter {
     this.#chunks.clear();
   }
 
-  #damage(table: string, key?: string): Error {
-    const location = { table, ...(key === undefined ? {} : { key }) };
+  #damage(location: DamageLocation): Error {
     return storeCorruptError(this.#path, location, "it does not match its checksum");
   }
 
@@ -383,7 +381,7 @@ export class StoreWriter {
     const row = this.#statement(SELECT_COUNTED).get(id);
     if (row === undefined) return undefined;
     const group = groups.get(Number(row["group_id"]));
-    if (group === undefined) throw this.#damage("invocations", id);
+    if (group === undefined) throw this.#damage({ table: "invocations", key: id });
     return {
       number: Number(row["number"]),
       group,

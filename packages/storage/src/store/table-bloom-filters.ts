@@ -71,6 +71,7 @@ export class TableBloomFilters {
   }
 }
 
+/** Keys are filtered in the form in which the file returns them: a lone surrogate is stored as U+FFFD. */
 class TableKeys {
   readonly #table: BloomFilteredTable;
   readonly #options: BloomFilterOptions;
@@ -86,11 +87,11 @@ class TableKeys {
   }
 
   lacks(key: string): boolean {
-    return this.#isComplete && !this.#filter.mayContain(toStoredKey(key));
+    return this.#isComplete && !this.#filter.mayContain(key.toWellFormed());
   }
 
   add(key: string): void {
-    this.#filter.add(toStoredKey(key));
+    this.#filter.add(key.toWellFormed());
   }
 
   /**
@@ -132,9 +133,4 @@ class TableKeys {
   close(): void {
     clearTimeout(this.#timer);
   }
-}
-
-/** Returns the key as the file would return it. A lone surrogate is stored as U+FFFD. */
-function toStoredKey(key: string): string {
-  return key.toWellFormed();
 }

@@ -60,7 +60,6 @@ import { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { ReplayCheckCache } from "./checked-release.ts";
 import { CompatibilityGate } from "./compatibility-gate.ts";
 import type { DeployedCode, EngineAccess, EngineHealth, PartitionCalls } from "./engine-access.ts";
-import { engineHealth } from "./engine-health.ts";
 import {
   measureDeployments,
   measureDisk,
@@ -68,7 +67,7 @@ import {
   measureSchedules,
   measureWaiting,
 } from "./engine-metrics.ts";
-import { type EngineLimits, type EngineOptions } from "./engine-options.ts";
+import type { EngineLimits, EngineOptions } from "./engine-options.ts";
 import {
   openPartitionLinks,
   pauseRejection,
@@ -413,7 +412,6 @@ export class Engine implements EngineAccess {
     this.#invoker.askToSuspend(id);
   }
 
-  /** True if handlers run in this process. */
   get hasOwnCode(): boolean {
     return this.#endpoints.size > 0;
   }
@@ -611,6 +609,51 @@ function createTracer(
 ): InvocationTracer | undefined {
   if (spans === undefined) return undefined;
   const tracer = new InvocationTracer(processor.tables, { engine: processor.clock, wall: clock }, spans);
-  processor.onEveryCompletion((id, result) => tracer.completed(id, result));
+  processor.onEveryCompletion = (id, result) => tracer.completed(id, result);
   return tracer;
+}
+
+function engineHealth(
+  processor: PartitionProcessor,
+  invoker: Invoker,
+  transports: ReadonlyMap<string, { readonly transport: Transport }>,
+): EngineHealth {
+  const { failure, isFull, isSlow, logTrouble, checkpointFailure } = processor;
+  const rejection = processor.refusalOf();
+  const slow =
+    logTrouble === undefined
+      ? "The disk or the shared log is slow"
+      : `The shared log is not accepting writes (${logTrouble})`;
+  const unreachable: string[] = [];
+  const deploymentRefusals = new Map<string, string>();
+  for (const [id, { transport }] of transports) {
+    if (transport.isReachable) continue;
+    unreachable.push(id);
+    if (transport.refusal !== undefined) deploymentRefusals.set(id, transport.refusal);
+  }
+  const problem = isFull
+    ? "The disk or the shared log is full, or the process has too many open files: new work is rejected"
+    : isSlow
+      ? `${slow}: recent writes have been pending for several seconds`
+      : checkpointFailure !== undefined
+        ? `The checkpoint could not be written and will be retried: ${checkpointFailure}`
+        : undefined;
+  const status = failure !== undefined ? "failed" : problem !== undefined ? "degraded" : "ok";
+  const reason = failure?.message ?? problem;
+  const why = rejection?.details["reason"];
+  return {
+    status,
+    ...(reason === undefined ? {} : { reason }),
+    ...(rejection === undefined ? {} : { refusal: typeof why === "string" ? why : rejection.message }),
+    durablePosition: processor.durablePosition,
+    appliedPosition: processor.appliedPosition,
+    checkpointPosition: processor.checkpointPosition,
+    runningAttempts: invoker.runningCount,
+    waitingAttempts: invoker.waitingCount,
+    stopped: processor.meters.count("paused") + processor.meters.count("backing-off"),
+    waitingCallers: processor.waitingCallers,
+    deploymentsUnreachable: unreachable,
+    deploymentRefusals,
+    clockAheadMs: processor.clock.aheadOfWall,
+  };
 }

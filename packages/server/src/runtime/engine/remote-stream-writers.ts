@@ -12,7 +12,7 @@ const PAUSE_MS = 250;
 const [POLL_MS, CONFIRM_POLLS_MAX] = [5, 1_000];
 
 export type StreamWriterEngine = Pick<EngineAccess, "tables" | "partitions" | "delay" | "whenDurable">;
-type Writer = { readonly id: string; readonly key: string };
+export type Writer = { readonly id: string; readonly key: string };
 type WriterState = {
   readonly written: WrittenStream | undefined;
   readonly outcome: StreamOutcome | undefined;

@@ -27,6 +27,7 @@ import {
   type RemoteStreamWriter,
   watchSilentWriter,
   type StreamWriterEngine,
+  type Writer,
 } from "./remote-stream-writers.ts";
 
 export type StreamRequest = StreamName & {
@@ -277,11 +278,8 @@ export class StreamFeed {
 
 // Finds the entries of an invocation that this partition has no row for. A stream can outlive the invocations that wrote it.
 
-type SearchEngine = StreamWriterEngine & Pick<EngineAccess, "pause">;
-type Writer = { readonly id: string; readonly key: string };
-
 /** Rejects with `invocation-not-found` if neither the invocation nor any of its entries is retained. */
-async function findWriter(engine: SearchEngine, writer: Writer): Promise<RemoteStreamWriter> {
+async function findWriter(engine: FeedEngine, writer: Writer): Promise<RemoteStreamWriter> {
   if (engine.tables.partitions.remoteOwnerOf(writer.id) !== undefined) {
     try {
       return await findRemoteWriter(engine, writer);
@@ -296,7 +294,7 @@ async function findWriter(engine: SearchEngine, writer: Writer): Promise<RemoteS
 
 /** Searches from the newest page to the oldest, because an earlier invocation may have had the same ID. */
 async function searchEntries(
-  engine: SearchEngine,
+  engine: FeedEngine,
   { id, key }: Writer,
 ): Promise<RemoteStreamWriter | undefined> {
   const { sequences } = engine.tables;

@@ -31,11 +31,14 @@ import {
   errorMessage,
   HighChurnMap,
   MessageType,
+  EVENT_BATCH_SIZE_MAX,
+  type SdkMessage,
 } from "@holdfast/protocol";
 
 import type { AttemptOutcome, BodyProcessor, Clock, HandlerMeters } from "../../base/index.ts";
 import type { EngineClock } from "../processor/engine-clock.ts";
 import { type EventBarrier, isEmit } from "../processor/event-barrier.ts";
+import { eventRecipients } from "../processor/event-recipients.ts";
 import type { InvocationIds } from "../processor/invocation-ids.ts";
 import type { AttemptEffects } from "../processor/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
@@ -50,7 +53,6 @@ import {
 } from "./attempt-loss.ts";
 import { attemptOutcome, AttemptSession, type FailureMessage } from "./attempt-session.ts";
 import { AttemptWatchdog, AWAITED_SLOT_IDLE_MS } from "./attempt-watchdog.ts";
-import { childIdOf } from "./child-id.ts";
 import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
 import { AttemptCapacity } from "./early-suspension.ts";
 import { toEngineTime } from "./engine-time.ts";
@@ -682,4 +684,47 @@ function mustRequeueRetry(tables: Tables, id: string, failures: readonly Failure
 function isHeldByPause(tables: Tables, id: string): boolean {
   const row = tables.limits.hasPauses ? tables.invocations.get(id) : undefined;
   return row !== undefined && findPauseRules(tables, row.target).length > 0;
+}
+
+/**
+ * Returns the ID of the invocation that a command creates or refers to. The state machine cannot generate the ID, because it
+ * must not use randomness. For an event, returns its recipients as JSON.
+ */
+function childIdOf(
+  message: SdkMessage,
+  { ids, tables }: { readonly ids: InvocationIds; readonly tables: Tables },
+  sender: string,
+): string | undefined {
+  switch (message.type) {
+    case MessageType.Call:
+    case MessageType.OneWayCall: {
+      const kind = tables.service(message.service)?.handlers.get(message.handler)?.kind;
+      const address = { ...message, idempotencyKey: message.idempotencyKey, isRun: kind === "run" };
+      return ids.forInvocation(address, tables);
+    }
+    case MessageType.AttachInvocation:
+    case MessageType.GetInvocationOutput: {
+      const { target } = message;
+      if (target.kind === "invocation") return target.id;
+      // The state machine looks up a workflow's run itself.
+      if (target.kind === "workflow") return "";
+      return ids.forInvocation({ ...target, isRun: false }, tables);
+    }
+    case MessageType.EmitEvent:
+      return JSON.stringify(
+        eventRecipients(
+          tables,
+          { name: message.event, key: message.key, scope: message.scope || undefined },
+          (address) => ids.forInvocation(address, tables),
+        ),
+      );
+    case MessageType.Error: {
+      const target = message.invalidEvents && tables.invocations.get(sender)?.target;
+      if (target === undefined) return undefined;
+      const events = message.invalidEvents?.slice(0, EVENT_BATCH_SIZE_MAX);
+      return JSON.stringify(events?.map(() => ids.forInvocation({ ...target, isRun: false }, tables)));
+    }
+    default:
+      return undefined;
+  }
 }

@@ -9,15 +9,23 @@ import {
   type JournalEntry,
   type StartAttemptEffect,
   type Tables,
+  IN_PROCESS_SCHEME,
+  releaseHistory,
+  deployedRelease,
 } from "@holdfast/engine";
-import { usesStrictCancellation, MessageType } from "@holdfast/protocol";
+import {
+  usesStrictCancellation,
+  MessageType,
+  isCommandType,
+  type StartMessage,
+  type AttemptTraceContext,
+} from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
-import { AttemptTraces } from "../tracing/attempt-traces.ts";
-import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
-import { TraceContexts } from "../tracing/trace-contexts.ts";
+import type { InvocationTracer, AttemptSpan } from "../tracing/invocation-tracer.ts";
+import { TraceContexts, type TraceHeaders } from "../tracing/trace-contexts.ts";
+import { readTraceParent, traceParentOf } from "../tracing/trace-ids.ts";
 import type { AttemptSession } from "./attempt-session.ts";
-import { CodeReplacements } from "./code-replacements.ts";
 import { JOURNAL_SLICE_COST, journalCost, JournalLoadingSession } from "./journal-loading-session.ts";
 import { TickQueue } from "./tick-queue.ts";
 import {
@@ -114,5 +122,69 @@ export class SessionOpener {
 
   flush(): void {
     if (!this.#loading.isEmpty) this.#options.whenLeading(() => this.#loading.run());
+  }
+}
+
+/** Determines whether the code at a deployment's address may have changed since an invocation recorded its last command. */
+class CodeReplacements {
+  readonly #tables: Tables;
+  readonly #clock: EngineClock;
+  readonly #startedAt: number;
+  /**
+   * The first attempt of each invocation that opened in the engine's first millisecond. A test clock can stand still across a
+   * restart, so a timestamp from that millisecond does not identify the process.
+   */
+  readonly #firstAttempts = new Map<string, number>();
+
+  constructor(tables: Tables, clock: EngineClock) {
+    this.#tables = tables;
+    this.#clock = clock;
+    this.#startedAt = clock.now();
+  }
+
+  /** Call this for every attempt. */
+  mayBeReplaced(start: StartMessage, journal: readonly JournalEntry[]): boolean {
+    const { invocationId: id, attempt, deployment, service } = start;
+    if (this.#clock.now() === this.#startedAt && !this.#firstAttempts.has(id))
+      this.#firstAttempts.set(id, attempt);
+    if (attempt === 1) return false;
+    const code = this.#tables.deployments.get(deployment);
+    const command = journal.findLast(({ type }) => isCommandType(type));
+    if (code === undefined || command === undefined) return false;
+    if (code.url.startsWith(IN_PROCESS_SCHEME)) {
+      const firstAttempt = this.#firstAttempts.get(id) ?? Number.POSITIVE_INFINITY;
+      if (command.at > this.#startedAt || firstAttempt <= Math.max(1, command.attempt)) return false;
+      // Only a release name shows that the previous process ran the same code.
+      if (code.manifest.release === undefined) return true;
+    }
+    const release = deployedRelease(releaseHistory(this.#tables, service), deployment);
+    return release !== undefined && release.number > 1 && release.registeredAt >= command.at;
+  }
+}
+
+/** Computes the trace context that the interceptors of a Holdfast SDK receive. */
+class AttemptTraces {
+  readonly #contexts: TraceContexts;
+  /** The contexts that no caller supplied. Their span does not exist, so it must not become a parent. */
+  readonly #derived = new WeakSet<TraceHeaders>();
+
+  constructor(tables: Tables) {
+    this.#contexts = new TraceContexts(tables, (root) => {
+      const context = { traceparent: traceParentOf(root) };
+      this.#derived.add(context);
+      return context;
+    });
+  }
+
+  /** `span` is undefined if the server exports no spans. */
+  of(
+    row: Readonly<Invocation>,
+    input: JournalEntry | undefined,
+    span: AttemptSpan | undefined,
+  ): AttemptTraceContext {
+    const context = this.#contexts.of(row, input);
+    const isNewTrace = this.#derived.has(context);
+    const parent = span?.headers() ?? (isNewTrace ? undefined : context);
+    return { ...parent, traceId: readTraceParent((parent ?? context).traceparent).traceId, isNewTrace };
   }
 }

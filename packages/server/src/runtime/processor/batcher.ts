@@ -11,6 +11,7 @@ import {
   type Effect,
   type LogRecord,
   type ApplyOutcome,
+  type Tables,
 } from "@holdfast/engine";
 import type { ByteParts } from "@holdfast/engine/byte-parts";
 import type { AppendOutcome, PartitionLog } from "@holdfast/storage";
@@ -367,4 +368,17 @@ export class Batcher {
 
 function newBatch(position: number, writer: BinaryWriter): RecordBatch {
   return { position, effects: [], proposers: [], outcomes: [], writer, bytes: 0, steps: 0 };
+}
+
+export function appendScheduling(
+  { partitions }: Tables,
+  { outcome, effects }: ApplyResult,
+  urgency: RecordUrgency,
+): AppendScheduling {
+  // The caller of a rejected or existing call is waiting for this outcome.
+  if (urgency === "urgent" || !outcome.ok || outcome.detail?.existed !== false) return "urgent";
+  // The record has only queued a call.
+  if (effects.length === 0) return "deferrable";
+  // With several partitions, most calls are forwarded, and arrive one at a time from different processes.
+  return partitions.placement === undefined ? "urgent" : "joining";
 }

@@ -18,13 +18,14 @@ import {
   type RecordBody,
   type FlushOutboxEffect,
   type Tables,
+  pendingPermitRecounts,
+  type CountRunningRecord,
 } from "@holdfast/engine";
 
 import type { Clock } from "../../base/index.ts";
 import { EventBarrier } from "./event-barrier.ts";
 import { EventTimeouts } from "./event-timeouts.ts";
 import { FlushQueue } from "./flush-queue.ts";
-import { RunningCounts } from "./running-counts.ts";
 
 /** The limits of one batch, and therefore of one record. A batch has at least one message, whatever its size. */
 const BATCH_MESSAGES_MAX = 200;
@@ -543,5 +544,47 @@ class Inbox implements LinkEndpoint<MessageBatch> {
   #close(): void {
     this.closed();
     this.#channel.close();
+  }
+}
+
+const RETRY_MS = 100;
+
+type Deps = {
+  readonly tables: Tables;
+  readonly clock: Clock;
+  /** Throws if the partition currently accepts no records. */
+  readonly submit: (record: CountRunningRecord, done: () => void) => void;
+};
+
+/** Lists a partition's running attempts after the rules of their service have changed. See `recountPermitUse` in the engine. */
+class RunningCounts {
+  readonly #deps: Deps;
+  #counted: Tables["limits"] | undefined;
+  #stopRetrying: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Call this whenever the rules may have changed. */
+  check(): void {
+    const { tables, clock, submit } = this.#deps;
+    if (this.#isClosed || this.#counted === tables.limits) return;
+    this.#counted = tables.limits;
+    try {
+      for (const record of pendingPermitRecounts(tables)) submit(record, () => undefined);
+    } catch {
+      this.#stopRetrying?.();
+      this.#stopRetrying = clock.after(RETRY_MS, () => {
+        this.#counted = undefined;
+        this.check();
+      });
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#stopRetrying?.();
   }
 }

@@ -18,21 +18,20 @@ import {
   type FlushOutboxEffect,
   StateMachine,
   Tables,
+  type ApplySettings,
 } from "@holdfast/engine";
 import { HoldfastError, type Result } from "@holdfast/protocol";
-import { rowSource, type LogBatch } from "@holdfast/storage";
+import { rowSource, type LogBatch, type CheckpointStore, type PartitionLog } from "@holdfast/storage";
 
-import { HandlerMeters, type MetricSample, sample } from "../../base/index.ts";
-import { appendScheduling } from "./append-scheduling.ts";
-import { Batcher, type RecordBatch, type RecordUrgency } from "./batcher.ts";
-import { Checkpointer } from "./checkpointer.ts";
+import { HandlerMeters, type MetricSample, sample, type Clock } from "../../base/index.ts";
+import { appendScheduling, Batcher, type RecordBatch, type RecordUrgency } from "./batcher.ts";
+import { Checkpointer, type CheckpointThresholds } from "./checkpointer.ts";
 import { CompletionWaiters, type CompletionListener } from "./completion-waiters.ts";
-import { DiskReserve } from "./disk-reserve.ts";
-import { DurabilityWaits } from "./durability-waits.ts";
+import type { CrashRules } from "./crash-suspects.ts";
+import { DiskReserve, type LocalDiskSpace } from "./disk-reserve.ts";
 import { withEarlyRemoval } from "./early-removals.ts";
 import { EngineClock } from "./engine-clock.ts";
 import { HeldProposals } from "./held-proposals.ts";
-import type { ProcessorOptions } from "./processor-options.ts";
 import { restartAttempts, runningInvocations } from "./running-invocations.ts";
 import { StreamWatchers } from "./stream-watchers.ts";
 import { TimerService } from "./timer-service.ts";
@@ -73,7 +72,8 @@ export class PartitionProcessor {
   readonly streams: StreamWatchers = new StreamWatchers();
   onMessages: ((effects: readonly FlushOutboxEffect[]) => void) | undefined;
   readonly #completions: CompletionWaiters;
-  #everyCompletion: ((id: string, result: Result) => void) | undefined;
+  /** Called for every completed invocation, before its waiting callers. */
+  onEveryCompletion: ((id: string, result: Result) => void) | undefined;
   /** The engine's own waits for durability. They have no time limit. */
   readonly #durabilityWaits = new DurabilityWaits();
   /**
@@ -440,7 +440,11 @@ export class PartitionProcessor {
   }
 
   #announceAll({ effects }: RecordBatch): void {
-    for (const effect of effects) if (effect.kind === "completed") this.#announce(effect.id, effect.result);
+    for (const effect of effects) {
+      if (effect.kind !== "completed") continue;
+      this.onEveryCompletion?.(effect.id, effect.result);
+      this.#completions.announce(effect.id, effect.result);
+    }
   }
 
   #perform(effect: Exclude<Effect, { readonly kind: "completed" | "send-messages" }>): void {
@@ -462,16 +466,6 @@ export class PartitionProcessor {
         this.#attempts?.perform(effect);
         return;
     }
-  }
-
-  #announce(id: string, result: Result): void {
-    this.#everyCompletion?.(id, result);
-    this.#completions.announce(id, result);
-  }
-
-  /** Sets the single listener that is called for every completed invocation. */
-  onEveryCompletion(listener: (id: string, result: Result) => void): void {
-    this.#everyCompletion = listener;
   }
 
   onCompleted(id: string, listener: CompletionListener): () => void {
@@ -610,3 +604,60 @@ function outcomeUnknown(cause: Error): HoldfastError {
   const message = `The engine failed before it could confirm that the request was recorded: ${cause.message}`;
   return new HoldfastError("outcome-unknown", {}, { cause, message });
 }
+
+type Waiter = {
+  readonly position: number;
+  readonly tell: () => void;
+  readonly refuse: (error: HoldfastError) => void;
+};
+
+/** Callbacks that wait for a log position to become durable, without adding a record. */
+class DurabilityWaits {
+  /**
+   * The waiters, in order of arrival. They are notified in this order, so a waiter can be delayed by an earlier waiter that
+   * needs a later position.
+   */
+  #waiters: Waiter[] = [];
+
+  add(position: number, notify: () => void, reject: (error: HoldfastError) => void): void {
+    this.#waiters.push({ position, tell: notify, refuse: reject });
+  }
+
+  /** Notifies the waiters that the log is durable up to this position. */
+  reached(position: number): void {
+    const [first] = this.#waiters;
+    if (first === undefined || first.position > position) return;
+    const later = this.#waiters.findIndex((waiter) => waiter.position > position);
+    const told = this.#waiters.splice(0, later < 0 ? this.#waiters.length : later);
+    for (const { tell } of told) tell();
+  }
+
+  rejectAll(error: HoldfastError): void {
+    const rejected = this.#waiters;
+    this.#waiters = [];
+    for (const { refuse } of rejected) refuse(error);
+  }
+}
+
+export type ProcessorOptions = {
+  readonly clock: Clock;
+  readonly log: PartitionLog;
+  readonly store: CheckpointStore;
+  readonly settings: ApplySettings;
+  readonly checkpoints: CheckpointThresholds;
+  /** A batch is closed early when it reaches this size. */
+  readonly batchBytesMax: number;
+  /** External proposals are rejected while more than this many bytes are accepted but not yet durable. */
+  readonly pendingBytesMax: number;
+  /** How to treat invocations that may have crashed the previous process. */
+  readonly afterCrash: CrashRules;
+  /** Reads the space on the disk that holds the log and the store. See `DiskReserve`. */
+  readonly diskSpace?: () => LocalDiskSpace | undefined;
+  readonly timerWindow?: number;
+  /** Callers that were already waiting before this partition was opened. Defaults to none. */
+  readonly completions?: CompletionWaiters;
+  /** Called once if the partition cannot continue. The process must exit, or the embedding program must drop the engine. */
+  readonly onFailed: (reason: Error) => void;
+  /** Reports a problem that the engine handles automatically but that the operator should know about. */
+  readonly onWarning: (message: string) => void;
+};

@@ -104,20 +104,17 @@ function endpointOf(
   manifest: JsonObject,
   { http, versionMax, isLambda = false }: ManifestOrigin,
 ): RestateEndpoint {
+  const malformed = (reason: string): Error => restateIncompatibleError(url, reason, MALFORMED);
   const { protocolMode, minProtocolVersion: min, maxProtocolVersion: max } = manifest;
   const mode = MODES.get(protocolMode);
   if (mode === undefined) {
-    throw restateIncompatibleError(
-      url,
+    throw malformed(
       `its manifest has the protocolMode ${formatValue(protocolMode)}; it must be BIDI_STREAM or REQUEST_RESPONSE`,
-      MALFORMED,
     );
   }
   if (!isVersion(min) || !isVersion(max) || min > max) {
-    throw restateIncompatibleError(
-      url,
+    throw malformed(
       `its manifest has an invalid range of protocol versions: ${formatValue(min)} to ${formatValue(max)}`,
-      MALFORMED,
     );
   }
   if (max < PROTOCOL_VERSION_MIN || min > versionMax) {

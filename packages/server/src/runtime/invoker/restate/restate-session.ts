@@ -17,6 +17,7 @@ import {
   errorMessage,
   MessageType,
   type StartMessage,
+  isCommandType,
 } from "@holdfast/protocol";
 
 import type { Clock } from "../../../base/index.ts";
@@ -37,10 +38,10 @@ import {
 } from "./http-exchange.ts";
 import { isAdvisory, readAwaitingOn, decodeIncoming, WANTS_ACK } from "./incoming-message.ts";
 import { outgoingEntryBody } from "./outgoing-journal.ts";
+import { hasFutures } from "./protocol-versions.ts";
 import { attemptRejection } from "./rejected-attempt.ts";
 import { HEADER_BYTES, RestateFrameReader, writeRestateFrame, type RestateFrame } from "./restate-frame.ts";
 import { SentNotifications } from "./sent-notifications.ts";
-import { StepActivity } from "./step-activity.ts";
 
 /** Small frames are combined up to this size. */
 const CHUNK_BYTES = 64 * 1024;
@@ -303,5 +304,53 @@ export class RestateSession implements Session, ExchangeListener {
     this.#isOver = true;
     const what = this.#hasHead ? "The session was interrupted" : "The endpoint is unreachable";
     this.#listener.onLost("connection-lost", `${what}: ${reason}`, isReached);
+  }
+}
+
+/**
+ * Tracks whether a Restate SDK handler is waiting for a step that a cancellation could interrupt.
+ *
+ * A step without a result is not enough, because these SDKs execute a step only once the handler awaits it. For example, a
+ * replay does not execute a step that has lost a race, and that handler must still suspend.
+ */
+class StepActivity {
+  readonly #hasReports: boolean;
+  /** The SDK's encoded report of what the handler is waiting for, unless a later message may have ended that wait. */
+  #report: Uint8Array | undefined;
+  /** True if the only notifications since the latest step was issued are step results. */
+  #isStepLatest = false;
+  #isCancelled = false;
+
+  constructor(protocolVersion: number, journal: readonly JournalEntry[]) {
+    this.#hasReports = hasFutures(protocolVersion);
+    for (const entry of journal) this.sent(entry);
+  }
+
+  sent(entry: JournalEntry): void {
+    this.#report = undefined;
+    if (entry.type === MessageType.Run) this.#isStepLatest = true;
+    else if (!isCommandType(entry.type) && entry.type !== MessageType.RunCompletion)
+      this.#isStepLatest = false;
+    this.#isCancelled ||= isCancelSignal(entry);
+  }
+
+  received(type: number): void {
+    if (type !== MessageType.Run) return;
+    this.#report = undefined;
+    this.#isStepLatest = true;
+  }
+
+  reported(report: Uint8Array): void {
+    this.#report = report;
+  }
+
+  /** `openSteps` has the completion IDs of the steps that have no result. */
+  awaitsAny(openSteps: ReadonlySet<number>): boolean {
+    // A repeated cancellation is delivered after a suspension.
+    if (openSteps.size === 0 || this.#isCancelled) return false;
+    if (!this.#hasReports) return this.#isStepLatest;
+    // SDKs may omit the report while a step is executing.
+    if (this.#report === undefined) return true;
+    return readAwaitingOn(this.#report)?.completions.some((id) => openSteps.has(id)) === true;
   }
 }

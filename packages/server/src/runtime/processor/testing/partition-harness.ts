@@ -25,8 +25,7 @@ import {
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
 import { checkpointDefaults } from "../checkpointer.ts";
-import type { ProcessorOptions } from "../processor-options.ts";
-import { PartitionProcessor } from "../processor.ts";
+import { type ProcessorOptions, PartitionProcessor } from "../processor.ts";
 
 export const START_TIME = 1_900_000_000_000;
 
