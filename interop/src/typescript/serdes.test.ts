@@ -114,7 +114,7 @@ describe("serde previews of Restate's SDK", () => {
     const world = await World.open([{ ...endpoint, url: `${endpoint.url}/below` }], { identity });
     const [[id] = [""]] = [...world.engine.tables.deployments.all()];
     const body = Buffer.from('{"word":1}');
-    const answered = await world.engine.askDeployment(id, "/serdes/words/encode/double/input", body);
+    const answered = await world.engine.postToDeployment(id, "/serdes/words/encode/double/input", body);
     assert.deepEqual([answered.status, [...answered.body]], [200, [0, 0, 0, 1]]);
   });
 });

@@ -15,6 +15,7 @@ import { NodeDisk } from "./log/node-disk.ts";
 import { requireNotMoved } from "./moved-directory.ts";
 import { requireOnePartition } from "./partition-layout.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
+import { FILE_MODE } from "./system-files.ts";
 
 export { DirectoryLockedError } from "./directory-lock.ts";
 export { DirectoryObstructedError, validateDataPaths } from "./data-path-check.ts";
@@ -31,7 +32,6 @@ export {
   type StoredLayout,
 } from "./partition-layout.ts";
 
-const FILE_MODE = 0o600;
 /**
  * The marker file that exists while an engine is using the directory, so that the next start can distinguish a crash from a
  * clean stop. That distinction is used only to identify invocations that crash the process, so the engine still runs if the
@@ -46,7 +46,7 @@ export type DataDirectory = {
   /** True if the previous process did not stop cleanly. If the marker file is lost, one crash goes uncounted. */
   readonly wasCrash: boolean;
   /** Records that the engine was closed. This counts as a clean stop unless the engine had failed. Does not throw. */
-  noteEnd(health: { readonly status: string }): void;
+  recordShutdown(health: { readonly status: string }): void;
   close(): Promise<void>;
 };
 
@@ -80,7 +80,7 @@ export async function openDataDirectory(
     dir: join(dir, "log"),
     minimumTail: store.appliedPosition(),
     tailWitness,
-    onDurable: (tail) => position.note(tail),
+    onDurable: (tail) => position.record(tail),
     ...(options.segmentBytes === undefined ? {} : { segmentBytes: options.segmentBytes }),
   });
   opened.defer(() => log.close());
@@ -93,7 +93,7 @@ export async function openDataDirectory(
     store,
     log,
     wasCrash,
-    noteEnd: ({ status }) => {
+    recordShutdown: ({ status }) => {
       if (status !== "failed") setRunningMarker(marker, false, onWarning);
     },
     close: () => all.disposeAsync(),

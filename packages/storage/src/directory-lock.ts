@@ -16,10 +16,10 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
 import { DirectoryObstructedError } from "./data-path-check.ts";
+import { FILE_MODE } from "./system-files.ts";
 
 const LOCK_FILE = "lock.db";
 const OWNER_FILE = "lock.json";
-const FILE_MODE = 0o600;
 const SQLITE_BUSY = 5;
 const SQLITE_NOT_A_DATABASE = 26;
 

@@ -120,13 +120,13 @@ async function openOld(
 ): Promise<DataDirectory> {
   const data = await openDataDirectory(path, onNotice === undefined ? {} : { onWarning: onNotice });
   opened.defer(() => data.close());
-  if (!data.wasCrash) data.noteEnd({ status: "closed" });
+  if (!data.wasCrash) data.recordShutdown({ status: "closed" });
   return data;
 }
 
-function removeGenerations(directory: string, kept: number): void {
+function removeGenerations(directory: string, retained: number): void {
   for (const name of listGenerations(directory))
-    if (name !== generationDirName(kept)) rmSync(join(directory, name), { recursive: true });
+    if (name !== generationDirName(retained)) rmSync(join(directory, name), { recursive: true });
 }
 
 type Growth = {

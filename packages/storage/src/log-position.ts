@@ -14,9 +14,9 @@ import { crc32 } from "node:zlib";
 
 import { LogCorruptError } from "./log/log.ts";
 import type { DurableTailRecord } from "./log/recover.ts";
+import { FILE_MODE } from "./system-files.ts";
 
 export const LOG_POSITION_FILE = "log-position";
-const FILE_MODE = 0o600;
 /** The delay between an append and the write that records it, in milliseconds. */
 const DELAY_MS = 100;
 
@@ -64,7 +64,7 @@ export class LogPositionWriter {
   }
 
   /** Records that the log is durable up to `position`. */
-  note(position: number): void {
+  record(position: number): void {
     this.#position = position;
     this.#timer ??= setTimeout(() => this.#write(), DELAY_MS).unref();
   }

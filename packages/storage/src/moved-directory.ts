@@ -6,8 +6,9 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { FILE_MODE } from "./system-files.ts";
+
 const MOVED_FILE = "moved";
-const FILE_MODE = 0o600;
 
 export class DirectoryMovedError extends Error {
   override readonly name = "DirectoryMovedError";

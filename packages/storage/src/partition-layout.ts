@@ -13,13 +13,13 @@ import { DirectoryObstructedError } from "./data-path-check.ts";
 import { chownToDirectoryOwner } from "./directory-lock.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { SQLITE_APPLICATION_ID } from "./store/store-schema.ts";
+import { FILE_MODE } from "./system-files.ts";
 
 export const LAYOUT_FILE = "partitions.json";
 const STORE_FILE = "checkpoint.db";
 /** The store format of the placeholder. No version opens a store with this format. */
 const PLACEHOLDER_FORMAT = 1_000_000;
 const FORMAT = 1;
-const FILE_MODE = 0o600;
 
 export type StoredLayout = PartitionLayout & { readonly generation: number };
 

@@ -1,5 +1,10 @@
-/** Recognizes the entries that a file system, Finder or Explorer adds to a directory that the user considers empty. */
+/** The permissions of Holdfast's files, and the entries that the operating system adds to its directories. */
 
+/** The files contain caller data, so only the server's own user may read them. */
+export const FILE_MODE = 0o600;
+export const DIRECTORY_MODE = 0o700;
+
+/** The entries that a file system, Finder or Explorer adds to a directory that the user considers empty. */
 const SYSTEM_ENTRIES = new Set([
   "lost+found",
   ".DS_Store",

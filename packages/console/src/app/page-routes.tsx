@@ -50,7 +50,7 @@ export const PAGES: readonly PageEntry[] = [
     depth: 3,
     show: (query, id, view, other) => {
       if (id !== undefined && view === "compare")
-        return <ComparePage id={id} other={other} isWhole={query["all"] !== undefined} />;
+        return <ComparePage id={id} other={other} showsAll={query["all"] !== undefined} />;
       if (view !== undefined) return undefined;
       return id === undefined ? <InvocationList query={query} /> : <InvocationPage id={id} query={query} />;
     },

@@ -35,11 +35,11 @@ type ComparePageProps = {
   /** The run to compare with. If undefined, the page lists candidates. */
   readonly other: string | undefined;
   /** True to also show the steps that do not differ. */
-  readonly isWhole: boolean;
+  readonly showsAll: boolean;
 };
 
-export function ComparePage({ id, other, isWhole }: ComparePageProps): JSX.Element {
-  return other === undefined ? <RunPicker id={id} /> : <Comparison ids={[id, other]} isWhole={isWhole} />;
+export function ComparePage({ id, other, showsAll }: ComparePageProps): JSX.Element {
+  return other === undefined ? <RunPicker id={id} /> : <Comparison ids={[id, other]} showsAll={showsAll} />;
 }
 
 const CRUMBS = [{ name: "Invocations", href: linkTo(["invocations"]) }];
@@ -109,9 +109,9 @@ function Title({ of }: { readonly of: InvocationSummary }): JSX.Element {
 /** The maximum number of journal entries compared per run. The CLI compares all entries. */
 const ENTRIES_MAX = 20_000;
 
-type ComparisonProps = { readonly ids: readonly [string, string]; readonly isWhole: boolean };
+type ComparisonProps = { readonly ids: readonly [string, string]; readonly showsAll: boolean };
 
-function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
+function Comparison({ ids, showsAll }: ComparisonProps): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(
     () =>
@@ -125,8 +125,8 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
   if (first === undefined || second === undefined) return placeholderPage(response, PLACEHOLDER);
   const steps = compareRuns(first, second);
   const different = steps.filter(({ differences }) => differences.length > 0);
-  const visible = isWhole ? steps : different;
-  const all = isWhole ? ["--all"] : [];
+  const visible = showsAll ? steps : different;
+  const all = showsAll ? ["--all"] : [];
   return (
     <Page
       title="Compare runs"
@@ -142,20 +142,20 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
         <Run title="Second run" run={second} now={at} />
       </div>
       <h2>
-        {isWhole ? "All steps" : "Steps that differ"}{" "}
+        {showsAll ? "All steps" : "Steps that differ"}{" "}
         <span>
           {formatCount(visible.length)} of {formatCount(steps.length)}
         </span>
       </h2>
       <p class="lead">
-        <a href={linkTo(["invocations", ids[0], "compare", ids[1]], { all: isWhole ? undefined : "1" })}>
-          {isWhole ? "Show only differences" : "Show all steps"}
+        <a href={linkTo(["invocations", ids[0], "compare", ids[1]], { all: showsAll ? undefined : "1" })}>
+          {showsAll ? "Show only differences" : "Show all steps"}
         </a>
       </p>
       {visible.length > 0 && <ColumnNames />}
       <ol class="lines compared">
-        {visible.map((step, place) => (
-          <li key={place}>
+        {visible.map((step, index) => (
+          <li key={index}>
             <Step step={step} />
           </li>
         ))}

@@ -19,12 +19,12 @@ type JournalValueProps = {
 export function JournalValue({ label, value, entry: { id, index } }: JournalValueProps): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, perform } = useAsyncAction();
-  const [whole, setWhole] = useState<ValuePreview>();
+  const [full, setFull] = useState<ValuePreview>();
   const isText = value.base64 === undefined;
   const read = async (): Promise<void> => {
     const bytes = await admin.invocations.payload(id, index);
     // Do not parse the value, because that would round integers above 2^53.
-    setWhole({ bytes: bytes.length, text: new TextDecoder().decode(bytes) });
+    setFull({ bytes: bytes.length, text: new TextDecoder().decode(bytes) });
   };
   const save = async (): Promise<void> => {
     const bytes = (await admin.invocations.payload(id, index)) as Uint8Array<ArrayBuffer>;
@@ -36,10 +36,10 @@ export function JournalValue({ label, value, entry: { id, index } }: JournalValu
   };
   return (
     <>
-      <StoredValue label={label} value={whole ?? value} />
+      <StoredValue label={label} value={full ?? value} />
       {value.truncated === true && (
         <div class="actions">
-          {whole === undefined && isText && value.bytes <= READ_BYTES_MAX && (
+          {full === undefined && isText && value.bytes <= READ_BYTES_MAX && (
             <button disabled={isBusy} onClick={() => void perform(read)}>
               Show full value
             </button>

@@ -90,6 +90,6 @@ function Group({ group }: { readonly group: IncompatibleGroup }): JSX.Element {
   );
 }
 
-function others(count: number, shown: number): string {
-  return count > shown ? `, and ${formatCount(count - shown)} more` : "";
+function others(count: number, limit: number): string {
+  return count > limit ? `, and ${formatCount(count - limit)} more` : "";
 }

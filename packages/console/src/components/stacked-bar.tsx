@@ -17,24 +17,24 @@ export function StackedBar({ parts }: { readonly parts: readonly BarSegment[] })
 type BarWithLegendProps = {
   readonly parts: readonly BarSegment[];
   /** The total, shown as the last entry of the legend. */
-  readonly whole?: Omit<BarSegment, "fill">;
+  readonly total?: Omit<BarSegment, "fill">;
   /** Formats an amount. By default, amounts are formatted as counts. */
-  readonly shown?: (amount: number) => string;
+  readonly format?: (amount: number) => string;
 };
 
-export function BarWithLegend({ parts, whole, shown = formatCount }: BarWithLegendProps): JSX.Element {
+export function BarWithLegend({ parts, total, format = formatCount }: BarWithLegendProps): JSX.Element {
   return (
     <>
       <StackedBar parts={parts} />
       <ul class="legend">
         {parts.map(({ title, fill, amount }) => (
           <li key={title}>
-            <i class={`f-${fill}`} /> {title} <b>{shown(amount)}</b>
+            <i class={`f-${fill}`} /> {title} <b>{format(amount)}</b>
           </li>
         ))}
-        {whole !== undefined && (
+        {total !== undefined && (
           <li>
-            {whole.title} <b>{shown(whole.amount)}</b>
+            {total.title} <b>{format(total.amount)}</b>
           </li>
         )}
       </ul>

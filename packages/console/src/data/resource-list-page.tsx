@@ -70,7 +70,7 @@ export function ResourcePage<Item>({ kind, query }: DataPageProps<Item>): JSX.El
   const [result, setResult] = useState("");
   const mayAct = useHasRole("operator");
   const cli = [section, "list", ...kind.cliArgs(filter)];
-  const isWhole = cursor === undefined && value?.nextCursor === undefined;
+  const isComplete = cursor === undefined && value?.nextCursor === undefined;
   const confirm = (reason = ""): void =>
     void perform(async () => {
       setResult("");
@@ -83,14 +83,14 @@ export function ResourcePage<Item>({ kind, query }: DataPageProps<Item>): JSX.El
       summary={
         value === undefined
           ? "Loading…"
-          : countNoun(value.items.length, noun) + (isWhole ? "" : " on this page")
+          : countNoun(value.items.length, noun) + (isComplete ? "" : " on this page")
       }
       commands={{ cli, path: `/${section}${toQueryString(filter)}` }}
     >
       <Filters key={toQueryString(filter)} kind={kind} filter={filter} />
       <p role="status">{result}</p>
       <ErrorMessage text={problem ?? (error === undefined ? undefined : errorText(error))} />
-      {isWhole && value?.items.length === 0 && (
+      {isComplete && value?.items.length === 0 && (
         <EmptyState icon={kind.icon} title={`No ${noun}s`}>
           {Object.keys(filter).length > 0 ? "Change or clear the filters." : kind.origin}
         </EmptyState>

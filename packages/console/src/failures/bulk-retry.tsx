@@ -41,7 +41,7 @@ export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Elemen
   const total = sum(plan ?? [], ({ done }) => done);
   const questions = plan?.[0]?.questions;
 
-  const ask = async (chosen: RestartChoices): Promise<void> => {
+  const preview = async (chosen: RestartChoices): Promise<void> => {
     setChoices(chosen);
     setPreviewed(chosen);
     setPlan(undefined);
@@ -72,7 +72,7 @@ export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Elemen
   return (
     <div class="again">
       {count > 0 && mayAct && (
-        <button disabled={isBusy} onClick={() => void ask({})}>
+        <button disabled={isBusy} onClick={() => void preview({})}>
           {count === 1 ? "Retry…" : `Retry all ${formatCount(count)}…`}
         </button>
       )}
@@ -83,7 +83,7 @@ export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Elemen
           <RestartQuestions questions={questions} canReread choices={choices} onChange={setChoices} />
           <div class="actions">
             {choices !== previewed && (
-              <button class="main" disabled={plan === undefined} onClick={() => void ask(choices)}>
+              <button class="main" disabled={plan === undefined} onClick={() => void preview(choices)}>
                 Preview
               </button>
             )}
@@ -147,7 +147,7 @@ function Reasons({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Elem
 function Rest({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element {
   const leftOut = sum(plan, ({ leftOutCount }) => leftOutCount);
   const [first] = plan.flatMap(({ failed }) => failed);
-  const refused = sum(plan, ({ failedCount }) => failedCount);
+  const rejected = sum(plan, ({ failedCount }) => failedCount);
   return (
     <>
       {leftOut > 0 && (
@@ -158,7 +158,7 @@ function Rest({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element
       )}
       {first !== undefined && (
         <p>
-          {countNoun(refused, "invocation")} cannot be retried: {first.message}
+          {countNoun(rejected, "invocation")} cannot be retried: {first.message}
         </p>
       )}
     </>
@@ -167,12 +167,12 @@ function Rest({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element
 
 function outcomeText(plan: readonly BulkProgress[]): string {
   const done = sum(plan, (each) => each.done);
-  const refused = sum(plan, ({ failedCount }) => failedCount);
+  const rejected = sum(plan, ({ failedCount }) => failedCount);
   const stopped = plan.find((each) => each.stopped !== undefined)?.stopped;
   const [first] = plan.flatMap(({ failed }) => failed);
   return [
     `Retrying ${countNoun(done, "invocation")}.`,
-    ...(first === undefined ? [] : [`${formatCount(refused)} rejected: ${first.message}.`]),
+    ...(first === undefined ? [] : [`${formatCount(rejected)} rejected: ${first.message}.`]),
     ...(stopped === undefined ? [] : [`Ended early: ${stopped}.`]),
     ...plan.map(restartWarnings),
   ].join(" ");

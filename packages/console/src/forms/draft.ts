@@ -37,9 +37,9 @@ export function initialDraft(field: FormField, isRequired = true, preset?: unkno
         ),
       };
     case "choice": {
-      const isGiven = field.choices.length === 1 && isRequired;
+      const isFixed = field.choices.length === 1 && isRequired;
       const target = JSON.stringify(preset);
-      const position = isGiven ? 0 : field.choices.findIndex(({ value }) => JSON.stringify(value) === target);
+      const position = isFixed ? 0 : field.choices.findIndex(({ value }) => JSON.stringify(value) === target);
       return { text: position < 0 ? "" : String(position), parts: {} };
     }
     case "variants":
@@ -152,7 +152,7 @@ function readGroup(
 }
 
 function readNumber(
-  { limits, isWhole }: Extract<FormField, { readonly kind: "number" }>,
+  { limits, isInteger }: Extract<FormField, { readonly kind: "number" }>,
   text: string,
   problem: (message: string) => undefined,
 ): unknown {
@@ -163,7 +163,7 @@ function readNumber(
     return problem(`${formatText(text)} is not a number.`);
   const exact = readJson(source, problem);
   const isSafeInteger = Number.isSafeInteger(number) && isSameJson(exact, number);
-  if (isWhole && !isSafeInteger && !/^-?\d+$/.test(source))
+  if (isInteger && !isSafeInteger && !/^-?\d+$/.test(source))
     return problem(`${text.trim()} is not an integer.`);
   if (minimum !== undefined && number < minimum) return problem(`The value must be at least ${minimum}.`);
   if (maximum !== undefined && number > maximum) return problem(`The value must be at most ${maximum}.`);

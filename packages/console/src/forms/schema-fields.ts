@@ -7,7 +7,7 @@ export type FieldChoice = { readonly label: string; readonly value: unknown };
 
 export type FormField = { readonly hint: string } & (
   | { readonly kind: "text"; readonly limits: TextLimits; readonly isLong: boolean }
-  | { readonly kind: "number"; readonly limits: NumberLimits; readonly isWhole: boolean }
+  | { readonly kind: "number"; readonly limits: NumberLimits; readonly isInteger: boolean }
   | { readonly kind: "choice"; readonly choices: readonly FieldChoice[] }
   | { readonly kind: "group"; readonly fields: readonly NamedFormField[] }
   | {
@@ -79,7 +79,7 @@ function read(provided: unknown, root: unknown, depth: number): FormField {
       return textField(schema, hint);
     case "number":
     case "integer":
-      return { kind: "number", hint, limits: schema, isWhole: schema.type === "integer" };
+      return { kind: "number", hint, limits: schema, isInteger: schema.type === "integer" };
     case "boolean":
       return { kind: "choice", hint, choices: [toChoice(true), toChoice(false)] };
     case "null":

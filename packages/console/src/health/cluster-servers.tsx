@@ -122,7 +122,7 @@ function HandOver({
   readonly onDone: () => void;
 }): JSX.Element | null {
   const { admin } = useSession();
-  const [isAsked, setIsAsked] = useState(false);
+  const [isConfirming, setIsConfirming] = useState(false);
   const [message, setMessage] = useState("");
   const { isBusy, problem, perform } = useAsyncAction();
   if (!useHasRole("operator")) return null;
@@ -144,19 +144,19 @@ function HandOver({
   return (
     <>
       <div class="actions">
-        <button disabled={isBusy} onClick={() => setIsAsked(true)}>
+        <button disabled={isBusy} onClick={() => setIsConfirming(true)}>
           Hand over leadership…
         </button>
         <span role="status">{isBusy ? "Handing over…" : message}</span>
       </div>
       <ErrorMessage text={problem} />
-      {isAsked && (
+      {isConfirming && (
         <ConfirmDialog
           title="Hand over leadership?"
           yes="Hand over"
           takesReason
           onYes={(reason) => void handOver(reason)}
-          onEnd={() => setIsAsked(false)}
+          onEnd={() => setIsConfirming(false)}
         >
           <p>
             {leading} finishes the requests that it has accepted, and {takeOver}. No requests fail, but some

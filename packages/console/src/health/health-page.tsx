@@ -138,7 +138,7 @@ function Disk({ disk: { usedBytes, logBytes, freeBytes }, query }: DiskProps): J
   return (
     <Section title="Disk" actions={<TimeRangePicker range={range} presets={["24h", "7d", "30d"]} />}>
       <div class="card disk-use">
-        <BarWithLegend parts={parts} shown={formatBytes} />
+        <BarWithLegend parts={parts} format={formatBytes} />
       </div>
       <ZoomBar range={range} />
       <DiskChart range={range} freeBytes={freeBytes} />
@@ -149,15 +149,15 @@ function Disk({ disk: { usedBytes, logBytes, freeBytes }, query }: DiskProps): J
 function Settings({ changed }: { readonly changed: readonly ConfigEntryInfo[] }): JSX.Element {
   return (
     <ul class="lines">
-      {changed.map(({ key, value, unit, source, meaning, default: usual }) => (
+      {changed.map(({ key, value, unit, source, meaning, default: defaultValue }) => (
         <li key={key}>
           <code>
             {key} = {escapeLine(formatSetting(value, unit))}
           </code>
           <span class="more">
             {meaning}. Set by {SOURCES[source]}
-            {usual !== undefined &&
-              ` (default: ${usual === "" ? "empty" : escapeLine(formatSetting(usual, unit))})`}
+            {defaultValue !== undefined &&
+              ` (default: ${defaultValue === "" ? "empty" : escapeLine(formatSetting(defaultValue, unit))})`}
           </span>
         </li>
       ))}

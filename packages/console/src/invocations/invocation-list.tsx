@@ -255,10 +255,10 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
   const tags = tagColumns(items);
   const isSelected = (id: string): boolean => selection === "all" || selection.has(id);
   const isAll = items.every(({ id }) => isSelected(id));
-  const select = (some: readonly string[], isWanted: boolean): void => {
+  const select = (some: readonly string[], isChecked: boolean): void => {
     const before = selection === "all" ? items.map(({ id }) => id) : [...selection];
     const others = before.filter((id) => !some.includes(id));
-    onSelect(new Set(isWanted ? [...others, ...some] : others));
+    onSelect(new Set(isChecked ? [...others, ...some] : others));
   };
   const heading = (sort: InvocationSort, text: string): JSX.Element => (
     <SortedHeading sort={sort} text={text} list={list} onSort={onSort} />
@@ -299,7 +299,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
             shortId={ids[index] ?? summary.id}
             now={now}
             isSelected={isSelected(summary.id)}
-            onSelect={(isWanted) => select([summary.id], isWanted)}
+            onSelect={(isChecked) => select([summary.id], isChecked)}
           />
         ))}
       </tbody>
@@ -370,7 +370,7 @@ type RowProps = {
   readonly shortId: string;
   readonly now: number;
   readonly isSelected: boolean;
-  readonly onSelect: (isWanted: boolean) => void;
+  readonly onSelect: (isChecked: boolean) => void;
 };
 
 function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: RowProps): JSX.Element {
@@ -442,12 +442,12 @@ type CountsByTagProps = { readonly names: readonly string[]; readonly filters: L
 function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element | null {
   const { admin } = useSession();
   const requested = JSON.stringify(filters);
-  const [shown, setShown] = useState<{ readonly requested: string; readonly what: JSX.Element | string }>();
+  const [result, setResult] = useState<{ readonly requested: string; readonly what: JSX.Element | string }>();
   if (names.length === 0) return null;
 
   const count = async (name: string): Promise<void> => {
     const counting = { requested, what: "Counting…" };
-    setShown(counting);
+    setResult(counting);
     const what = await admin.invocations
       .count(`${TAG_GROUP_PREFIX}${name}`, toApiFilter(filters, Date.now()))
       .then(({ distinct = 0, items }) => {
@@ -462,7 +462,7 @@ function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element | null {
           />
         );
       }, errorText);
-    setShown((last) => (last === counting ? { requested, what } : last));
+    setResult((last) => (last === counting ? { requested, what } : last));
   };
   return (
     <p class="by-tag">
@@ -471,7 +471,7 @@ function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element | null {
           <button onClick={() => void count(name)}>Count by {name}</button>{" "}
         </>
       ))}
-      <span role="status">{shown?.requested === requested && shown.what}</span>
+      <span role="status">{result?.requested === requested && result.what}</span>
     </p>
   );
 }

@@ -157,8 +157,8 @@ function summarize(detail: InvocationDetail): string {
 /** Shows the final failure with its stack trace, or the latest failure while the invocation is in flight. */
 function Failure({ detail }: { readonly detail: InvocationDetail }): JSX.Element | null {
   const { failure, lastFailure, status, journal } = detail;
-  const shown = failure ?? (status === "completed" ? undefined : lastFailure);
-  if (shown === undefined) return null;
+  const displayed = failure ?? (status === "completed" ? undefined : lastFailure);
+  if (displayed === undefined) return null;
   // The error of a cancelled or killed invocation can name a replacing call, or steps that were not undone.
   if (detail.endedBy !== undefined)
     return (
@@ -171,7 +171,7 @@ function Failure({ detail }: { readonly detail: InvocationDetail }): JSX.Element
   return (
     <section class={failure === undefined ? "notice retry" : "notice stop"}>
       <h2>{failure === undefined ? "Last failure" : "Failure"}</h2>
-      <FailureText failure={shown} />
+      <FailureText failure={displayed} />
       {step?.executions !== undefined && <StepExecutions step={step} />}
     </section>
   );
@@ -307,7 +307,7 @@ function TimeBreakdown({ detail, now }: DetailProps): JSX.Element | null {
       <h2>
         Time breakdown <span>{formatElapsed(totalMs)} total</span>
       </h2>
-      <BarWithLegend parts={bar} shown={formatElapsed} />
+      <BarWithLegend parts={bar} format={formatElapsed} />
     </section>
   );
 }

@@ -122,12 +122,12 @@ function entryRow(entry: JournalEntryInfo): JournalRow {
   const { index, type, name, detail, at, completed, completedAt } = entry;
   const [what, fill] = LABELS[type] ?? [entryTypeLabel(type), "done"];
   const from = Date.parse(at);
-  const shown = name ?? (LABELS[type] === undefined ? detail : undefined);
+  const label = name ?? (LABELS[type] === undefined ? detail : undefined);
   return {
     key: `entry ${index}`,
     index,
     what,
-    ...(shown === undefined ? {} : { name: shown }),
+    ...(label === undefined ? {} : { name: label }),
     fill,
     from,
     to: completed === false ? undefined : completedAt === undefined ? from : Date.parse(completedAt),
@@ -173,8 +173,8 @@ function waitRows({ waitingFor = [] }: InvocationDetail): readonly JournalRow[] 
     if (fill === undefined || entryIndex !== undefined) return [];
     const from = Date.parse(since);
     const what = WAIT_WORDS[kind];
-    const words = what === undefined ? { what: "waiting for", name: detail } : { what };
-    return [{ key: `wait ${position}`, ...words, fill, from, to: undefined }];
+    const labels = what === undefined ? { what: "waiting for", name: detail } : { what };
+    return [{ key: `wait ${position}`, ...labels, fill, from, to: undefined }];
   });
 }
 

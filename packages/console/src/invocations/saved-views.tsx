@@ -32,12 +32,12 @@ export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element 
       yes: "Delete view",
       onYes: () => keep(own.filter((each) => each !== view)),
     });
-  const shown = serializeQuery(writeListQuery({ ...list, cursor: undefined }));
-  const isKept = [...BUILT_IN_VIEWS, ...own].some(({ query }) => serializeQuery(query) === shown);
+  const current = serializeQuery(writeListQuery({ ...list, cursor: undefined }));
+  const isSaved = [...BUILT_IN_VIEWS, ...own].some(({ query }) => serializeQuery(query) === current);
   const save = (event: SubmitEvent): void => {
     const name = fieldValue(event, "name");
     if (name === "") return;
-    const query = JSON.parse(shown) as View["query"];
+    const query = JSON.parse(current) as View["query"];
     keep([...own.filter((view) => view.name !== name), { name, query }]);
     setIsNaming(false);
   };
@@ -46,12 +46,12 @@ export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element 
       <ul aria-label="Views">
         {BUILT_IN_VIEWS.map((view) => (
           <li key={view.name}>
-            <ViewLink view={view} shown={shown} />
+            <ViewLink view={view} current={current} />
           </li>
         ))}
         {own.map((view) => (
           <li key={`own ${view.name}`}>
-            <ViewLink view={view} shown={shown} />
+            <ViewLink view={view} current={current} />
             <button class="plain" aria-label={`Delete view: ${view.name}`} onClick={() => remove(view)}>
               ×
             </button>
@@ -65,7 +65,7 @@ export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element 
           <button>Save</button>
         </Form>
       )}
-      {!isKept && !isNaming && (
+      {!isSaved && !isNaming && (
         <button class="plain" onClick={() => setIsNaming(true)}>
           Save this view…
         </button>
@@ -74,13 +74,13 @@ export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element 
   );
 }
 
-type ViewLinkProps = { readonly view: View; readonly shown: string };
+type ViewLinkProps = { readonly view: View; readonly current: string };
 
-function ViewLink({ view: { name, query }, shown }: ViewLinkProps): JSX.Element {
+function ViewLink({ view: { name, query }, current }: ViewLinkProps): JSX.Element {
   return (
     <a
       href={linkTo(["invocations"], query)}
-      aria-current={serializeQuery(query) === shown ? "true" : undefined}
+      aria-current={serializeQuery(query) === current ? "true" : undefined}
     >
       <UserText>{name}</UserText>
     </a>

@@ -42,7 +42,7 @@ export function JobPage({ id }: { readonly id: string }): JSX.Element {
       commands={{ cli: ["jobs", "describe", job.id], path: `/invocations/bulk/${job.id}` }}
     >
       <div class="card">
-        <BarWithLegend parts={jobBarSegments(job)} whole={{ title: "Total", amount: job.matched }} />
+        <BarWithLegend parts={jobBarSegments(job)} total={{ title: "Total", amount: job.matched }} />
       </div>
       {!job.finished && <StopButton job={job} onDone={refetch} />}
       {remarks !== "" && <p>{remarks}</p>}

@@ -49,7 +49,7 @@ export function RemediationProvider({ onChange, children }: ProviderProps): JSX.
           ) : (
             <RollbackDialog
               requested={requested.rollBack}
-              onAsk={(rollBack) => setRequested({ rollBack })}
+              onRequest={(rollBack) => setRequested({ rollBack })}
               onChange={onChange}
               onEnd={onEnd}
             />
@@ -74,6 +74,6 @@ function DialogButton({
   requested,
   children,
 }: { readonly requested: DialogRequest } & ButtonProps): JSX.Element | null {
-  const ask = useContext(DialogContext);
-  return useHasRole("operator") ? <button onClick={() => ask(requested)}>{children}</button> : null;
+  const openDialog = useContext(DialogContext);
+  return useHasRole("operator") ? <button onClick={() => openDialog(requested)}>{children}</button> : null;
 }

@@ -39,18 +39,23 @@ export type RollbackTarget = { readonly service: string; readonly to?: string | 
 
 type Props = {
   readonly requested: RollbackTarget;
-  readonly onAsk: (requested: RollbackTarget) => void;
+  readonly onRequest: (requested: RollbackTarget) => void;
   readonly onChange: () => void;
   readonly onEnd: () => void;
 };
 
-export function RollbackDialog({ requested: { service, to }, onAsk, onChange, onEnd }: Props): JSX.Element {
+export function RollbackDialog({
+  requested: { service, to },
+  onRequest,
+  onChange,
+  onEnd,
+}: Props): JSX.Element {
   const { admin } = useSession();
   const [unchecked, setUnchecked] = useState(false);
   const [done, setDone] = useState<{ readonly rollBack: RollBack; readonly because: string }>();
   const { isBusy, problem, submitting } = useAsyncAction();
   const { plan, error, refreshIfOutdated } = usePlan({ service, to }, unchecked);
-  if (done !== undefined) return <Done {...done} onAsk={onAsk} onChange={onChange} onEnd={onEnd} />;
+  if (done !== undefined) return <Done {...done} onRequest={onRequest} onChange={onChange} onEnd={onEnd} />;
   const isBreaking = plan !== undefined && plan.breaks.length > 0;
   const rollBack = submitting(async (event) => {
     if (plan === undefined) return;
@@ -136,7 +141,7 @@ function usePlan({ service, to }: RollbackTarget, unchecked: boolean): PlanState
 function RollbackSummary({ rollBack }: { readonly rollBack: RollBack }): JSX.Element {
   const { releases, services, to, going, staying } = rollBack;
   const stay = staying.reduce((sum, { count }) => sum + count, 0);
-  const cautions = rollbackWarnings(rollBack);
+  const warnings = rollbackWarnings(rollBack);
   return (
     <>
       <p class="switch">
@@ -162,11 +167,11 @@ function RollbackSummary({ rollBack }: { readonly rollBack: RollBack }): JSX.Ele
         ))}
       </ul>
       {staying.length > 0 && <ReplayCheckGroups groups={staying} />}
-      {cautions.length > 0 && (
+      {warnings.length > 0 && (
         <div class="notice retry">
-          {cautions.map((caution) => (
-            <p key={caution}>
-              <MessageText>{caution}</MessageText>
+          {warnings.map((warning) => (
+            <p key={warning}>
+              <MessageText>{warning}</MessageText>
             </p>
           ))}
         </div>
@@ -177,7 +182,7 @@ function RollbackSummary({ rollBack }: { readonly rollBack: RollBack }): JSX.Ele
 
 type DoneProps = Omit<Props, "requested"> & { readonly rollBack: RollBack; readonly because: string };
 
-function Done({ rollBack, because, onAsk, onChange, onEnd }: DoneProps): JSX.Element {
+function Done({ rollBack, because, onRequest, onChange, onEnd }: DoneProps): JSX.Element {
   const { services, failed, undo } = rollBack;
   const [pauses, setPauses] = useState(rollBack.pauses);
   return (
@@ -200,7 +205,10 @@ function Done({ rollBack, because, onAsk, onChange, onEnd }: DoneProps): JSX.Ele
           />
         ))}
         {undo.map((each) => (
-          <button key={each.to} onClick={() => onAsk({ service: each.service, to: each.release ?? each.to })}>
+          <button
+            key={each.to}
+            onClick={() => onRequest({ service: each.service, to: each.release ?? each.to })}
+          >
             {undo.length === 1 ? "Undo…" : `Undo for ${each.service}…`}
           </button>
         ))}

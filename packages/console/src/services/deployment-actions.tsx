@@ -23,7 +23,7 @@ export function DeploymentActions({
 }: DeploymentActionsProps): JSX.Element | null {
   const { admin } = useSession();
   const { id, url, release } = deployment;
-  const [question, setQuestion] = useState<DeploymentPrompt>();
+  const [prompt, setPrompt] = useState<DeploymentPrompt>();
   const { isBusy, problem, perform } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
   if (!useHasRole("operator")) return null;
@@ -32,7 +32,7 @@ export function DeploymentActions({
   const go = (work: () => Promise<string | DeploymentPrompt>): Promise<void> =>
     perform(async () => {
       const response = await work();
-      setQuestion(typeof response === "string" ? undefined : response);
+      setPrompt(typeof response === "string" ? undefined : response);
       if (typeof response === "string") onDone(response);
     });
   const confirmRemoval = (): void =>
@@ -51,7 +51,7 @@ export function DeploymentActions({
           </RollbackButton>
         )}
         {url !== undefined && (
-          <button disabled={isBusy} onClick={() => setQuestion({ kind: "move" })}>
+          <button disabled={isBusy} onClick={() => setPrompt({ kind: "move" })}>
             Change address…
           </button>
         )}
@@ -59,13 +59,13 @@ export function DeploymentActions({
           Remove…
         </button>
       </div>
-      {question !== undefined && (
+      {prompt !== undefined && (
         <DeploymentConfirm
-          question={question}
+          prompt={prompt}
           deployment={deployment}
           isBusy={isBusy}
-          onCancel={() => setQuestion(undefined)}
-          onAnswer={(work) => void go(work)}
+          onCancel={() => setPrompt(undefined)}
+          onConfirm={(work) => void go(work)}
         />
       )}
       <ErrorMessage text={problem} />
@@ -88,17 +88,17 @@ async function remove({ deployments }: AdminClient, id: string): Promise<string 
 type DeploymentPrompt = { readonly kind: "remove"; readonly losses: string } | { readonly kind: "move" };
 
 type ConfirmProps = {
-  readonly question: DeploymentPrompt;
+  readonly prompt: DeploymentPrompt;
   readonly deployment: DeploymentInfo;
   readonly isBusy: boolean;
   readonly onCancel: () => void;
   /** Called on confirmation. `work` performs the action and returns a result message. */
-  readonly onAnswer: (work: () => Promise<string>) => void;
+  readonly onConfirm: (work: () => Promise<string>) => void;
 };
 
 function DeploymentConfirm(props: ConfirmProps): JSX.Element {
-  const { question } = props;
-  return question.kind === "remove" ? <Removal {...props} losses={question.losses} /> : <Move {...props} />;
+  const { prompt } = props;
+  return prompt.kind === "remove" ? <Removal {...props} losses={prompt.losses} /> : <Move {...props} />;
 }
 
 function Removal({ losses, deployment, ...rest }: ConfirmProps & { readonly losses: string }): JSX.Element {
@@ -147,17 +147,17 @@ function Move({ deployment: { id, url }, ...rest }: ConfirmProps): JSX.Element {
 /** Performs an action and returns a result message. `admin` sends the operator's reason with each request. */
 type Action = (admin: AdminClient, event: SubmitEvent) => Promise<string>;
 
-type PanelProps = Pick<ConfirmProps, "onCancel" | "onAnswer"> & {
+type PanelProps = Pick<ConfirmProps, "onCancel" | "onConfirm"> & {
   readonly title: string;
   readonly work: Action;
   readonly more: ComponentChildren;
   readonly children: ComponentChildren;
 };
 
-function Panel({ title, work, more, children, onCancel, onAnswer }: PanelProps): JSX.Element {
+function Panel({ title, work, more, children, onCancel, onConfirm }: PanelProps): JSX.Element {
   const { admin } = useSession();
   const submit = (event: SubmitEvent): void => {
-    onAnswer(() => work(withAuditReason(admin, fieldValue(event, REASON_FIELD)), event));
+    onConfirm(() => work(withAuditReason(admin, fieldValue(event, REASON_FIELD)), event));
   };
   return (
     <Form onSubmit={submit}>

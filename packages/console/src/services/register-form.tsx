@@ -34,7 +34,7 @@ function Registration({ onDone, onCancel }: RegistrationProps): JSX.Element {
   const { admin } = useSession();
   const [preview, setPreview] = useState<RegistrationPreview>();
   const { isBusy, problem, submitting } = useAsyncAction();
-  const isRisky = preview !== undefined && preview.objections.length > 0;
+  const isRisky = preview !== undefined && preview.blockers.length > 0;
 
   const submit = submitting(async (event) => {
     if (preview === undefined) {

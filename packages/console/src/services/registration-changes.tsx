@@ -30,7 +30,7 @@ const TRIGGER_CHANGES = {
 } as const;
 
 export function RegistrationChanges({ preview }: { readonly preview: RegistrationPreview }): JSX.Element {
-  const { triggers, objections, open } = preview;
+  const { triggers, blockers, open } = preview;
   // The response repeats the warnings of triggers among those of services.
   const repeated = new Set(triggerWarnings(triggers));
   const changes = preview.changes.map((each) => ({
@@ -86,7 +86,7 @@ export function RegistrationChanges({ preview }: { readonly preview: Registratio
           </p>
         </>
       )}
-      {objections.map((text) => (
+      {blockers.map((text) => (
         <p key={text} class="problem">
           <StatusIcon mark="fail" /> <bdi>{text}</bdi>
         </p>

@@ -16,7 +16,7 @@ export type RegistrationPreview = {
   readonly changes: readonly ServiceChange[];
   readonly triggers: readonly TriggerChange[];
   /** The reasons why the server would reject the request without those flags. */
-  readonly objections: readonly string[];
+  readonly blockers: readonly string[];
   /**
    * Whether the in-flight invocations are compatible with this code, and what will happen to them. Absent if none are
    * affected.
@@ -27,11 +27,11 @@ export type RegistrationPreview = {
 export async function previewRegistration(
   { deployments }: Pick<AdminClient, "deployments">,
   request: RegisterDeploymentRequest,
-  objections: readonly string[] = [],
+  blockers: readonly string[] = [],
 ): Promise<RegistrationPreview> {
   try {
     const planned = await deployments.register({ ...request, dryRun: true });
-    const preview = { request, changes: planned.changes, triggers: planned.triggers ?? [], objections };
+    const preview = { request, changes: planned.changes, triggers: planned.triggers ?? [], blockers };
     if (!mayAffectInFlight(planned, request.force === true)) return preview;
     const check = withoutOtherServices(await deployments.check({ url: request.url }));
     return !hasVerdicts(check)
@@ -41,7 +41,7 @@ export async function previewRegistration(
     const allowance = requiredFlag(error, request);
     if (allowance === undefined) throw error;
     const { message } = error as HoldfastClientError;
-    return previewRegistration({ deployments }, { ...request, ...allowance }, [...objections, message]);
+    return previewRegistration({ deployments }, { ...request, ...allowance }, [...blockers, message]);
   }
 }
 

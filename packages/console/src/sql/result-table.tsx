@@ -20,7 +20,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
   const [seen, setSeen] = useState({ from: 0, to: SEEN_FIRST });
   const from = Math.max(0, Math.min(seen.from, rows.length) - SPARE);
   const to = Math.min(rows.length, seen.to + SPARE);
-  const look = ({ scrollTop, clientHeight }: HTMLElement): void => {
+  const updateViewport = ({ scrollTop, clientHeight }: HTMLElement): void => {
     const first = Math.floor(scrollTop / ROW_PX);
     const last = Math.ceil((scrollTop + clientHeight) / ROW_PX);
     if (first < from || last > to || (first - SPARE > from && last + SPARE < to))
@@ -38,7 +38,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
       tabIndex={0}
       role="region"
       aria-label="Result"
-      onScroll={(event) => look(event.currentTarget)}
+      onScroll={(event) => updateViewport(event.currentTarget)}
     >
       <table
         aria-rowcount={rows.length + 1}

@@ -82,7 +82,7 @@ export class ObservedTransport implements Transport {
       },
       requestSuspend: (drains) => session.requestSuspend(drains),
       suspendEarly: (kind) => session.suspendEarly?.(kind),
-      askAwaited: () => session.askAwaited(),
+      requestAwaited: () => session.requestAwaited(),
       abort: (reason) => session.abort(reason),
       consumed: (bytes) => session.consumed(bytes),
     };

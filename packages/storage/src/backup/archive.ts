@@ -138,7 +138,7 @@ export type BackupSink = {
   /** Called before the first file. May throw to reject the backup. */
   readonly onManifest: (manifest: BackupManifest) => void;
   /** Called for each file. The returned function receives the contents in chunks, followed by undefined. */
-  readonly onFile: (file: TarEntry) => (piece: Uint8Array | undefined) => void;
+  readonly onFile: (file: TarEntry) => (chunk: Uint8Array | undefined) => void;
 };
 
 /** Reads and verifies a whole backup. If this rejects, everything that the sink has received must be discarded. */
@@ -234,14 +234,14 @@ function parseManifest(text: string): BackupManifest {
       `The backup uses format ${format}, which this version of Holdfast does not support. Use version ${String(version)}, which created it, or a newer one`,
     );
   }
-  const isWhole =
+  const isComplete =
     format === backupFormat(manifest ?? {}) &&
     typeof version === "string" &&
     typeof time === "string" &&
     !Number.isNaN(Date.parse(time)) &&
     Number.isSafeInteger(position) &&
     Number.isSafeInteger(bytes);
-  if (!isWhole) throw new BackupDamagedError(`The backup is damaged: ${MANIFEST_FILE} is incomplete`);
+  if (!isComplete) throw new BackupDamagedError(`The backup is damaged: ${MANIFEST_FILE} is incomplete`);
   return manifest as BackupManifest;
 }
 

@@ -1,8 +1,9 @@
 import { closeSync, existsSync, openSync, statSync } from "node:fs";
 import { join } from "node:path";
 
+import { FILE_MODE } from "../system-files.ts";
+
 const OWNER_FILE = "backup-owner";
-const FILE_MODE = 0o600;
 
 /** Identifies a data directory by the metadata of an empty file. A rename preserves the result, and a copy or restore does not. */
 export function directoryOwner(directory: string): string {

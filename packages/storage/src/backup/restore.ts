@@ -30,11 +30,9 @@ import { NodeDisk } from "../log/node-disk.ts";
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "../log/segment.ts";
 import { generationDirName, LAYOUT_FILE, partitionDirectories, writeLayout } from "../partition-layout.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
-import { isOsCreatedFile } from "../system-files.ts";
+import { isOsCreatedFile, FILE_MODE, DIRECTORY_MODE } from "../system-files.ts";
 import { BACKUP_GENERATION, BackupDamagedError, unpackBackup, type BackupManifest } from "./archive.ts";
 
-const FILE_MODE = 0o600;
-const DIRECTORY_MODE = 0o700;
 const WORK = "restoring";
 const STORE_FILE = "checkpoint.db";
 /**

@@ -35,7 +35,7 @@ export interface DiskFile {
   close(): void;
 }
 
-const NO_ROOM: ReadonlySet<string> = new Set(["ENOSPC", "EDQUOT", "EFBIG", "EMFILE", "ENFILE"]);
+const OUT_OF_SPACE_CODES: ReadonlySet<string> = new Set(["ENOSPC", "EDQUOT", "EFBIG", "EMFILE", "ENFILE"]);
 
 /** Writes all of `bytes`. If it throws, a prefix of them may have been written. */
 export function pwriteAll(file: DiskFile, bytes: Uint8Array, offset: number): void {
@@ -64,7 +64,7 @@ export function preadAll(file: DiskFile, into: Uint8Array, offset: number): numb
  * either changed nothing or can be undone. These are the only failures after which the log can continue.
  */
 export function isOutOfSpace(error: unknown): boolean {
-  return NO_ROOM.has(errorCode(error) ?? "");
+  return OUT_OF_SPACE_CODES.has(errorCode(error) ?? "");
 }
 
 export function errorCode(error: unknown): string | undefined {

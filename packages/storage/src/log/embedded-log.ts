@@ -13,6 +13,7 @@ import {
   type LogBatch,
   type NewBatch,
   type PartitionLog,
+  checkAppendPosition,
 } from "./log.ts";
 import { queueMicrotask } from "./microtask.ts";
 import { NodeDisk } from "./node-disk.ts";
@@ -74,7 +75,7 @@ export class EmbeddedLog implements PartitionLog {
    * The number of requests that were in flight when an earlier request found the disk full. The writer also responds to each
    * of them with "full".
    */
-  #refused = 0;
+  #rejected = 0;
   #flushScheduled = false;
   /** Called once no request is in flight. Set only while closing. */
   #whenIdle: (() => void) | undefined;
@@ -154,12 +155,15 @@ export class EmbeddedLog implements PartitionLog {
     const to = this.#tail;
     if (from < this.head()) throw new LogTrimmedError(from, this.head());
     const head = (): number => this.head();
-    const { segments, disk, directory } = {
-      segments: this.#segments,
+    yield* readBatches({
       disk: this.#disk,
       directory: this.#directory,
-    };
-    yield* readBatches({ disk, directory, crc32, segments, from, to, head });
+      crc32,
+      segments: this.#segments,
+      from,
+      to,
+      head,
+    });
   }
 
   trim(upTo: number): Promise<void> {
@@ -216,11 +220,8 @@ export class EmbeddedLog implements PartitionLog {
     if (this.#closing !== undefined) return new LogFailedError("Cannot append to the log: it is closed");
     if (this.#failure !== undefined) return this.#failure;
     const { position, payload } = batch;
-    if (position !== this.#next || expectedTail !== position - 1) {
-      return new Error(
-        `Cannot append position ${position} after ${expectedTail} to the log: the next position is ${this.#next}`,
-      );
-    }
+    const positionError = checkAppendPosition(position, expectedTail, this.#next);
+    if (positionError !== undefined) return positionError;
     if (partsLength(payload) > PAYLOAD_BYTES_MAX) {
       return new Error(
         `Cannot append ${partsLength(payload)} bytes to the log: the maximum batch size is ${PAYLOAD_BYTES_MAX}`,
@@ -305,19 +306,19 @@ export class EmbeddedLog implements PartitionLog {
 
   #onAppended(reply: Extract<WriterReply, { kind: "appended" }>): void {
     if (reply.segments !== undefined) this.#segments = reply.segments;
-    if (this.#refused > 0) {
-      this.#refused -= reply.groups;
+    if (this.#rejected > 0) {
+      this.#rejected -= reply.groups;
       return;
     }
     if (reply.outcome === "full") {
       this.#onFull(reply.groups);
       return;
     }
-    const answered = this.#posted.splice(0, reply.groups);
-    this.#tail = answered.at(-1)?.at(-1)?.batch.position ?? this.#tail;
+    const completed = this.#posted.splice(0, reply.groups);
+    this.#tail = completed.at(-1)?.at(-1)?.batch.position ?? this.#tail;
     this.#onDurable?.(this.#tail);
     this.#flush();
-    for (const appends of answered) {
+    for (const appends of completed) {
       for (const append of appends) append.resolve("ok");
     }
   }
@@ -334,7 +335,7 @@ export class EmbeddedLog implements PartitionLog {
    * after the tail.
    */
   #onFull(groups: number): void {
-    this.#refused = this.#posted.length - groups;
+    this.#rejected = this.#posted.length - groups;
     this.#next = this.#tail + 1;
     for (const append of this.#takeAll()) append.resolve("full");
     this.#holdWhileBusy();

@@ -15,11 +15,8 @@ import {
 } from "node:fs";
 import { dirname, resolve } from "node:path";
 
+import { FILE_MODE, DIRECTORY_MODE } from "../system-files.ts";
 import type { Disk, DiskFile } from "./disk.ts";
-
-/** The files contain caller data, so only the server's own user may read them. */
-const FILE_MODE = 0o600;
-const DIRECTORY_MODE = 0o700;
 
 const IN_USE_CODES = new Set(["EACCES", "EBUSY", "EPERM"]);
 const IN_USE_RETRIES = process.platform === "win32" ? 200 : 0;
@@ -29,7 +26,7 @@ const FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
 
 /** The real disk. On macOS, libuv's fsync uses F_FULLFSYNC, so it is equally durable there, but slower. */
 export class NodeDisk implements Disk {
-  #kept: { readonly directory: string; readonly fd: number } | undefined;
+  #openDirectory: { readonly directory: string; readonly fd: number } | undefined;
 
   /**
    * Keeps this directory open until `close`, so that syncing it needs no free file descriptor. Without this call, the
@@ -37,12 +34,12 @@ export class NodeDisk implements Disk {
    * rename.
    */
   keepOpen(directory: string): void {
-    if (process.platform !== "win32") this.#kept = { directory, fd: openSync(directory, "r") };
+    if (process.platform !== "win32") this.#openDirectory = { directory, fd: openSync(directory, "r") };
   }
 
   close(): void {
-    if (this.#kept !== undefined) closeSync(this.#kept.fd);
-    this.#kept = undefined;
+    if (this.#openDirectory !== undefined) closeSync(this.#openDirectory.fd);
+    this.#openDirectory = undefined;
   }
 
   open(path: string, mode: "create" | "write" | "read"): DiskFile {
@@ -74,8 +71,8 @@ export class NodeDisk implements Disk {
   syncDirectory(directory: string): void {
     // Windows can neither open nor sync a directory. NTFS journals directory entries automatically.
     if (process.platform === "win32") return;
-    if (this.#kept?.directory === directory) {
-      fsyncSync(this.#kept.fd);
+    if (this.#openDirectory?.directory === directory) {
+      fsyncSync(this.#openDirectory.fd);
       return;
     }
     const fd = openSync(directory, "r");

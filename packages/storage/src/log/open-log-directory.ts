@@ -138,9 +138,9 @@ function startSegment(
 
   // 2. Create a zero-filled file. Keep it small, so that a process that restarts in a loop does not fill the disk.
   const needed = SEGMENT_HEADER_BYTES + frames.length + SEAL_FRAME_BYTES;
-  const wanted = Math.max(alignUp(Math.min(segmentBytes, FIRST_SEGMENT_BYTES)), needed);
+  const desired = Math.max(alignUp(Math.min(segmentBytes, FIRST_SEGMENT_BYTES)), needed);
   const sequence = recovery.lastSequence + 1;
-  const spare = createSpare(disk, directory, sequence, { wanted, needed });
+  const spare = createSpare(disk, directory, sequence, { desired, needed });
 
   // 3. Write, sync and rename. The header can declare the rewritten batches durable, because they are synced before the file
   //    gets its name.
@@ -173,11 +173,11 @@ function createSpare(
   disk: Disk,
   directory: string,
   number: number,
-  size: { wanted: number; needed: number },
+  size: { desired: number; needed: number },
 ): SpareSegment {
   const spare = SpareSegment.create(disk, directory, number);
   try {
-    spare.fill(size.wanted);
+    spare.fill(size.desired);
   } catch (error) {
     if (isOutOfSpace(error) && spare.filled >= size.needed) return spare;
     spare.discard();

@@ -152,11 +152,11 @@ export function recoverLog(
   tailWitness?: DurableTailRecord,
 ): LogRecovery {
   const scanned = logScan.segments.map((segment) => requireScanned(segment, directory));
-  const { kept, redundantFiles } = dropSuperseded(scanned);
-  requireChain(kept, directory);
-  requireHead(kept, directory, minimumTail);
+  const { retained, redundantFiles } = dropSuperseded(scanned);
+  requireChain(retained, directory);
+  requireHead(retained, directory, minimumTail);
 
-  const last = kept.at(-1);
+  const last = retained.at(-1);
   if (last !== undefined) requireTail(last, directory, minimumTail);
   if (tailWitness !== undefined) requireDurableTail(last, directory, tailWitness);
   if (last === undefined) {
@@ -173,8 +173,8 @@ export function recoverLog(
 
   const tail = last.scan.lastPosition;
   const durable = Math.max(last.header.durable, last.scan.durable, minimumTail ?? 0);
-  const segments = kept.map((segment, index) => {
-    const next = kept[index + 1];
+  const segments = retained.map((segment, index) => {
+    const next = retained[index + 1];
     const lastPosition = next === undefined ? tail : next.header.firstPosition - 1;
     return { fileName: segment.fileName, header: segment.header, lastPosition };
   });
@@ -206,24 +206,24 @@ function requireScanned(segment: ScannedSegment, directory: string): Scanned {
  * Drops the segments that a later segment supersedes. Opening a log starts a new segment and rewrites the unproven batches
  * into it. That segment gets its name only once they are durable there, so it is authoritative from its first position on.
  */
-function dropSuperseded(scanned: readonly Scanned[]): { kept: Scanned[]; redundantFiles: string[] } {
-  const kept: Scanned[] = [];
+function dropSuperseded(scanned: readonly Scanned[]): { retained: Scanned[]; redundantFiles: string[] } {
+  const retained: Scanned[] = [];
   const redundantFiles: string[] = [];
   for (const segment of scanned) {
-    for (let last = kept.at(-1); last !== undefined; last = kept.at(-1)) {
+    for (let last = retained.at(-1); last !== undefined; last = retained.at(-1)) {
       if (last.header.firstPosition < segment.header.firstPosition) break;
       redundantFiles.push(last.fileName);
-      kept.pop();
+      retained.pop();
     }
-    kept.push(segment);
+    retained.push(segment);
   }
-  return { kept, redundantFiles };
+  return { retained, redundantFiles };
 }
 
 /** Checks that every segment holds all positions before the first position of the next segment. */
-function requireChain(kept: readonly Scanned[], directory: string): void {
-  for (const [index, segment] of kept.entries()) {
-    const next = kept[index + 1];
+function requireChain(retained: readonly Scanned[], directory: string): void {
+  for (const [index, segment] of retained.entries()) {
+    const next = retained[index + 1];
     if (next === undefined) return;
     const { lastPosition, endOffset, unsupportedVersion } = segment.scan;
     const file = join(directory, segment.fileName);
@@ -248,9 +248,9 @@ function requireChain(kept: readonly Scanned[], directory: string): void {
   }
 }
 
-function requireHead(kept: readonly Scanned[], directory: string, minimumTail: number | undefined): void {
+function requireHead(retained: readonly Scanned[], directory: string, minimumTail: number | undefined): void {
   if (minimumTail === undefined) return;
-  const first = kept[0];
+  const first = retained[0];
   const head = first?.header.firstPosition ?? 1;
   if (first === undefined ? minimumTail === 0 : head <= minimumTail + 1) return;
   throw logCorruptError(

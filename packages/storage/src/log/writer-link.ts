@@ -128,14 +128,14 @@ export class LocalWriterLink implements WriterLink {
 
   constructor(options: LogWriterOptions, onReply: (reply: WriterReply) => void, defer: Defer | undefined) {
     this.#defer = defer ?? queueMicrotask;
-    const tell = (reply: WriterReply): void => {
+    const deliver = (reply: WriterReply): void => {
       if (reply.kind === "appended") this.#unanswered -= reply.groups;
       onReply(reply);
     };
     try {
       this.#host = new WriterRequestHandler(LogWriter.open(options), (reply) => {
-        if (defer === undefined || reply.kind === "opened") tell(reply);
-        else defer(() => tell(reply));
+        if (defer === undefined || reply.kind === "opened") deliver(reply);
+        else defer(() => deliver(reply));
       });
     } catch (error) {
       onReply({ kind: "failed", failure: serializeWriterError(error) });

@@ -6,6 +6,7 @@ import { setImmediate } from "node:timers";
 import { readBlockKeys, PackedWrites } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
+import { DIRECTORY_MODE } from "../system-files.ts";
 import {
   checkCanCommit,
   type CheckpointStore,
@@ -42,7 +43,6 @@ import { readStoredKey, selectKeySql } from "./stored-key.ts";
 import { BLOOM_FILTERED_TABLES, TableBloomFilters } from "./table-bloom-filters.ts";
 
 const FILE_NAME = "checkpoint.db";
-const DIRECTORY_MODE = 0o700;
 /** How long a copy waits for queries that are reading an older snapshot, and how often it retries, in milliseconds. */
 const COPY_TIMEOUT_MS = 60_000;
 const COPY_RETRY_MS = 50;
@@ -307,14 +307,14 @@ export class SqliteStore implements CheckpointStore {
       const beginning = thread.beginCopy(file);
       this.#settled = Promise.allSettled([this.#settled, beginning]).then(() => undefined);
       thread.hold();
-      const begun = await beginning.finally(() => thread.release());
-      if (begun !== undefined) return this.#copyOf(thread, begun);
+      const started = await beginning.finally(() => thread.release());
+      if (started !== undefined) return this.#copyOf(thread, started);
       if (performance.now() > last) throw this.#noCopy("a query has been reading it for too long");
       await new Promise((resolve) => setTimeout(resolve, COPY_RETRY_MS));
     }
   }
 
-  #copyOf(thread: StoreThread, begun: Pick<StoreFileCopy, "appliedPosition" | "bytes">): StoreFileCopy {
+  #copyOf(thread: StoreThread, started: Pick<StoreFileCopy, "appliedPosition" | "bytes">): StoreFileCopy {
     let isOpen = true;
     thread.hold();
     const close = (): void => {
@@ -338,7 +338,7 @@ export class SqliteStore implements CheckpointStore {
         }
       }
     }
-    return { ...begun, contents: contents(), sha256: () => hash, close };
+    return { ...started, contents: contents(), sha256: () => hash, close };
   }
 
   #noCopy(reason: string): Error {

@@ -14,9 +14,10 @@
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync, rmSync, writeSync } from "node:fs";
 
+import { FILE_MODE } from "../system-files.ts";
+
 /** The size of a block. A commit may have to wait for one block, which takes well under a millisecond if the file is cached. */
 const BLOCK_BYTES = 256 * 1024;
-const FILE_MODE = 0o600;
 
 /** The header sizes in SQLite's write-ahead log: https://sqlite.org/fileformat2.html#the_write_ahead_log */
 const LOG_HEADER_BYTES = 32;
@@ -70,8 +71,8 @@ export class StoreCopy {
     for (let page = first; page < end; page++) {
       const at = this.#saved.get(page);
       if (at === undefined || this.#savedFile === undefined) continue;
-      const place = (page - first) * pageBytes;
-      readFully(this.#savedFile, block.subarray(place, place + pageBytes), at * pageBytes);
+      const offset = (page - first) * pageBytes;
+      readFully(this.#savedFile, block.subarray(offset, offset + pageBytes), at * pageBytes);
       this.#saved.delete(page);
     }
     this.#copied = end;

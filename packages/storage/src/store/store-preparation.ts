@@ -9,6 +9,7 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
+import { FILE_MODE } from "../system-files.ts";
 import { openForWriting, pragma, requireStoreFormat } from "./store-connection.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
 import { syncFile } from "./store-file.ts";
@@ -16,9 +17,6 @@ import { OLD_FORMATS, CURRENT_FORMAT, SAME_SCHEMA_FORMATS } from "./store-format
 import { SCHEMA_SQL } from "./store-schema.ts";
 import { upgradedNotice, upgradeStore } from "./store-upgrade.ts";
 import { findDamage, schemaDamage } from "./store-verification.ts";
-
-/** The rows contain caller data, so only the server's own user may read them. */
-const FILE_MODE = 0o600;
 
 /** A store up to this size is fully checked when it is opened, which takes 100 to 200 ms. */
 const CHECKED_BYTES_MAX = 8 * 1024 * 1024;

@@ -76,8 +76,8 @@ export class StoreThread {
   }
 
   /** Starts a copy. Resolves with undefined if a query currently prevents it. */
-  async beginCopy(file: number): Promise<ReplyOf<"copy">["begun"]> {
-    return ((await this.#request({ kind: "copy", file }, "copy")) as ReplyOf<"copy">).begun;
+  async beginCopy(file: number): Promise<ReplyOf<"copy">["started"]> {
+    return ((await this.#request({ kind: "copy", file }, "copy")) as ReplyOf<"copy">).started;
   }
 
   /** Returns the next block of the copy, or the hash of the whole copy at the end. */

@@ -19,6 +19,7 @@ import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { errorMessage } from "../error-message.ts";
 import { NodeDisk } from "../log/node-disk.ts";
+import { FILE_MODE } from "../system-files.ts";
 import { KEY_VALUE_TABLES, StoreCorruptError, StoreUpgradeError } from "./checkpoint-store.ts";
 import { readBlob, readInvocationColumns } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
@@ -40,10 +41,9 @@ import {
 } from "./store-verification.ts";
 import { readStoredKey, selectKeySql, type SqlRow } from "./stored-key.ts";
 
-const FILE_MODE = 0o600;
 const PROGRESS_MS = 5_000;
 /** The number of rows copied per event loop tick. This takes a few milliseconds, so a signal can still stop the process. */
-const ROWS_PER_TURN = 1_000;
+const ROWS_PER_TICK = 1_000;
 
 /** SQLITE_IOERR (which includes SQLITE_IOERR_WRITE) and SQLITE_FULL. */
 const SQLITE_IO_ERROR = 10;
@@ -142,7 +142,7 @@ class Copy {
   readonly #groups = new Map<string, InvocationGroupRow>();
   #completedBytes = 0;
   #rows = 0;
-  #toldAt = performance.now();
+  #reportedAt = performance.now();
 
   constructor(old: DatabaseSync, made: DatabaseSync, options: CopyOptions) {
     this.#old = old;
@@ -257,10 +257,10 @@ class Copy {
     for (const row of this.#old.prepare(sql).iterate()) {
       copy(row);
       this.#rows += 1;
-      if (this.#rows % ROWS_PER_TURN !== 0) continue;
+      if (this.#rows % ROWS_PER_TICK !== 0) continue;
       await new Promise((resolve) => setImmediate(resolve));
-      if (performance.now() - this.#toldAt < PROGRESS_MS) continue;
-      this.#toldAt = performance.now();
+      if (performance.now() - this.#reportedAt < PROGRESS_MS) continue;
+      this.#reportedAt = performance.now();
       this.#options.onNotice(`${this.#options.path}: copied ${this.#rows.toLocaleString("en")} ${what}`);
     }
   }

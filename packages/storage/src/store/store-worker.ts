@@ -30,10 +30,10 @@ export type StoreReply =
   /** `damage` is set if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport }
   | { readonly kind: "settled" }
-  /** `begun` is undefined if a query currently prevents the copy. */
+  /** `started` is undefined if a query currently prevents the copy. */
   | {
       readonly kind: "copy";
-      readonly begun: { readonly appliedPosition: number; readonly bytes: number } | undefined;
+      readonly started: { readonly appliedPosition: number; readonly bytes: number } | undefined;
     }
   /** The next block, or the hash of the whole copy at the end. */
   | { readonly kind: "copied"; readonly next: Uint8Array<ArrayBuffer> | string };
@@ -124,7 +124,7 @@ function handleCopy(
   try {
     reply =
       request.kind === "copy"
-        ? { kind: "copy", begun: opened().beginCopy(request.file) }
+        ? { kind: "copy", started: opened().beginCopy(request.file) }
         : { kind: "copied", next: opened().copyNext() };
   } catch (error) {
     reply = toFailureReply(error, path);

@@ -28,8 +28,8 @@ const LEVEL = { [zlib.constants.ZSTD_c_compressionLevel]: 1 };
  * The bounds of the chunk size in which Node collects zlib output. The upper bound prevents a damaged length from causing a
  * multi-gigabyte allocation.
  */
-const PIECE_BYTES_MIN = 64;
-const PIECE_BYTES_MAX = 1024 * 1024;
+const CHUNK_BYTES_MIN = 64;
+const CHUNK_BYTES_MAX = 1024 * 1024;
 
 export function compressValue(value: Uint8Array): Uint8Array {
   if (!hasZstandard()) return value;
@@ -53,7 +53,7 @@ function compress(value: Uint8Array): Uint8Array {
   return zlib.zstdCompressSync(value, {
     params: LEVEL,
     pledgedSrcSize: value.length,
-    chunkSize: Math.min(Math.max(value.length >>> 2, PIECE_BYTES_MIN), PIECE_BYTES_MAX),
+    chunkSize: Math.min(Math.max(value.length >>> 2, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX),
   });
 }
 
@@ -71,7 +71,7 @@ export function decompressValue(stored: Uint8Array): Uint8Array {
   const length = new DataView(stored.buffer, stored.byteOffset).getUint32(1, true);
   try {
     const value = zlib.zstdDecompressSync(stored.subarray(HEADER_BYTES), {
-      chunkSize: Math.min(Math.max(length, PIECE_BYTES_MIN), PIECE_BYTES_MAX),
+      chunkSize: Math.min(Math.max(length, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX),
       // Keep a damaged frame from expanding beyond the recorded length.
       maxOutputLength: Math.max(length, 1),
     });

@@ -83,8 +83,8 @@ function decadesAround(min: number, max: number): readonly number[] {
   const top = DURATION_DECADES.find((decade) => decade >= max) ?? roundDuration(max);
   const stride = Math.ceil(below.length / STEPS_MAX);
   // Skip a tick that would be much closer to the top than the others are to each other.
-  const kept = below.filter(
+  const retained = below.filter(
     (_, index) => index % stride === 0 && (index === 0 || index + stride / 2 < below.length),
   );
-  return [...kept, top];
+  return [...retained, top];
 }

@@ -23,7 +23,7 @@ export async function handleSerdeRequest(exchange: RestateExchange): Promise<Res
   const serde = readSerde(param(exchange, "serde"));
   const deployment = deploymentOf(exchange, service);
   const path = `/serdes/${service}/${direction}/${serde.map(encodeURIComponent).join("/")}`;
-  const response = await engine.askDeployment(deployment, path, body);
+  const response = await engine.postToDeployment(deployment, path, body);
   if (response.status !== 200)
     throw sdkRejection(response.status, `${service}/${serde.join("/")}`, direction);
   // Respond only as JSON or plain bytes, regardless of the endpoint's content type, so that a browser never executes the

@@ -172,7 +172,7 @@ export class Holdfast extends LocalClient {
     const engine = await Holdfast.#openEngine(options, validated, directory, onWarning);
     opened.defer(async () => {
       await engine.close();
-      directory.noteEnd(engine.health());
+      directory.recordShutdown(engine.health());
     });
     resumeRestarts(engine, (error) => onWarning(`A restart could not be resumed: ${String(error)}`));
     const versions = new VersionWatch(engine, {

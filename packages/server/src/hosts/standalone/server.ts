@@ -104,7 +104,7 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
   listeners.engine = engine;
   opened.defer(async () => {
     await engine.close();
-    directory.noteEnd(engine.health());
+    directory.recordShutdown(engine.health());
   });
   const processMeter = opened.adopt(new ProcessMeter(), (part) => part.close());
   const handlers = await serveEngine(

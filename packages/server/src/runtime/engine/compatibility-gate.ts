@@ -26,7 +26,7 @@ export type StartRejection = { readonly reason: string; readonly fallback: strin
 export type StartCheck = (
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  trials: ReplayChecker,
+  checker: ReplayChecker,
 ) => Promise<StartRejection | undefined>;
 
 export type CompatibilityGateDeps = {

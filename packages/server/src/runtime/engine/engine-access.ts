@@ -81,7 +81,7 @@ export interface EngineAccess {
    * Calls `act` once this server is confirmed to be the leader. Use it for responses that only another leader could
    * invalidate. See `PartitionProcessor.whenLeading`.
    */
-  whenLeading(act: () => void, refuse: (error: HoldfastError) => void): void;
+  whenLeading(act: () => void, reject: (error: HoldfastError) => void): void;
   /**
    * Calls `listener` once, when the invocation has completed durably. The listener is not called for an invocation that has
    * already completed, so register it before proposing, or read `tables` right after registering. The returned function
@@ -106,17 +106,17 @@ export interface EngineAccess {
    * Posts bytes to a path under the URL of a deployment that uses Restate's SDK. Rejects with `deployment-unreachable` if
    * there is no response. The response comes from an untrusted program.
    */
-  askDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse>;
+  postToDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse>;
   /**
    * Asks the handlers of running invocations what they are waiting for, for display. Without `ids`, asks up to a thousand
    * handlers that have been idle for at least a short time. The result omits handlers that cannot report this or do not
    * respond quickly.
    */
-  askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>>;
+  queryWaits(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>>;
   /** Asks the handler of a running invocation to suspend as soon as it has nothing to do but wait. */
   askToSuspend(id: string): void;
   /** Opens a dedicated transport to the code, for replay checks. The caller must close it. */
-  trialsOn(code: DeployedCode): ReplayChecker;
+  openReplayChecker(code: DeployedCode): ReplayChecker;
   /** Makes all applied and durable changes visible in `store`. For queries that cannot also read the in-memory tables. */
   checkpoint(): Promise<void>;
   /** Reports whether proposals are currently accepted, and if not, why. */

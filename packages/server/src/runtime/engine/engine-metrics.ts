@@ -137,14 +137,14 @@ export function measureDeployments(tables: Tables, unreachable: ReadonlySet<stri
   );
   const blocked = needed.filter(({ id }) => unreachable.has(id));
   const reached = needed.filter(({ id }) => !unreachable.has(id));
-  const shown = [...blocked, ...reached].map((row) => ({ row, value: Number(!unreachable.has(row.id)) }));
-  const others = shown.splice(DEPLOYMENTS_MAX);
+  const series = [...blocked, ...reached].map((row) => ({ row, value: Number(!unreachable.has(row.id)) }));
+  const others = series.splice(DEPLOYMENTS_MAX);
   return [
     sample(
       "holdfast_blocked_invocations",
       blocked.reduce((sum, { live }) => sum + live, 0),
     ),
-    ...shown.map(({ row, value }) => sample("holdfast_deployment_reachable", value, row.id, hostOf(row))),
+    ...series.map(({ row, value }) => sample("holdfast_deployment_reachable", value, row.id, hostOf(row))),
     // The remaining deployments share one series. Unreachable deployments sort first, so the first of them is unreachable if
     // any of them is.
     ...others

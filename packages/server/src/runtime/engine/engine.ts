@@ -232,8 +232,11 @@ export class Engine implements EngineAccess {
       requirePlacement(this.tables, placement);
       if (placement !== undefined)
         this.links = await openPartitionLinks(this.#processor, this.#ids, placement);
-      for (const note of [this.#options.idSecret?.noteFor(this.tables), this.checkedRelease.changeAtStart()])
-        if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
+      for (const change of [
+        this.#options.idSecret?.pendingChange(this.tables),
+        this.checkedRelease.changeAtStart(),
+      ])
+        if (change !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [change]);
       // Register before the processor starts, so that no attempt runs with the previous process's manifest.
       for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
       await this.#processor.start(this.#gate ?? this.#invoker, wasCrash, (keys) =>
@@ -291,7 +294,7 @@ export class Engine implements EngineAccess {
   /** Returns false if the record must wait for the event barrier. */
   #prepare(body: RecordBody): boolean {
     if (body.kind === "pause")
-      return this.#processor.refusalOf(body) !== undefined || preparePause(this.#invoker, body.id);
+      return this.#processor.rejectionOf(body) !== undefined || preparePause(this.#invoker, body.id);
     if (body.kind !== "invoke") return true;
     const { onWarning, onOptionWarning = onWarning } = this.#options;
     warnOfWorkflowReplace(body.target, body.extras?.queueing, onOptionWarning);
@@ -369,12 +372,12 @@ export class Engine implements EngineAccess {
     return manifest;
   }
 
-  async askDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse> {
+  async postToDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse> {
     const url = this.tables.deployments.get(id)?.url ?? id;
     return requestOverTransport(this.#transportFor(id), { url, path, body });
   }
 
-  trialsOn(code: DeployedCode): ReplayChecker {
+  openReplayChecker(code: DeployedCode): ReplayChecker {
     return new ReplayChecker(this.#createTransport(code), this.#options.clock);
   }
 
@@ -404,7 +407,7 @@ export class Engine implements EngineAccess {
     return this.#processor.nextTimerDue();
   }
 
-  askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>> {
+  queryWaits(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>> {
     return this.#invoker.awaited(ids);
   }
 
@@ -618,12 +621,12 @@ function engineHealth(
   invoker: Invoker,
   transports: ReadonlyMap<string, { readonly transport: Transport }>,
 ): EngineHealth {
-  const { failure, isFull, isSlow, logTrouble, checkpointFailure } = processor;
-  const rejection = processor.refusalOf();
+  const { failure, isFull, isSlow, logProblem, checkpointFailure } = processor;
+  const rejection = processor.rejectionOf();
   const slow =
-    logTrouble === undefined
+    logProblem === undefined
       ? "The disk or the shared log is slow"
-      : `The shared log is not accepting writes (${logTrouble})`;
+      : `The shared log is not accepting writes (${logProblem})`;
   const unreachable: string[] = [];
   const deploymentRefusals = new Map<string, string>();
   for (const [id, { transport }] of transports) {

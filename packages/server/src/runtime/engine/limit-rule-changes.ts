@@ -62,12 +62,12 @@ export function changeRules(
   engine: Proposer,
   changes: readonly LimitRuleChange[],
 ): Promise<readonly LimitRule[]> {
-  const kept = changes.map((change) => {
+  const effective = changes.map((change) => {
     const known = engine.tables.limitRules.get(change.pattern);
     if (change.rule === undefined || known?.afterPause === undefined) return change;
     return { ...change, rule: pauseOf(change.rule, known.description, known.refuse === true) };
   });
-  return propose(engine, kept);
+  return propose(engine, effective);
 }
 
 export type PauseOptions = { readonly because: string; readonly refuse: boolean };
@@ -126,8 +126,11 @@ function pauseOf(afterPause: Plain | null, description: string, reject: boolean)
   };
 }
 
-async function propose(engine: Proposer, wanted: readonly LimitRuleChange[]): Promise<readonly LimitRule[]> {
-  const changes = withRunning(engine.tables, wanted);
+async function propose(
+  engine: Proposer,
+  requested: readonly LimitRuleChange[],
+): Promise<readonly LimitRule[]> {
+  const changes = withRunning(engine.tables, requested);
   const outcome = await engine.propose({ kind: "change-limit-rules", changes });
   if (outcome.ok) return outcome.detail?.rules ?? [];
   const patterns = changes.slice(0, 10).map(({ pattern }) => pattern);

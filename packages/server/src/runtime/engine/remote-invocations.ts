@@ -32,8 +32,8 @@ export function assignPartition(
   const { placement } = tables.partitions;
   if (placement === undefined) return record;
   const { target, idempotencyKey, extras } = record;
-  const place = groupedRoutingKey(tables, { ...target, idempotencyKey, queueing: extras?.queueing });
-  const id = place === undefined && spreads ? toRoutedId(placement, record.id, undefined) : record.id;
+  const routingKey = groupedRoutingKey(tables, { ...target, idempotencyKey, queueing: extras?.queueing });
+  const id = routingKey === undefined && spreads ? toRoutedId(placement, record.id, undefined) : record.id;
   const isRemote = tables.partitions.remoteOwnerOf(id) !== undefined;
   return isRemote ? { ...record, id, extras: { ...extras, ...reply } } : { ...record, id };
 }

@@ -61,7 +61,7 @@ export async function confirmSubscribers(
     }
   }
   const confirmed = new Map<StartedHandler, StartedHandler>();
-  const asked = [...Map.groupBy(remote, ({ owner }) => owner)].map(async ([owner, group]) => {
+  const requests = [...Map.groupBy(remote, ({ owner }) => owner)].map(async ([owner, group]) => {
     const subscribers = group.map(({ id, workflow }) => ({ id, workflow }));
     const query = { last: tables.partitions.link(owner).tail - 1, subscribers };
     const ids = await partitions
@@ -75,7 +75,7 @@ export async function confirmSubscribers(
       );
     }
   });
-  await Promise.all(asked);
+  await Promise.all(requests);
   return results.map((result) =>
     result.status === "Rejected"
       ? result

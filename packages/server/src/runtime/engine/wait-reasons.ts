@@ -63,12 +63,12 @@ export function waitReason(context: WaitContext, row: Readonly<Invocation>): Wai
   const reason = deriveWaitReason(row, context.awaited.get(row.id));
   // If the invocation is waiting for a deployment, no attempt can start, so report only that wait.
   const blocked = waits.filter(({ info }) => info.kind === "deployment");
-  const shown = blocked.length > 0 ? blocked : waits;
-  if (shown.length === 0 || reason === "") return undefined;
-  const parts = shown
+  const reported = blocked.length > 0 ? blocked : waits;
+  if (reported.length === 0 || reason === "") return undefined;
+  const parts = reported
     .slice(0, PARTS_MAX)
     .map(({ sentence }) => (typeof sentence === "string" ? sentence : sentence(context.tables)));
-  const others = shown.length - parts.length;
+  const others = reported.length - parts.length;
   return {
     kind: blocked.length > 0 ? "no-process" : reason,
     text: [...parts, ...(others === 0 ? [] : [`and ${others} more`])].join("; "),

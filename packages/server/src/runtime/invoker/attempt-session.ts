@@ -79,7 +79,7 @@ export type TimeoutAction = "none" | "request-suspend" | "abort";
 export class AttemptSession {
   readonly id: string;
   readonly attempt: number;
-  readonly begun: number;
+  readonly startedAt: number;
   readonly meter: HandlerMeter;
   session: Session | undefined;
   listener: HashingListener | undefined;
@@ -114,7 +114,7 @@ export class AttemptSession {
   #suspendRequestedAt: number | undefined;
   /** Time of the last timeout check that found pending messages. */
   #lastPendingAt = Number.NEGATIVE_INFINITY;
-  #isAskedForSlot = false;
+  #isSlotRequested = false;
 
   constructor(row: Readonly<Invocation>, meter: HandlerMeter, timeouts: AttemptTimeouts, now: number) {
     this.id = row.id;
@@ -123,7 +123,7 @@ export class AttemptSession {
     this.usesRestateSdk = usesRestateSdk(row);
     if (this.usesRestateSdk)
       this.#openSteps = new Set([...row.open].flatMap(([id, { kind }]) => (kind === "run" ? [id] : [])));
-    this.begun = now;
+    this.startedAt = now;
     this.meter = meter;
     this.timeouts = timeouts;
     this.#lastActivity = now;
@@ -248,12 +248,12 @@ export class AttemptSession {
       const silentMs = this.silentMs(now);
       const { inactivityTimeoutMs, abortTimeoutMs } = this.timeouts;
       const isInactive = silentMs >= inactivityTimeoutMs;
-      if (!isInactive && (silentMs < timeoutMs || this.#isAskedForSlot)) return "none";
+      if (!isInactive && (silentMs < timeoutMs || this.#isSlotRequested)) return "none";
       // The handler cannot suspend before its step ends, so postponing the request costs nothing.
       if (this.#openSteps !== undefined && this.session?.mustStayOpen?.(this.#openSteps) === true)
         return silentMs < inactivityTimeoutMs + abortTimeoutMs ? "none" : "abort";
       if (isInactive) this.#suspendRequestedAt = now;
-      this.#isAskedForSlot = true;
+      this.#isSlotRequested = true;
       return "request-suspend";
     }
     const since = Math.max(this.#suspendRequestedAt, this.#lastActivity, this.#lastPendingAt);

@@ -50,10 +50,10 @@ function send({ base, url, headers, addresses }: DiscoveryRequest): ClientReques
 }
 
 /** Rejects with a `HoldfastError` if the endpoint does not respond. The caller validates the response. */
-export function discoverOverHttp1(asked: DiscoveryRequest): Promise<DiscoveryResponse> {
-  const { url } = asked;
+export function discoverOverHttp1(discovery: DiscoveryRequest): Promise<DiscoveryResponse> {
+  const { url } = discovery;
   return new Promise((resolve, reject) => {
-    const request = send(asked);
+    const request = send(discovery);
     request.on("response", (response) => readResponse(url, response, resolve, reject));
     request.on("error", (error: NodeJS.ErrnoException) => {
       if (error instanceof HoldfastError) {
@@ -73,7 +73,7 @@ export function discoverOverHttp1(asked: DiscoveryRequest): Promise<DiscoveryRes
 function readResponse(
   url: string,
   response: IncomingMessage,
-  resolve: (answer: DiscoveryResponse) => void,
+  resolve: (response: DiscoveryResponse) => void,
   reject: (reason: Error) => void,
 ): void {
   const { "content-type": type = "", "x-restate-server": server } = response.headers;

@@ -59,20 +59,20 @@ const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
   "ETIMEDOUT",
 ]);
 
-/** Calls `ask`, retries transient failures a limited number of times, and returns the last response. */
-async function retryDiscovery(ask: () => Promise<DiscoveryResponse>): Promise<DiscoveryResponse> {
+/** Calls `send`, retries transient failures a limited number of times, and returns the last response. */
+async function retryDiscovery(send: () => Promise<DiscoveryResponse>): Promise<DiscoveryResponse> {
   const start = systemClock.elapsed();
   for (const pauseMs of PAUSES_MS) {
     if (systemClock.elapsed() - start + pauseMs > TRY_UNTIL_MS) break;
     try {
-      const response = await ask();
+      const response = await send();
       if (!TEMPORARY_STATUSES.has(response.status)) return response;
     } catch (error) {
       if (!isTransientError(error)) throw error;
     }
     await sleep(pauseMs);
   }
-  return await ask();
+  return await send();
 }
 
 function isTransientError(error: unknown): boolean {

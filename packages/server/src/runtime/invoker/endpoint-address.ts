@@ -53,7 +53,7 @@ export class EndpointAddresses {
       throw denied(hostname, "which is the host name of a cloud metadata service");
     // Node does not call `lookup` for IP literals, so check them here.
     if (isIP(name) !== 0) {
-      const rejection = this.#rules.refusalOf(name);
+      const rejection = this.#rules.rejectionOf(name);
       if (rejection !== undefined) throw denied(hostname, rejection);
     }
     return { hostname, port: url.port, agent: false, lookup: this.#lookup };
@@ -65,7 +65,7 @@ export class EndpointAddresses {
         done(error, []);
         return;
       }
-      const rejections = addresses.map(({ address }) => this.#rules.refusalOf(address));
+      const rejections = addresses.map(({ address }) => this.#rules.rejectionOf(address));
       const allowed = addresses.filter((_, at) => rejections[at] === undefined);
       const [first] = allowed;
       if (first === undefined) {

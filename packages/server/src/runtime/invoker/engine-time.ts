@@ -8,7 +8,7 @@ import type { EncodedMessage } from "./truncate-failure.ts";
 /** Differences between engine time and the wall clock up to this value are ignored. */
 const ROUNDING_MS = 2;
 /** The largest timestamp that the protocol can represent. It means "never". */
-const FOR_EVER = Number.MAX_SAFE_INTEGER;
+const NEVER = Number.MAX_SAFE_INTEGER;
 
 /**
  * Converts the timestamp in a message to engine time.
@@ -53,7 +53,7 @@ function timeOf(message: Timed): number {
 }
 
 function withTime(message: Timed, time: number): Timed {
-  const at = Math.min(time, FOR_EVER);
+  const at = Math.min(time, NEVER);
   return message.type === MessageType.Sleep ? { ...message, wakeUpAt: at } : { ...message, invokeAt: at };
 }
 

@@ -66,7 +66,7 @@ export class FetchSession implements Session, ExchangeListener {
   #hasPings = false;
   /** The completion ids of the steps that have written to a stream. */
   readonly #writingSteps = new Set<number>();
-  #hasBegunUndo = false;
+  #hasStartedUndo = false;
 
   constructor(options: FetchSessionOptions, listener: SessionListener) {
     this.#options = options;
@@ -102,7 +102,7 @@ export class FetchSession implements Session, ExchangeListener {
   interrupt(): void {
     if (this.#isOver) return;
     this.abort("cancelled");
-    const stopped = [...(this.#hasBegunUndo ? [] : this.#writingSteps)].map(
+    const stopped = [...(this.#hasStartedUndo ? [] : this.#writingSteps)].map(
       (completionId) => ({ type: MessageType.StepStopped, completionId }) as const,
     );
     const suspension = {
@@ -121,7 +121,7 @@ export class FetchSession implements Session, ExchangeListener {
 
   requestSuspend(): void {}
 
-  askAwaited(): boolean {
+  requestAwaited(): boolean {
     return false;
   }
 
@@ -203,7 +203,7 @@ export class FetchSession implements Session, ExchangeListener {
     const bytes = MESSAGE_OVERHEAD + body.length;
     this.#unconsumed += bytes;
     if (message.type === MessageType.StepOutput) this.#writingSteps.add(message.completionId);
-    if (message.type === MessageType.Run) this.#hasBegunUndo ||= isUndoStep(message);
+    if (message.type === MessageType.Run) this.#hasStartedUndo ||= isUndoStep(message);
     if (endsAttempt(message)) {
       this.#isOver = true;
       if (this.#isPaused) this.#exchange.resume();

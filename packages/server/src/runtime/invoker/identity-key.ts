@@ -36,10 +36,10 @@ export function loadIdentityKey(path: string): KeyObject {
     const { mode } = stats;
     // Windows has no permission bits.
     if (process.platform !== "win32" && (mode & GROUP_AND_OTHERS) !== 0) {
-      const shown = (mode & 0o777).toString(8);
+      const permissions = (mode & 0o777).toString(8);
       throw invalidKeyError(
         path,
-        `other users can access it (mode ${shown})`,
+        `other users can access it (mode ${permissions})`,
         `Run: chmod 600 ${path}. If other users may have read the key, generate a new one.`,
       );
     }

@@ -61,7 +61,7 @@ export class InProcessTransport implements Transport {
       requestSuspend: (drains) =>
         sdk.receive({ type: MessageType.SuspendRequest, ...(drains === true ? { drains } : {}) }),
       suspendEarly: (early) => sdk.receive({ type: MessageType.SuspendRequest, early }),
-      askAwaited: () => {
+      requestAwaited: () => {
         sdk.receive({ type: MessageType.AwaitingRequest });
         return !isOver;
       },

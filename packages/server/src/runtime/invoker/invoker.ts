@@ -79,7 +79,7 @@ async function waitForSteps(
   clock: Pick<Clock, "elapsed" | "after">,
   ms: number,
 ): Promise<boolean> {
-  const asked = new Set<AttemptSession>();
+  const requested = new Set<AttemptSession>();
   for (const deadline = clock.elapsed() + ms; clock.elapsed() < deadline;) {
     // Other transports may report a step only after it has ended, so their attempts must end or suspend.
     const busy = Array.from(attempts.values()).filter(
@@ -90,8 +90,8 @@ async function waitForSteps(
       const silentMs = attempt.silentMs(clock.elapsed());
       if (watch.isExecutingStep(attempt)) {
         if (silentMs >= ms) return false;
-      } else if (silentMs >= IDLE_MS && !asked.has(attempt)) {
-        asked.add(attempt);
+      } else if (silentMs >= IDLE_MS && !requested.has(attempt)) {
+        requested.add(attempt);
         attempt.session?.requestSuspend();
       }
     }
@@ -200,12 +200,12 @@ export class Invoker implements AttemptEffects {
       bytesMax: options.journalBudgetBytes,
       isExecutingStep: (attempt) => this.#watch.isExecutingStep(attempt),
       onChecked: () => {
-        this.#makeRoom();
+        this.#startWaitingAttempts();
         if (this.#waitingForBudget.size > 0) this.#budget.scheduleCheck();
       },
     });
     this.#awaited = new WaitQueries(options.clock);
-    this.#cooldowns = new KeyCooldowns(options.clock, () => this.#makeRoom());
+    this.#cooldowns = new KeyCooldowns(options.clock, () => this.#startWaitingAttempts());
   }
 
   get runningCount(): number {
@@ -222,17 +222,17 @@ export class Invoker implements AttemptEffects {
     return Array.from(this.#unrecorded.values()).flatMap((each) => (each.hasPendingStep ? [each.id] : []));
   }
 
-  /** See `EngineAccess.askWhatFor`. */
+  /** See `EngineAccess.queryWaits`. */
   awaited(
     ids = idleAttemptIds(this.#attempts.values(), this.#options.clock.elapsed()),
   ): Promise<ReadonlyMap<string, AwaitingSet>> {
     const { tables } = this.#options;
-    const tellsIt = (id: string): boolean => {
+    const reportsWaits = (id: string): boolean => {
       const row = tables.invocations.get(id);
       const deployment = tables.deployments.get(row?.deployment ?? "");
       return row !== undefined && (usesRestateSdk(row) || deployment?.manifest.tellsAwaited === true);
     };
-    return this.#awaited.ask(ids.filter(tellsIt).flatMap((id) => this.#attempts.get(id) ?? []));
+    return this.#awaited.query(ids.filter(reportsWaits).flatMap((id) => this.#attempts.get(id) ?? []));
   }
 
   askToSuspend(id: string, drains = false): void {
@@ -384,7 +384,7 @@ export class Invoker implements AttemptEffects {
   #receive(attempt: AttemptSession, { message, body }: EncodedMessage, bytes: number): void {
     if (attempt.isOver || this.#closed) return;
     if (message.type === MessageType.Awaiting) {
-      this.#awaited.tell(attempt, message);
+      this.#awaited.resolve(attempt, message);
       attempt.session?.consumed(bytes);
       return;
     }
@@ -556,18 +556,18 @@ export class Invoker implements AttemptEffects {
     });
   }
 
-  #count({ meter, begun }: AttemptSession, outcome: AttemptOutcome): void {
-    meter.attemptEnded(outcome, this.#options.clock.elapsed() - begun);
+  #count({ meter, startedAt }: AttemptSession, outcome: AttemptOutcome): void {
+    meter.attemptEnded(outcome, this.#options.clock.elapsed() - startedAt);
   }
 
   #remove(attempt: AttemptSession): void {
-    this.#awaited.tell(attempt, undefined);
+    this.#awaited.resolve(attempt, undefined);
     this.#budget.release(attempt);
     if (this.#attempts.get(attempt.id) === attempt) {
       this.#attempts.delete(attempt.id);
       for (const capacity of attempt.capacities) capacity.used -= 1;
     }
-    this.#makeRoom();
+    this.#startWaitingAttempts();
   }
 
   #isCoolingDown(id: string): boolean {
@@ -575,7 +575,7 @@ export class Invoker implements AttemptEffects {
     return row !== undefined && this.#cooldowns.has(row.target);
   }
 
-  #makeRoom(): void {
+  #startWaitingAttempts(): void {
     // Confirm leadership before starting attempts, because the process may have been frozen for a long time while they were
     // waiting.
     if (this.#waitingForBudget.size > 0 && !this.#budget.isExhausted)
@@ -618,15 +618,15 @@ export class Invoker implements AttemptEffects {
     this.#isQuiescing = true;
     if (await waitForSteps(this.#attempts, this.#watch, this.#options.clock, ms)) return true;
     this.#isQuiescing = false;
-    if (!this.#closed) this.#makeRoom();
+    if (!this.#closed) this.#startWaitingAttempts();
     return false;
   }
 
   /**
    * Stops starting attempts and lets in-flight attempts finish their running steps. Call `close` after the promise resolves.
-   * `goesOn` is called on every poll and returns false if results can no longer be recorded.
+   * `shouldContinue` is called on every poll and returns false if results can no longer be recorded.
    */
-  async drain({ ms, handOverMs }: DrainTimes, goesOn: () => boolean): Promise<void> {
+  async drain({ ms, handOverMs }: DrainTimes, shouldContinue: () => boolean): Promise<void> {
     if (this.#closed) return;
     const { clock } = this.#options;
     this.#isDraining = true;
@@ -641,14 +641,14 @@ export class Invoker implements AttemptEffects {
       if (now - began >= (attempt.handsOver ? handOverMs : ms)) return false;
       return attempt.silentMs(now) < DRAIN_SILENCE_MS || this.#watch.isExecutingStep(attempt);
     };
-    while (goesOn()) {
+    while (shouldContinue()) {
       // A step's messages may be waiting for the digest of an earlier call.
       for (const attempt of this.#attempts.values()) attempt.listener?.flush();
       if (!isRecording() && !Array.from(this.#attempts.values()).some(isAwaited)) break;
       await new Promise<void>((resolve) => void clock.after(DRAIN_POLL_MS, resolve));
     }
     // The last attempt may have ended in this tick, and closing without a flush would drop its results.
-    if (goesOn()) this.flush();
+    if (shouldContinue()) this.flush();
   }
 
   close(): void {

@@ -68,7 +68,7 @@ export class JournalBudget {
     this.#cancelCheck = undefined;
     const now = this.#options.clock.elapsed();
     for (const attempt of this.#reservations.keys()) {
-      if (now - attempt.begun >= RESERVATION_MS_MAX) this.release(attempt);
+      if (now - attempt.startedAt >= RESERVATION_MS_MAX) this.release(attempt);
       else if (this.isExhausted) this.#suspendIfBlocked(attempt, now);
     }
     this.#options.onChecked();

@@ -112,8 +112,8 @@ export class JournalLoadingSession implements Session {
     return this.#session?.missesCancel === true;
   }
 
-  askAwaited(): boolean {
-    return !this.isLoading && this.#session?.askAwaited() === true;
+  requestAwaited(): boolean {
+    return !this.isLoading && this.#session?.requestAwaited() === true;
   }
 
   abort(reason: string): void {

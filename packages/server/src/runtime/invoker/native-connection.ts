@@ -82,7 +82,7 @@ type OpenSession = {
   /** The bytes that have been processed but not yet returned as credit. */
   consumed: number;
   /** True if the peer has sent a message in this session. */
-  hasAnswered: boolean;
+  hasResponded: boolean;
   /** True if the peer may be executing steps of the invocation, from this attempt or an earlier one. */
   mayBeAtWork: boolean;
   /** True if the engine must mark the session's suspension as provisional, because the SDK is too old to do so. */
@@ -152,7 +152,7 @@ export class NativeConnection {
       queue: [],
       allowance: this.#creditBytes,
       consumed: 0,
-      hasAnswered: false,
+      hasResponded: false,
       mayBeAtWork,
       isProvisional: false,
       isOver: false,
@@ -167,7 +167,7 @@ export class NativeConnection {
       requestSuspend: (drains) =>
         this.#send(session, MessageType.SuspendRequest, drains === true ? DRAINS : NO_BODY),
       suspendEarly: (kind) => this.#suspendEarly(session, kind),
-      askAwaited: () => {
+      requestAwaited: () => {
         this.#send(session, MessageType.AwaitingRequest, NO_BODY);
         return !session.isOver && !this.#isClosed;
       },
@@ -306,12 +306,12 @@ export class NativeConnection {
         // attempts or is shutting down. A shutdown also closes sessions whose handlers have started.
         if (session.mayBeAtWork) this.#options.onBrokenOff(session.invocationId);
         this.#end(session);
-        if (!session.hasAnswered && this.sessionCount > 0) this.#estimatedSessionsMax = this.sessionCount;
+        if (!session.hasResponded && this.sessionCount > 0) this.#estimatedSessionsMax = this.sessionCount;
         session.listener.onLost(
           "connection-lost",
           this.#reason(frame.body),
-          session.hasAnswered,
-          session.hasAnswered ? undefined : { isCounted: false, mayHaveStarted: true },
+          session.hasResponded,
+          session.hasResponded ? undefined : { isCounted: false, mayHaveStarted: true },
         );
         return;
       case FrameType.Credit:
@@ -373,7 +373,7 @@ export class NativeConnection {
       this.#violate(session, new Error("The handler sent more data than its flow control credit allows"));
       return;
     }
-    session.hasAnswered = true;
+    session.hasResponded = true;
     session.mayBeAtWork = true;
     session.allowance -= frame.body.length;
     let message: SdkMessage;

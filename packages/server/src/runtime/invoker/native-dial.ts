@@ -39,7 +39,7 @@ export type DialResponse = {
 };
 
 export type DialListener = {
-  readonly opened: (socket: ByteSocket, answer: DialResponse) => void;
+  readonly opened: (socket: ByteSocket, response: DialResponse) => void;
   /** `isRejection` is true if the handler process is running but rejects this engine. */
   readonly failed: (reason: string, isRejection?: boolean) => void;
 };

@@ -70,7 +70,7 @@ export class NativeTransport implements Transport {
   /** Cancels the timer that limits how long sessions wait for a specific process. Set while sessions are waiting. */
   #stopHomeWait: (() => void) | undefined;
   /** True once processes that were running before the engine started have had time to respond. */
-  #isSurveyed = false;
+  #isDiscoveryDone = false;
   #sessionsMax = UNSPREAD_SESSIONS_MAX;
   #stopSpreading: () => void = () => {};
   #cancelRescan: () => void = () => {};
@@ -136,7 +136,7 @@ export class NativeTransport implements Transport {
   #connectionFor({ invocationId, attempt }: StartMessage): NativeConnection | undefined {
     const home = this.#homes.size === 0 ? undefined : this.#homes.get(invocationId);
     if (home !== undefined) return this.#connections.get(home);
-    if (attempt > 1 && !this.#isSurveyed) return undefined;
+    if (attempt > 1 && !this.#isDiscoveryDone) return undefined;
     const least = this.#leastUsed();
     return least === undefined || least.sessionCount < this.#sessionsMax ? least : undefined;
   }
@@ -215,7 +215,7 @@ export class NativeTransport implements Transport {
   /** Stops waiting for specific processes. Any process that is not connected by now is considered gone. */
   #endHomeWait(): void {
     if (this.#connections.size > 0) {
-      this.#isSurveyed = true;
+      this.#isDiscoveryDone = true;
       this.#spread();
     }
     if (this.#stopHomeWait === undefined) return;
@@ -304,7 +304,7 @@ export class NativeTransport implements Transport {
       },
     });
     this.#connections.set(instance, connection);
-    if (!this.#isSurveyed) {
+    if (!this.#isDiscoveryDone) {
       this.#stopSpreading();
       this.#stopSpreading = clock.after(SPREAD_MS, () => {
         this.#spread();
@@ -367,7 +367,7 @@ function deferred(pending: PendingSession, giveUp: () => void): Session {
     ackRun: (completionId, entry) => call((session) => session.ackRun(completionId, entry)),
     requestSuspend: (drains) => call((session) => session.requestSuspend(drains)),
     suspendEarly: (kind) => call((session) => session.suspendEarly?.(kind)),
-    askAwaited: () => pending.session?.askAwaited() ?? false,
+    requestAwaited: () => pending.session?.requestAwaited() ?? false,
     consumed: (bytes) => call((session) => session.consumed(bytes)),
     abort: (reason) => {
       if (pending.session === undefined) giveUp();

@@ -10,7 +10,7 @@ import { HoldfastError } from "@holdfast/protocol";
 
 export type NetworkRules = {
   /** Returns the reason if the address is not allowed, otherwise undefined. `address` is an IPv4 or IPv6 address, not a name. */
-  refusalOf(address: string): string | undefined;
+  rejectionOf(address: string): string | undefined;
 };
 
 export type NetworkSettings = {
@@ -54,12 +54,12 @@ export function networkRules(settings: NetworkSettings): NetworkRules {
   const never = NEVER.map(([what, blocks]) => [what, blockList(blocks)] as const);
   const denied = blockList(expand(settings.denied, "deployments.deniedNetworks"));
   const allowed = blockList(expand(settings.allowed, "deployments.allowedNetworks"));
-  const refusalOf = (address: string): string | undefined => {
+  const rejectionOf = (address: string): string | undefined => {
     // A zone ("fe80::1%eth0") selects the interface and is not part of the address.
     const plain = address.split("%", 1)[0] ?? "";
     if (isIP(plain) === 0) return "which is not an IP address";
     const embedded = embeddedIpv4(plain);
-    if (embedded !== undefined) return refusalOf(embedded);
+    if (embedded !== undefined) return rejectionOf(embedded);
     const family = familyOf(plain);
     const [what] = never.find(([, blocks]) => blocks.check(plain, family)) ?? [];
     if (what !== undefined) return `which is ${what}`;
@@ -67,7 +67,7 @@ export function networkRules(settings: NetworkSettings): NetworkRules {
     if (settings.allowed.length === 0 || allowed.check(plain, family)) return undefined;
     return "which is not listed in deployments.allowedNetworks";
   };
-  return { refusalOf };
+  return { rejectionOf };
 }
 
 /**
@@ -112,8 +112,8 @@ function pairsOf(ipv4: string): number[] {
   return [(a << 8) | b, (c << 8) | d];
 }
 
-function expand(given: readonly string[], key: string): string[] {
-  return given.flatMap((text) => {
+function expand(networks: readonly string[], key: string): string[] {
+  return networks.flatMap((text) => {
     const named = NAMED[text.toLowerCase()];
     if (named !== undefined) return named;
     const [address = "", prefix, more] = text.split("/");

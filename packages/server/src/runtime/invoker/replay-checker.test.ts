@@ -15,7 +15,7 @@ it("waits for a queued replay check while other verdicts arrive, and gives up wh
     const until = clock.now() + ms;
     while (clock.step(until));
   };
-  const verdicts = Array.from({ length: 5 }, () => checker.judge({}, []));
+  const verdicts = Array.from({ length: 5 }, () => checker.check({}, []));
   for (const listener of listeners.slice(0, 4)) {
     pass(10_000);
     listener.onMessage(encodeReplayVerdict(COMPATIBLE));

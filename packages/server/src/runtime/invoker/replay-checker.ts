@@ -46,8 +46,8 @@ export class ReplayChecker {
     this.#clock = clock;
   }
 
-  /** Runs one replay check. Never rejects. Await `room` before starting the next check. */
-  judge(start: StartMessage, journal: readonly JournalEntry[]): Promise<Verdict> {
+  /** Runs one replay check. Never rejects. Await `whenReady` before starting the next check. */
+  check(start: StartMessage, journal: readonly JournalEntry[]): Promise<Verdict> {
     const verdict = this.#requestVerdict(start, journal, 0);
     const busy = new Promise<void>((resolve) => {
       const end = (): void => {
@@ -67,7 +67,7 @@ export class ReplayChecker {
    * Resolves when the deployment can accept another check. In-process checks run one at a time, so that they count as
    * background work on the engine's thread.
    */
-  async room(): Promise<void> {
+  async whenReady(): Promise<void> {
     const [oldest] = this.#busy;
     if (this.#busy.size >= (this.#isInProcess ? 1 : BUSY_MAX)) await oldest;
   }

@@ -54,7 +54,7 @@ export interface Session {
    */
   interrupt?(): void;
   /** Asks the handler to report what it is waiting for in an `Awaiting` message. Returns false if it will not respond. */
-  askAwaited(): boolean;
+  requestAwaited(): boolean;
   /** Ends the attempt on the engine's side. The listener is not called again. */
   abort(reason: string): void;
   /** Reports that messages have been processed, which lets the sender continue. */
@@ -74,7 +74,7 @@ export function unsendableSession(listener: SessionListener, code: LossCode, rea
     deliver: ignore,
     ackRun: ignore,
     requestSuspend: ignore,
-    askAwaited: () => false,
+    requestAwaited: () => false,
     abort: ignore,
     consumed: ignore,
   };

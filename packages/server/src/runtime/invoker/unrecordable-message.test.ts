@@ -33,7 +33,7 @@ class LeakyWire implements Transport {
       deliver: ignore,
       ackRun: ignore,
       requestSuspend: ignore,
-      askAwaited: () => false,
+      requestAwaited: () => false,
       consumed: ignore,
       abort,
     };

@@ -18,9 +18,9 @@ export class WaitQueries {
   }
 
   /** Returns the responses that arrive in time, by invocation ID. */
-  ask(attempts: readonly AttemptSession[]): Promise<ReadonlyMap<string, AwaitingSet>> {
+  query(attempts: readonly AttemptSession[]): Promise<ReadonlyMap<string, AwaitingSet>> {
     const responses = new Map<string, AwaitingSet>();
-    const pending = new Set(attempts.filter(({ session }) => session?.askAwaited() === true));
+    const pending = new Set(attempts.filter(({ session }) => session?.requestAwaited() === true));
     if (pending.size === 0) return Promise.resolve(responses);
     return new Promise((resolve) => {
       const stop = this.#clock.after(RESPONSE_MS_MAX, () => resolve(responses));
@@ -39,7 +39,7 @@ export class WaitQueries {
   }
 
   /** Call this when an attempt has responded or ended. */
-  tell(attempt: AttemptSession, awaiting: AwaitingSet | undefined): void {
+  resolve(attempt: AttemptSession, awaiting: AwaitingSet | undefined): void {
     const listeners = this.#listeners.get(attempt);
     if (listeners === undefined) return;
     this.#listeners.delete(attempt);

@@ -115,7 +115,7 @@ export class Batcher {
   /** Cancels the timer that limits the wait of the `joining` records in the open batch. */
   #stopJoining: (() => void) | undefined;
   /** True if the open batch must be closed even if it is empty. */
-  #isAppendWanted = false;
+  #isAppendRequested = false;
   /** True if the latest append was rejected because the disk is full. */
   #full = false;
   #isWaitingForSpace = false;
@@ -180,7 +180,7 @@ export class Batcher {
 
   /** Ensures that a batch is appended after this call, even if it is empty. Returns the batch's position. */
   requestAppend(): number {
-    this.#isAppendWanted = true;
+    this.#isAppendRequested = true;
     this.#isOpenUrgent = true;
     this.requestTick();
     return this.#nextPosition;
@@ -264,8 +264,8 @@ export class Batcher {
 
   /** Closes the open batch unless it is empty. Returns the position of the latest closed batch. */
   close(): number {
-    if (this.#open.writer.length === 0 && !this.#isAppendWanted) return this.#nextPosition - 1;
-    this.#isAppendWanted = false;
+    if (this.#open.writer.length === 0 && !this.#isAppendRequested) return this.#nextPosition - 1;
+    this.#isAppendRequested = false;
     const batch = this.#open;
     const payload = batch.writer.written();
     batch.bytes = batch.writer.length;

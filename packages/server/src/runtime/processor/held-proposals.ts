@@ -108,7 +108,7 @@ export class HeldProposals {
   }
 
   /** Drops all proposals and reports the error to their callers. */
-  refuse({ code, message }: HoldfastError): void {
+  reject({ code, message }: HoldfastError): void {
     const rejected = this.#held.slice(this.#next);
     this.drop();
     for (const { done } of rejected) done({ ok: false, code, message });

@@ -61,7 +61,7 @@ export class IdSecret {
   }
 
   /** Returns the document change that must be recorded before an id is derived, or undefined if it is already recorded. */
-  noteFor(tables: Tables): DocumentChange | undefined {
+  pendingChange(tables: Tables): DocumentChange | undefined {
     return tables.documents.get(ROW)?.text === this.#mark ? undefined : { key: DOCUMENT, text: this.#mark };
   }
 }

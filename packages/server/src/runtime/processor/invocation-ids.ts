@@ -93,12 +93,12 @@ export class InvocationIds {
   forInvocation(address: InvocationAddress, tables?: Tables): string {
     const { service, key, handler, idempotencyKey, principal, scope, isRun } = address;
     const within = scope === undefined ? [] : [scope];
-    const place =
+    const routingKey =
       tables === undefined || address.isUngrouped === true
         ? callRoutingKey(tables?.partitions.placement, address)
         : groupedRoutingKey(tables, address);
     const partitionKey = this.#partitionKey(
-      place,
+      routingKey,
       address.request,
       address.isSpread === true ? undefined : tables,
     );
@@ -123,11 +123,11 @@ export class InvocationIds {
 
   /** A call without a place stays in this partition. */
   #partitionKey(
-    place: string | undefined,
+    routingKey: string | undefined,
     request: string | undefined,
     tables: Tables | undefined,
   ): Uint8Array {
-    if (place !== undefined) return hashPartitionKey(place);
+    if (routingKey !== undefined) return hashPartitionKey(routingKey);
     const key = request === undefined ? this.#partitionKeyOfNow() : hashPartitionKey(request);
     const placement = tables?.partitions.placement;
     return placement === undefined ? key : remapKeyToPartition(placement, key);

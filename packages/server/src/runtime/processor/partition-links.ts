@@ -264,7 +264,7 @@ class Outbox {
   #inFlight: Array<{ readonly last: number; readonly bytes: number }> = [];
   #inFlightBytes = 0;
   #hasDiverged = false;
-  readonly #waiting = new Set<{ readonly last: number; readonly tell: () => void }>();
+  readonly #waiting = new Set<{ readonly last: number; readonly notify: () => void }>();
   readonly #flushes = new Map<FlushRequest, () => void>();
   #lastFlushId = 0;
   #supportsFlushes = true;
@@ -314,7 +314,7 @@ class Outbox {
     this.#next = Math.max(this.#next, progress.received + 1);
     this.#inFlight = this.#inFlight.filter(({ last }) => last > progress.received);
     this.#inFlightBytes = this.#inFlight.reduce((sum, { bytes }) => sum + bytes, 0);
-    for (const waiter of this.#waiting) if (waiter.last <= progress.received) waiter.tell();
+    for (const waiter of this.#waiting) if (waiter.last <= progress.received) waiter.notify();
     this.#sendBatch();
     if (isFirstReport) for (const request of this.#flushes.keys()) this.#sendRequest(request);
     for (const [request, done] of this.#flushes) {
@@ -398,7 +398,7 @@ class Outbox {
 
   /** The returned function ends the wait. `notify` can be called several times until then. */
   whenDelivered(notify: () => void): () => void {
-    const waiter = { last: this.#deps.tables.partitions.link(this.#to).tail - 1, tell: notify };
+    const waiter = { last: this.#deps.tables.partitions.link(this.#to).tail - 1, notify };
     this.#waiting.add(waiter);
     if (waiter.last <= this.#acknowledged) notify();
     return () => this.#waiting.delete(waiter);

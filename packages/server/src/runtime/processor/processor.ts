@@ -261,7 +261,7 @@ export class PartitionProcessor {
   }
 
   /** A shared log's own explanation of why it is slow. */
-  get logTrouble(): string | undefined {
+  get logProblem(): string | undefined {
     return this.#options.log.trouble;
   }
 
@@ -301,7 +301,7 @@ export class PartitionProcessor {
 
   /** Proposes an external record. Rejects under overload, on a full disk and while closing. */
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<ApplyOutcome> {
-    const rejection = this.refusalOf(body);
+    const rejection = this.rejectionOf(body);
     return rejection === undefined
       ? this.#proposeInternal(body, (done) => this.#held.take(body, done, "urgent", documents))
       : Promise.reject(rejection);
@@ -314,21 +314,21 @@ export class PartitionProcessor {
     urgency?: RecordUrgency,
     documents?: readonly DocumentChange[],
   ): void {
-    const rejection = this.refusalOf(body);
+    const rejection = this.rejectionOf(body);
     if (rejection !== undefined) throw rejection;
     this.#held.take(body, done, urgency, documents);
   }
 
   /** Returns the reason why an external proposal would be rejected. Without a record, the result applies to new calls. */
-  refusalOf(body?: RecordBody): HoldfastError | undefined {
+  rejectionOf(body?: RecordBody): HoldfastError | undefined {
     if (this.#failure !== undefined || this.#closing) return new HoldfastError("shutting-down");
     if (this.#batcher.isFull || this.#reserve.rejects(body)) return new HoldfastError("disk-full");
     const { pendingBytesMax, log } = this.#options;
     const { pendingBytes } = this.#batcher;
     // Reject if a shared log is slow, because another server may be the leader by now and could respond immediately.
     if (log.isShared === true && this.#batcher.isSlow) {
-      const said = log.trouble ?? "it has not responded for several seconds";
-      return new HoldfastError("not-ready", { reason: `the shared log is not accepting writes: ${said}` });
+      const cause = log.trouble ?? "it has not responded for several seconds";
+      return new HoldfastError("not-ready", { reason: `the shared log is not accepting writes: ${cause}` });
     }
     const reason =
       pendingBytes > pendingBytesMax
@@ -356,7 +356,7 @@ export class PartitionProcessor {
 
   #rejectHeld(): void {
     const rejection = this.#storeRejection();
-    if (rejection !== undefined && !this.#closing) this.#held.refuse(rejection);
+    if (rejection !== undefined && !this.#closing) this.#held.reject(rejection);
   }
 
   #proposeInternal(
@@ -550,7 +550,7 @@ export class PartitionProcessor {
   dismiss(): void {
     const { code, message } = outcomeUnknown(this.#failure ?? new Error("another server has taken over"));
     this.#closing = true;
-    this.#held.refuse(new HoldfastError("shutting-down"));
+    this.#held.reject(new HoldfastError("shutting-down"));
     for (const notify of this.#batcher.takeProposers()) notify({ ok: false, code, message });
   }
 
@@ -607,8 +607,8 @@ function outcomeUnknown(cause: Error): HoldfastError {
 
 type Waiter = {
   readonly position: number;
-  readonly tell: () => void;
-  readonly refuse: (error: HoldfastError) => void;
+  readonly notify: () => void;
+  readonly reject: (error: HoldfastError) => void;
 };
 
 /** Callbacks that wait for a log position to become durable, without adding a record. */
@@ -620,7 +620,7 @@ class DurabilityWaits {
   #waiters: Waiter[] = [];
 
   add(position: number, notify: () => void, reject: (error: HoldfastError) => void): void {
-    this.#waiters.push({ position, tell: notify, refuse: reject });
+    this.#waiters.push({ position, notify, reject });
   }
 
   /** Notifies the waiters that the log is durable up to this position. */
@@ -628,14 +628,14 @@ class DurabilityWaits {
     const [first] = this.#waiters;
     if (first === undefined || first.position > position) return;
     const later = this.#waiters.findIndex((waiter) => waiter.position > position);
-    const told = this.#waiters.splice(0, later < 0 ? this.#waiters.length : later);
-    for (const { tell } of told) tell();
+    const ready = this.#waiters.splice(0, later < 0 ? this.#waiters.length : later);
+    for (const { notify } of ready) notify();
   }
 
   rejectAll(error: HoldfastError): void {
     const rejected = this.#waiters;
     this.#waiters = [];
-    for (const { refuse } of rejected) refuse(error);
+    for (const { reject } of rejected) reject(error);
   }
 }
 

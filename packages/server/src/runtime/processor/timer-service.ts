@@ -107,10 +107,10 @@ export class TimerService {
 
   #shrink(): void {
     const keys = [...this.#live].sort();
-    const kept = keys.slice(0, this.#window);
+    const retained = keys.slice(0, this.#window);
     this.#horizon = keys[this.#window] ?? LAST_KEY;
-    this.#live = new Set(kept);
-    this.#rebuild(kept);
+    this.#live = new Set(retained);
+    this.#rebuild(retained);
   }
 
   #wait(): void {

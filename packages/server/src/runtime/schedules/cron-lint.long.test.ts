@@ -14,11 +14,11 @@ const [AFTER, UNTIL, COUNT] = [Date.UTC(2027, 0, 1) - 1, Date.UTC(2030, 0, 1), 6
 
 /** The expression that Holdfast runs or suggests for a user who comes from this dialect. */
 function followingAdvice(dialect: Dialect, text: string): string | undefined {
-  const { objection, equivalent, warning = "" } = lintCron(text);
-  if (objection !== undefined && equivalent === undefined) return undefined;
-  if (objection !== undefined && !/In (Spring|Quartz)/.test(objection)) return String(equivalent?.cron);
+  const { error, equivalent, warning = "" } = lintCron(text);
+  if (error !== undefined && equivalent === undefined) return undefined;
+  if (error !== undefined && !/In (Spring|Quartz)/.test(error)) return String(equivalent?.cron);
   const advice = new RegExp(`In ${dialect} it would run [^;]*; for that meaning, use "(.*?)"`, "i");
-  return advice.exec(objection ?? warning)?.[1] ?? String(equivalent?.cron ?? text);
+  return advice.exec(error ?? warning)?.[1] ?? String(equivalent?.cron ?? text);
 }
 
 for (const [dialect, expressions] of Object.entries(EXPRESSIONS) as Array<[Dialect, fc.Arbitrary<string>]>)
@@ -29,8 +29,8 @@ for (const [dialect, expressions] of Object.entries(EXPRESSIONS) as Array<[Diale
         const cron = followingAdvice(dialect, text);
         const isSaidNever = /never (fires|run)/.test(JSON.stringify(lintCron(text)));
         if (expected.length === 0 && isSaidNever) return;
-        assert.ok(cron !== undefined, lintCron(text).objection);
-        assert.equal(lintCron(cron).objection, undefined, cron);
+        assert.ok(cron !== undefined, lintCron(text).error);
+        assert.equal(lintCron(cron).error, undefined, cron);
         assert.deepEqual(new Calendar({ cron }).between(AFTER, UNTIL - 1, COUNT), expected, cron);
       }),
       { numRuns: 100 },
@@ -68,7 +68,7 @@ test("a rejected expression names its equivalent, which is accepted without a wa
   ] as const) {
     const review = lintCron(text);
     assert.deepEqual(review.equivalent, equivalent, text);
-    for (const value of Object.values(equivalent)) assert.ok(review.objection?.includes(`"${value}"`), text);
+    for (const value of Object.values(equivalent)) assert.ok(review.error?.includes(`"${value}"`), text);
     if ("cron" in equivalent) assert.deepEqual(lintCron(equivalent.cron), {}, text);
   }
 });
@@ -91,7 +91,7 @@ test("an expression without an equivalent is rejected with the reason", () => {
     ["rate(1 month)", /"every"/],
     ["", /has 0/],
   ] as const) {
-    assert.match(lintCron(text).objection ?? "", reason);
+    assert.match(lintCron(text).error ?? "", reason);
     assert.equal(lintCron(text).equivalent, undefined, text);
   }
 });
@@ -104,7 +104,7 @@ test("an error mentions a wrapping range or an oversized step only if the expres
     ["*/5 * * * FRI-MON", "a range cannot wrap around"],
     ["*/90 22-2 * * *", "a range cannot wrap around, and a step cannot be larger than its field"],
   ] as const)
-    assert.equal(lintCron(text).objection?.split(". ")[0], reason, text);
+    assert.equal(lintCron(text).error?.split(". ")[0], reason, text);
 });
 
 test("an expression that several dialects accept has a warning only if they disagree", () => {
@@ -130,10 +130,9 @@ test("any string can be reviewed, and one that the calendar cannot use is reject
   });
   fc.assert(
     fc.property(words, (parts) => {
-      const { objection, equivalent } = lintCron(parts.join(" "));
-      if (cronProblem(parts.join(" ")) !== undefined) assert.notEqual(objection, undefined);
-      if (equivalent?.cron !== undefined)
-        assert.equal(lintCron(String(equivalent.cron)).objection, undefined);
+      const { error, equivalent } = lintCron(parts.join(" "));
+      if (cronProblem(parts.join(" ")) !== undefined) assert.notEqual(error, undefined);
+      if (equivalent?.cron !== undefined) assert.equal(lintCron(String(equivalent.cron)).error, undefined);
     }),
     { numRuns: 500 },
   );
@@ -184,9 +183,9 @@ test("the parts of a day field that never match are not searched", () => {
 });
 
 test("abbreviations of zones with daylight saving time are all rejected", () => {
-  assert.match(lintTimeZone("EST").objection ?? "", /"America\/New_York".*"-05:00"/);
-  assert.match(lintTimeZone("pst").objection ?? "", /"America\/Los_Angeles".*"-08:00"/);
-  assert.match(lintTimeZone("IST").objection ?? "", /several time zones/);
+  assert.match(lintTimeZone("EST").error ?? "", /"America\/New_York".*"-05:00"/);
+  assert.match(lintTimeZone("pst").error ?? "", /"America\/Los_Angeles".*"-08:00"/);
+  assert.match(lintTimeZone("IST").error ?? "", /several time zones/);
   assert.match(lintTimeZone("Etc/GMT+5").warning ?? "", /offset is -05:00/);
   for (const name of ["UTC", "GMT", "CET", "EST5EDT", "+02:00"]) assert.deepEqual(lintTimeZone(name), {});
 });

@@ -55,19 +55,19 @@ export function lintCron(expression: string): ScheduleLint {
   if (found.reason === undefined && faults.length === 0)
     return found.warning === undefined ? {} : { warning: found.warning };
   const bare = found.reason === undefined ? { cron: text } : found.equivalent;
-  const zoneObjection = zone === undefined ? undefined : lintTimeZone(zone).objection;
+  const zoneError = zone === undefined ? undefined : lintTimeZone(zone).error;
   const zoned = bare?.cron === undefined || zone === undefined ? bare : { ...bare, zone };
-  const equivalent = zoneObjection === undefined ? zoned : undefined;
+  const equivalent = zoneError === undefined ? zoned : undefined;
   const options = Object.entries(equivalent ?? {}).map(([name, value]) => `${name} "${String(value)}"`);
   const sentences = [
     [...faults, found.reason].filter((reason) => reason !== undefined).join("; "),
     equivalent === undefined ? undefined : `Use ${options.join(" with ")}`,
     found.advice,
-    zoneObjection === undefined ? undefined : `The time zone is also invalid: ${zoneObjection}`,
+    zoneError === undefined ? undefined : `The time zone is also invalid: ${zoneError}`,
     found.warning,
   ];
   const rejection = sentences.filter((sentence) => sentence !== undefined).join(". ");
-  return { objection: rejection, ...(equivalent === undefined ? {} : { equivalent }) };
+  return { error: rejection, ...(equivalent === undefined ? {} : { equivalent }) };
 }
 
 /** Returns why the calendar cannot use the expression, or undefined if it can. */
@@ -137,9 +137,9 @@ function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | und
 function cronFinding(parts: readonly string[]): Finding {
   const text = parts.join(" ");
   const fields = cronFields(parts);
-  const defect = cronProblem(text);
+  const problem = cronProblem(text);
   if (fields === undefined) {
-    if (defect === undefined) return {};
+    if (problem === undefined) return {};
     const advice = "Write minute, hour, day, month and weekday, optionally preceded by the second";
     return {
       reason: `it needs five, six, or seven fields but has ${text === "" ? 0 : parts.length}`,
@@ -147,7 +147,7 @@ function cronFinding(parts: readonly string[]): Finding {
     };
   }
   const found =
-    defect === undefined ? supportedFinding(parts, fields) : unsupportedFinding(parts, fields, defect);
+    problem === undefined ? supportedFinding(parts, fields) : unsupportedFinding(parts, fields, problem);
   // Compare Spring's interpretation with the expression that the user will end up using: the suggested equivalent if the
   // original is rejected, and otherwise the original.
   const cron = found.reason === undefined ? text : found.equivalent?.cron;
@@ -219,7 +219,7 @@ function starFinding(parts: readonly string[], fields: CronFields): Finding {
 }
 
 /** Reviews an expression that the calendar cannot use. */
-function unsupportedFinding(parts: readonly string[], fields: CronFields, defect: string): Finding {
+function unsupportedFinding(parts: readonly string[], fields: CronFields, problem: string): Finding {
   const all = Object.values(fields);
   // Jenkins derives "H" from the job name, and OpenBSD picks a random value for "~". Neither has an equivalent.
   if (all.some((field) => /(?:^|,)H(?:$|[,/(])|~/.test(field)))
@@ -239,7 +239,7 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
   const reading = interpret(translated);
   if (reading === undefined) {
     // Report the defect that remains after ranges and steps are expanded.
-    const reason = (translated && cronProblem(cronText(translated))) ?? defect;
+    const reason = (translated && cronProblem(cronText(translated))) ?? problem;
     const names = FIELD_NAMES.slice(0, parts.length).join(", ");
     return parts.length === 5
       ? { reason }
@@ -253,7 +253,7 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
   const reason =
     fields.weekday === "L"
       ? 'a weekday of "L" means Saturday in Quartz and AWS. For the last Friday of the month, write "FRIL"'
-      : faults.join(", and ") || defect;
+      : faults.join(", and ") || problem;
   const advice = [
     hasStep
       ? 'A step restarts in every minute, hour, day or month; for a fixed interval, use the option "every"'
@@ -270,8 +270,8 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
 function rejected(reason: string, translated: CronFields | undefined): Finding {
   if (translated === undefined) return { reason: `${reason}; its weekday is invalid in that format` };
   const cron = cronText(translated);
-  const defect = cronProblem(cron);
-  return defect === undefined ? { reason, equivalent: { cron } } : { reason: `${reason}; ${defect}` };
+  const problem = cronProblem(cron);
+  return problem === undefined ? { reason, equivalent: { cron } } : { reason: `${reason}; ${problem}` };
 }
 
 function interpret(fields: CronFields | undefined): Interpretation | undefined {

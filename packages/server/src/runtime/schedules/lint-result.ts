@@ -6,7 +6,7 @@ export type ScheduleSuggestion = Pick<ScheduleFields, "cron" | "every" | "zone">
 
 export type ScheduleLint = {
   /** Why a new schedule cannot use the value, and what to write instead. A schedule that already has the value keeps it. */
-  readonly objection?: string;
+  readonly error?: string;
   /** The Holdfast options that match the meaning of the rejected value in the scheduler it was written for. */
   readonly equivalent?: ScheduleSuggestion;
   /** Set if the value is accepted but another scheduler reads it differently. */

@@ -57,7 +57,7 @@ function reviewOf(field: LintedField, value: string): ScheduleLint {
   const ambiguity = durationAmbiguity(value);
   if (ambiguity === undefined) return {};
   return {
-    objection: field === "every" ? `${ambiguity}. For calendar months, use cron "@monthly"` : ambiguity,
+    error: field === "every" ? `${ambiguity}. For calendar months, use cron "@monthly"` : ambiguity,
   };
 }
 
@@ -71,9 +71,9 @@ function subject(field: LintedField, value: string): string {
 
 /** Returns why a new schedule cannot use this value, or undefined if it can. */
 export function scheduleValueError(field: LintedField, value: string): ScheduleRejection | undefined {
-  const { objection, equivalent } = reviewOf(field, value);
-  if (objection === undefined) return undefined;
-  const reason = `${subject(field, value)} cannot be used: ${objection}`;
+  const { error, equivalent } = reviewOf(field, value);
+  if (error === undefined) return undefined;
+  const reason = `${subject(field, value)} cannot be used: ${error}`;
   return { field, reason, ...(equivalent === undefined ? {} : { equivalent }) };
 }
 
@@ -122,9 +122,9 @@ function declaredBy(services: readonly ServiceManifest[]): Array<{ name: string;
 export function scheduleWarnings(fields: ScheduleFields): string[] {
   return REVIEWED.flatMap((field) =>
     valuesOf(fields, field).flatMap((value) => {
-      const { objection, warning } = reviewOf(field, value);
-      if (objection !== undefined)
-        return `The ${subject(field, value)} is no longer accepted for new schedules: ${objection}. ${retainedMeaning(field, value)}`;
+      const { error, warning } = reviewOf(field, value);
+      if (error !== undefined)
+        return `The ${subject(field, value)} is no longer accepted for new schedules: ${error}. ${retainedMeaning(field, value)}`;
       return warning === undefined ? [] : `The ${subject(field, value)} is ambiguous. ${warning}.`;
     }),
   );

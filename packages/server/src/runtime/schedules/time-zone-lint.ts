@@ -14,7 +14,7 @@ const DISPLAY_LENGTH = 100;
 const ABBREVIATION = /^(?!UTC|GMT|[CEMW]ET|[EMH]ST)[A-Z]{2}T$/i;
 
 /** A place where each abbreviation is common, and its offset there. */
-const PLACES: ReadonlyMap<string, readonly [place: string, offset: string]> = new Map([
+const PLACES: ReadonlyMap<string, readonly [location: string, offset: string]> = new Map([
   ["EST", ["America/New_York", "-05:00"]],
   ["EDT", ["America/New_York", "-04:00"]],
   ["CST", ["America/Chicago", "-06:00"]],
@@ -33,18 +33,18 @@ export function isUsableZone(name: string): boolean {
 }
 
 export function lintTimeZone(name: string): ScheduleLint {
-  const [place, offset] = PLACES.get(name.toUpperCase()) ?? [];
-  if (place !== undefined)
+  const [location, offset] = PLACES.get(name.toUpperCase()) ?? [];
+  if (location !== undefined)
     return {
-      objection: `an abbreviation can refer to several time zones. Use a name such as "${place}" to follow daylight saving time, or "${offset}" for a fixed offset`,
+      error: `an abbreviation can refer to several time zones. Use a name such as "${location}" to follow daylight saving time, or "${offset}" for a fixed offset`,
     };
   if (ABBREVIATION.test(name))
     return {
-      objection: 'an abbreviation can refer to several time zones. Use a name such as "Europe/London"',
+      error: 'an abbreviation can refer to several time zones. Use a name such as "Europe/London"',
     };
   if (!isTimeZone(name))
     return {
-      objection: `"${truncateText(name, DISPLAY_LENGTH)}" is not a time zone. Use a name such as "Europe/Berlin", an offset such as "+02:00", or "UTC"`,
+      error: `"${truncateText(name, DISPLAY_LENGTH)}" is not a time zone. Use a name such as "Europe/Berlin", an offset such as "+02:00", or "UTC"`,
     };
   const [, sign, hours = ""] = /^Etc\/GMT([+-])([1-9]\d?)$/i.exec(name) ?? [];
   if (sign === undefined) return {};

@@ -54,12 +54,12 @@ export class OtlpGrpcSender implements SpanSender {
         { signal },
       );
       let response: IncomingHttpHeaders = {};
-      const note = (headers: IncomingHttpHeaders): void => {
+      const readHeaders = (headers: IncomingHttpHeaders): void => {
         response = { ...response, ...headers };
       };
       // A call that fails immediately has its status in the headers and sends no trailers.
-      request.on("response", note);
-      request.on("trailers", note);
+      request.on("response", readHeaders);
+      request.on("trailers", readHeaders);
       request.on("error", reject);
       request.on("close", () => {
         if (response["grpc-status"] === OK) resolve();

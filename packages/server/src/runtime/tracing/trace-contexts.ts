@@ -105,8 +105,8 @@ export function readTraceHeaders(entry: JournalEntry | undefined): TraceHeaders 
   const input = decodeMessage(entry.type, entry.body);
   if (input.type !== MessageType.Input) return NONE;
   // Handlers can use any case for header names.
-  const valueOf = (wanted: string): string | undefined =>
-    input.headers.find(([name]) => name.toLowerCase() === wanted)?.[1];
+  const valueOf = (requested: string): string | undefined =>
+    input.headers.find(([name]) => name.toLowerCase() === requested)?.[1];
   const traceparent = valueOf("traceparent");
   if (traceparent === undefined || !isTraceParent(traceparent)) return NONE;
   const tracestate = valueOf("tracestate");

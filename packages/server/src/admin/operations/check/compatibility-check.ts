@@ -130,7 +130,7 @@ class Check {
     this.#engine = engine;
     this.#code = code;
     this.#options = options;
-    this.#checker = engine.trialsOn(code);
+    this.#checker = engine.openReplayChecker(code);
     this.#baselines = new ReplayBaselines(engine);
   }
 
@@ -158,8 +158,8 @@ class Check {
         inFlight.bytes -= bytes;
         inFlight.onEnd();
       });
-    await this.#checker.room();
-    await this.#baselines.room();
+    await this.#checker.whenReady();
+    await this.#baselines.whenReady();
     await this.#until(() => inFlight.count < this.#countMax && inFlight.bytes < REPLAY_BYTES_MAX);
   }
 

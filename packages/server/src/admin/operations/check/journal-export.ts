@@ -56,7 +56,7 @@ async function* exportChunks(
   try {
     for await (const replayCase of casesOf(engine, filter, options)) {
       pending.push(lineOf(replayCase, baselines, options.events?.[replayCase.invocation.id]));
-      await baselines?.room();
+      await baselines?.whenReady();
       if (baselines !== undefined && pending.length < HTTP_REPLAYS_MAX) continue;
       chunk += `${JSON.stringify(await pending.shift())}\n`;
       if (chunk.length < CHUNK_LENGTH) continue;

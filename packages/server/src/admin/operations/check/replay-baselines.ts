@@ -21,7 +21,7 @@ export class ReplayBaselines {
     if (code === undefined) return current === undefined ? undefined : "unreachable";
     const known = verdictOfManifest(code.manifest, subject);
     if (known !== undefined) return toReplayBaseline(known);
-    const checker = this.#checkers.get(code.id) ?? this.#engine.trialsOn(code);
+    const checker = this.#checkers.get(code.id) ?? this.#engine.openReplayChecker(code);
     this.#checkers.set(code.id, checker);
     return this.from(replayCase, await runReplayCheck(checker, input, code.id));
   }
@@ -35,8 +35,8 @@ export class ReplayBaselines {
   }
 
   /** Resolves when every deployment can accept another replay check. */
-  async room(): Promise<void> {
-    for (const checker of this.#checkers.values()) await checker.room();
+  async whenReady(): Promise<void> {
+    for (const checker of this.#checkers.values()) await checker.whenReady();
   }
 
   close(): void {

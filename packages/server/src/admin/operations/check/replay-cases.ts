@@ -117,7 +117,7 @@ export async function runReplayCheck(
   deployment: string,
 ): Promise<Verdict> {
   for (let round = 0; round <= EVENT_LOOKUP_ROUNDS_MAX; round++) {
-    const verdict = await checker.judge({ ...replayStartMessage(input), deployment }, input.journal);
+    const verdict = await checker.check({ ...replayStartMessage(input), deployment }, input.journal);
     const outcome = input.events?.add(verdict.outlook?.eventQueries ?? []) ?? "none";
     if (outcome === "none") return verdict;
     if (outcome === "full") break;

@@ -528,7 +528,7 @@ export type WaitReasonContext = {
 };
 
 async function loadReasonContext(engine: EngineAccess): Promise<WaitReasonContext> {
-  const awaited = await engine.askWhatFor();
+  const awaited = await engine.queryWaits();
   const unreachable = new Set(engine.health().deploymentsUnreachable);
   const reachable: string[] = [];
   for (const [id, row] of engine.tables.deployments.loaded())

@@ -59,7 +59,7 @@ export async function waitContextOf(
     tables: engine.tables,
     now: engine.now(),
     unreachable: new Set(engine.health().deploymentsUnreachable),
-    awaited: await engine.askWhatFor(running),
+    awaited: await engine.queryWaits(running),
   };
 }
 

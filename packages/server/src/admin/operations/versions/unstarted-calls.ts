@@ -197,7 +197,7 @@ export async function pinIncompatibleCalls(
     createdBefore,
     status: ["scheduled", "queued", "ready"],
   });
-  const [checker, baselines] = [engine.trialsOn(code), new ReplayBaselines(engine)];
+  const [checker, baselines] = [engine.openReplayChecker(code), new ReplayBaselines(engine)];
   const work = async (): Promise<void> => {
     for await (const row of rows) {
       if (isStopped()) return;

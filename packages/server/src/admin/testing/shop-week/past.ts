@@ -71,7 +71,7 @@ export class Past {
     this.#opened.defer(async () => {
       history.close();
       await engine.close();
-      directory.noteEnd(engine.health());
+      directory.recordShutdown(engine.health());
       await directory.close();
     });
   }
@@ -80,7 +80,7 @@ export class Past {
     if (this.#dir !== undefined) return await openDataDirectory(this.#dir, { onWarning: console.warn });
     const log = await MemoryLog.open({ memory: this.#memory.log });
     const store = await MemoryStore.open({ memory: this.#memory.store });
-    return { log, store, noteEnd: () => {}, close: () => Promise.all([log.close(), store.close()]) };
+    return { log, store, recordShutdown: () => {}, close: () => Promise.all([log.close(), store.close()]) };
   }
 
   /** Moves an in-process release to a network address. */

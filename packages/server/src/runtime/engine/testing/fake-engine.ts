@@ -46,7 +46,7 @@ export type FakeInput = {
 export type FakeHandler = (input: FakeInput) => Result | readonly Message[] | "running";
 
 type Discovery = Parameters<EngineAccess["discover"]>;
-type Asked = Parameters<EngineAccess["askDeployment"]>;
+type Asked = Parameters<EngineAccess["postToDeployment"]>;
 type StartEffect = Extract<Effect, { readonly kind: "start-attempt" }>;
 
 export class FakeEngine implements EngineAccess {
@@ -57,7 +57,7 @@ export class FakeEngine implements EngineAccess {
   readonly handlers = new Map<string, FakeHandler>();
   /** Manifests that `discover` returns, by URL. */
   readonly endpoints = new Map<string, EndpointManifest>();
-  /** The arguments of every call to `askDeployment`. `answerAsked` supplies the response. */
+  /** The arguments of every call to `postToDeployment`. `answerAsked` supplies the response. */
   readonly asked: Asked[] = [];
   answerAsked: (...asked: Asked) => Promise<CollectedResponse> = () =>
     Promise.reject(new Error("nobody answers"));
@@ -190,7 +190,7 @@ export class FakeEngine implements EngineAccess {
     );
   }
 
-  askDeployment(...asked: Asked): Promise<CollectedResponse> {
+  postToDeployment(...asked: Asked): Promise<CollectedResponse> {
     this.asked.push(asked);
     return this.answerAsked(...asked);
   }
@@ -202,13 +202,13 @@ export class FakeEngine implements EngineAccess {
   }));
 
   /** Fake handlers are plain functions, and do not support replay checks. */
-  trialsOn(): ReplayChecker {
+  openReplayChecker(): ReplayChecker {
     return new ReplayChecker(undefined, { after: () => () => {}, soon: setImmediate });
   }
 
   askToSuspend(): void {}
 
-  askWhatFor(): Promise<ReadonlyMap<string, AwaitingSet>> {
+  queryWaits(): Promise<ReadonlyMap<string, AwaitingSet>> {
     return Promise.resolve(new Map<string, AwaitingSet>());
   }
 

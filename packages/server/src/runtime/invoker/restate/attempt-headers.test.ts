@@ -66,7 +66,7 @@ test("every HTTP/2 request includes the cluster name and sends the host only in 
   await world.client.send(script.go);
   await attemptOf(endpoint, "go");
   const [[deployment] = [""]] = world.engine.tables.deployments.loaded();
-  await world.engine.askDeployment(deployment, "/serdes/script/encode/go/input", NOTHING);
+  await world.engine.postToDeployment(deployment, "/serdes/script/encode/go/input", NOTHING);
   await world.engine.discover(endpoint.url, { Host: "behind.example ", "X-Token": " of the gateway\t" });
   assert.equal(endpoint.discoveries.at(-1)?.["x-token"], "of the gateway");
   const asked = [...endpoint.discoveries, ...endpoint.attempts.map(({ headers }) => headers)];

@@ -69,19 +69,19 @@ function hasMessage(frames: Buffer): boolean {
 /** Resets the connection if bytes remain unsent while leadership is in doubt. Call the returned function for each message. */
 function watchUnsent({ clock, whenLeading, tcp }: FencedSocketOptions): () => void {
   let isWatching = false;
-  let isInDoubt = false;
+  let isUnconfirmed = false;
   let stop = (): void => {};
   const check = async (wasUnsent: boolean): Promise<void> => {
-    if (!isInDoubt) {
-      isInDoubt = true;
-      whenLeading(() => (isInDoubt = false));
+    if (!isUnconfirmed) {
+      isUnconfirmed = true;
+      whenLeading(() => (isUnconfirmed = false));
     }
-    const isUnsent = isInDoubt && (await hasUnsent(tcp));
+    const isUnsent = isUnconfirmed && (await hasUnsent(tcp));
     if (tcp.destroyed) return;
     // Require two consecutive checks, because bytes seen only once may just be in transit.
-    if (isInDoubt && isUnsent && wasUnsent) tcp.resetAndDestroy();
+    if (isUnconfirmed && isUnsent && wasUnsent) tcp.resetAndDestroy();
     // Everything has been delivered, and no message is sent until leadership is confirmed.
-    else if (isInDoubt && !isUnsent) whenLeading(() => checkLater(false));
+    else if (isUnconfirmed && !isUnsent) whenLeading(() => checkLater(false));
     else checkLater(isUnsent);
   };
   const checkLater = (wasUnsent: boolean): void => {

@@ -131,8 +131,8 @@ export class Http2Connection {
 
   get canOpen(): boolean {
     const isOpen = this.#state === "open" && !this.#isLeaving && !this.#session.destroyed;
-    const hasPlace = this.#streams < this.#streamsMax && this.#unanswered < UNANSWERED_MAX;
-    return isOpen && !this.#isRetired && hasPlace;
+    const hasCapacity = this.#streams < this.#streamsMax && this.#unanswered < UNANSWERED_MAX;
+    return isOpen && !this.#isRetired && hasCapacity;
   }
 
   begin(exchange: Http2Exchange): void {
@@ -141,22 +141,22 @@ export class Http2Connection {
     this.#wasUsed = true;
     const { clock } = this.#options;
     const startedAt = clock.elapsed();
-    let isAnswered = false;
-    const answered = (): void => {
-      if (!isAnswered) this.#unanswered -= 1;
-      isAnswered = true;
+    let hasResponse = false;
+    const responded = (): void => {
+      if (!hasResponse) this.#unanswered -= 1;
+      hasResponse = true;
     };
     exchange.begin(this.#session, {
       reset: () => {
         this.#resets += 1;
         if (this.#resets >= RESETS_MAX) this.#isRetired = true;
       },
-      answered: () => {
-        answered();
+      responded: () => {
+        responded();
         this.#watcher.freed();
       },
       ended: (wasTooMuch) => {
-        answered();
+        responded();
         this.#streams -= 1;
         // The endpoint rejected the stream because this connection uses too much of the endpoint's memory. The endpoint
         // might not free that memory until the connection closes, so replace the connection.

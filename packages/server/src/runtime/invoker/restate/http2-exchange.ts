@@ -15,7 +15,7 @@ export type Http2StreamListener = {
   /** Called when the engine resets the stream. Endpoints may close a connection after many resets. */
   readonly reset: () => void;
   /** Called when the response starts. */
-  readonly answered: () => void;
+  readonly responded: () => void;
   /**
    * Called when the stream ends. `wasTooMuch` is true if the endpoint rejected the stream because the connection uses too
    * much of the endpoint's memory.
@@ -63,7 +63,7 @@ export class Http2Exchange implements HttpExchange {
     this.#stream = stream;
     stream.on("response", (headers) => {
       this.#hasHead = true;
-      watcher.answered();
+      watcher.responded();
       this.#notify(() => this.#listener.onHead(headers[":status"] ?? 0, headers));
     });
     stream.on("data", (chunk: Uint8Array) => {

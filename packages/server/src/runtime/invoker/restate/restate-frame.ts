@@ -59,7 +59,7 @@ export class RestateFrameReader {
       if (this.#headerFilled < HEADER_BYTES) return;
       position = this.#takeBody(chunk, position);
       if (this.#bodyFilled < this.#length) return;
-      const frame = { type: this.#word(0), flags: this.#word(2), body: this.#wholeBody() };
+      const frame = { type: this.#word(0), flags: this.#word(2), body: this.#takeCompleteBody() };
       this.#headerFilled = 0;
       take(frame);
     }
@@ -95,7 +95,7 @@ export class RestateFrameReader {
     return position + count;
   }
 
-  #wholeBody(): Uint8Array {
+  #takeCompleteBody(): Uint8Array {
     const body = this.#body;
     this.#body = EMPTY;
     return body;

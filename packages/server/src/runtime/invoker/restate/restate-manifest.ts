@@ -218,6 +218,6 @@ function retryPolicyOf(owner: JsonObject): JsonObject {
 }
 
 function renamed(owner: JsonObject, names: ReadonlyArray<readonly [string, string]>): JsonObject {
-  const given = names.filter(([from]) => isPresent(owner[from]));
-  return Object.fromEntries(given.map(([from, to]) => [to, owner[from]]));
+  const present = names.filter(([from]) => isPresent(owner[from]));
+  return Object.fromEntries(present.map(([from, to]) => [to, owner[from]]));
 }

@@ -121,16 +121,16 @@ describe("a Restate protocol version 7 session", () => {
   it("returns the handler's latest report of what it is waiting for on request", async () => {
     const { exchange, session, heard, begin } = open([input], { version });
     begin();
-    assert.equal(session.askAwaited(), false, "it has said nothing");
+    assert.equal(session.requestAwaited(), false, "it has said nothing");
     exchange.listener.onData(frameOf(AWAITING_ON, hex("0a 05 0a 01 01 28 01")));
     exchange.listener.onData(frameOf(AWAITING_ON, hex("0a 09 0a 01 02 12 01 11 1a 01 67")));
-    assert.equal(session.askAwaited(), true);
+    assert.equal(session.requestAwaited(), true);
     await turn();
     assert.deepEqual(heard.messages, [
       { type: MessageType.Awaiting, completions: [2], signals: [17], namedSignals: [["g", 0]] },
     ]);
     exchange.listener.onData(frameOf(AWAITING_ON, hex("0a 7f")));
-    assert.equal(session.askAwaited(), false, "it cannot be read");
+    assert.equal(session.requestAwaited(), false, "it cannot be read");
     assert.equal(heard.lost, undefined);
   });
 

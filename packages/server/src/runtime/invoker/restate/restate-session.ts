@@ -152,7 +152,7 @@ export class RestateSession implements Session, ExchangeListener {
    * Passes the SDK's latest report of what the handler awaits to the listener. No request is needed, because SDKs report
    * every change automatically since protocol version 7.
    */
-  askAwaited(): boolean {
+  requestAwaited(): boolean {
     const body = this.#awaitingOn;
     const awaiting = body === undefined || this.#isOver ? undefined : readAwaitingOn(body);
     if (body === undefined || awaiting === undefined) return false;
@@ -209,7 +209,7 @@ export class RestateSession implements Session, ExchangeListener {
       const more = HEADER_BYTES + body.length;
       if (bytes > 0 && bytes + more > CHUNK_BYTES) break;
       bytes += more;
-      this.#sentNotifications.note(next);
+      this.#sentNotifications.record(next);
       frames.push({ type: next.type, body });
     }
     const chunk = new Uint8Array(bytes);

@@ -104,7 +104,7 @@ export class RestateTransport implements Transport {
   }
 
   /** Sends a request outside of an attempt. `path` is relative to the deployment's URL. Rejects with a `NoAnswer`. */
-  ask(path: string, body: Uint8Array, timeoutMs: number): Promise<CollectedResponse> {
+  post(path: string, body: Uint8Array, timeoutMs: number): Promise<CollectedResponse> {
     const { clock, headers, signer, messageBytesMax } = this.#options;
     const request: ExchangeRequest = {
       method: "POST",
@@ -169,7 +169,7 @@ export async function requestOverTransport(
   if ("isGone" in transport) throw unreachableError(url, transport.reason);
   if (!(transport instanceof RestateTransport)) throw unreachableError(url, "it does not use a Restate SDK");
   try {
-    return await transport.ask(path, body, REQUEST_TIMEOUT_MS);
+    return await transport.post(path, body, REQUEST_TIMEOUT_MS);
   } catch (error) {
     throw error instanceof NoAnswer ? unreachableError(url, error.message) : error;
   }

@@ -34,7 +34,7 @@ export class SentNotifications {
     this.#hasFutures = hasFutures(version);
   }
 
-  note({ type, body }: Pick<JournalEntry, "type" | "body">): void {
+  record({ type, body }: Pick<JournalEntry, "type" | "body">): void {
     if (type !== MessageType.Signal && !(this.#hasFutures && isNotificationType(type))) return;
     const message = decodeMessage(type, body);
     if (message.type !== MessageType.Signal) {
