@@ -141,8 +141,6 @@ function navigationCounts(
   };
 }
 
-/** The server's status in the header, and its problems above every page. */
-
 type HealthProps = { readonly health: FetchState<HealthInfo> };
 
 function ServerStatus({ health: { value, error } }: HealthProps): JSX.Element | null {

@@ -1,5 +1,3 @@
-/** The bulk actions that the console offers. */
-
 import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
 import { actionInfo, type InvocationAction, type InvocationStatus } from "@holdfast/protocol";
 

@@ -1,4 +1,3 @@
-/** Formats a job's action and progress as text. */
 import type { BulkProgress } from "@holdfast/client";
 import { actionInfo, countNoun } from "@holdfast/protocol";
 import { formatCount, type BadgeState } from "@holdfast/ui";

@@ -1,4 +1,3 @@
-/** Shows a failure with its code, hint and stack trace. */
 import type { FailureInfo } from "@holdfast/protocol";
 import { escapeLines } from "@holdfast/protocol";
 import { StatusIcon } from "@holdfast/ui";

@@ -14,7 +14,6 @@ import type { JSX } from "preact";
 import { useSession } from "../session/session.ts";
 import type { FetchState } from "../session/use-fetch.ts";
 
-/** The CLI's default admin URL. */
 const CLI_ADDRESS = "http://localhost:9070";
 
 export type EquivalentCommands = {

@@ -1,4 +1,3 @@
-/** A stacked bar whose parts add up to a total, and its legend. */
 import { formatCount, type BarFill } from "@holdfast/ui";
 import type { JSX } from "preact";
 

@@ -44,7 +44,6 @@ export type BulkRunner = {
   readonly begin: (offer: BulkActionSpec, filter: InvocationFilter, confirms: boolean) => void;
   readonly isBusy: boolean;
   readonly jobId: string | undefined;
-  /** True if the token's role allows bulk actions. */
   readonly isAllowed: boolean;
   /** The confirmation dialog, the progress and the result. */
   readonly view: JSX.Element;

@@ -1,4 +1,3 @@
-/** Formats values as text. */
 import { stringifyExactJson, type ValuePreview, parseExactJson } from "@holdfast/protocol";
 
 /** Longer values are truncated and cannot be edited in the console. */
@@ -21,8 +20,6 @@ export function toValuePreview(text: string): ValuePreview {
 export function sqlLiteral(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
-
-/** Parses JSON that the user has typed or edited. */
 
 /** Parses the JSON without altering its numbers, or throws an error to show next to the field. */
 export function parseJsonInput(text: string): unknown {

@@ -1,4 +1,3 @@
-/** Shows one failure group: its count, message, location, first occurrence and actions. */
 import type { FailureGroupInfo, FailureReport } from "@holdfast/protocol";
 import { toSingleLine } from "@holdfast/protocol";
 import { Badge, linkTo, UserText, formatCount, formatTime, Sparkline, type BadgeState } from "@holdfast/ui";

@@ -21,7 +21,6 @@ export type NamedFormField = {
   readonly name: string;
   readonly isRequired: boolean;
   readonly field: FormField;
-  /** The schema's default value. */
   readonly preset: unknown;
 };
 

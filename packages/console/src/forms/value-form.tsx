@@ -372,9 +372,7 @@ function fieldPointers(field: FormField, at: string): readonly string[] {
   return field.fields.flatMap(({ name, field: part }) => fieldPointers(part, fieldPointer(at, name)));
 }
 
-/** Checks the values of calls, promises and awakeables, which the server stores without reading their numbers. */
-
-/** Throws if a JavaScript handler of the service would round a number in `json`. */
+/** Throws if a JavaScript handler of the service would round a number in `json`, which the server stores without reading it. */
 export async function requireSafeNumbers(admin: AdminClient, service: string, json: string): Promise<void> {
   const [number] = oversizedNumbers(json);
   if (number !== undefined && (await admin.services.get(service)).acceptsLargeNumbers !== true)

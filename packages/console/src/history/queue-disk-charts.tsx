@@ -1,4 +1,3 @@
-/** The charts of a key's queue length and of the free disk space. */
 import { HOUR, formatBytes, type HistoryInfo, type MetricSeries } from "@holdfast/protocol";
 import {
   ChartGroup,
@@ -17,7 +16,6 @@ import { useMetrics } from "./use-metrics.ts";
 
 type DiskProps = {
   readonly range: TimeRange;
-  /** The current value, if it is known. */
   readonly freeBytes?: number;
   readonly markers?: readonly ChartMarker[];
 };

@@ -125,7 +125,6 @@ function Diagnosis({
 }
 
 /** Lists what an incident affects: the values of each tag, such as customers, and single invocations or schedules. */
-
 function IncidentImpact({ incident }: { readonly incident: Incident }): JSX.Element {
   const { tags, invocations = [], schedules = [] } = incident;
   return (
@@ -179,8 +178,6 @@ function Names({ title, section, names, listedMax }: NamesProps): JSX.Element | 
   );
 }
 
-/** The events of an incident, oldest first. */
-
 const ICONS: Readonly<Record<IncidentEvent["kind"], JSX.Element>> = {
   release: <Icon name="rocket" />,
   started: <StatusIcon mark="fail" />,
@@ -220,8 +217,6 @@ function IncidentTimeline({ id, checkedAt }: IncidentTimelineProps): JSX.Element
     </Section>
   );
 }
-
-/** Acknowledges an open incident with an optional note, or removes the acknowledgement. */
 
 type Acknowledgement = {
   /** The button for the head of the page, and its dialog. */

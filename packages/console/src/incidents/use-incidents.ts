@@ -1,4 +1,3 @@
-/** Fetches the server's incidents and keeps them up to date. */
 import type { IncidentReport } from "@holdfast/protocol";
 import { createContext, type Context } from "preact";
 import { useContext, useEffect, useRef } from "preact/hooks";

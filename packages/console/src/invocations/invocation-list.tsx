@@ -430,15 +430,14 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
   );
 }
 
-/**
- * Counts the listed invocations by tag. The count runs only when the user asks for it, because the server has to read every
- * matching invocation.
- */
-
 const VALUES_SHOWN = 20;
 
 type CountsByTagProps = { readonly names: readonly string[]; readonly filters: ListFilters };
 
+/**
+ * Counts the listed invocations by tag. The count runs only when the user asks for it, because the server has to read every
+ * matching invocation.
+ */
 function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element | null {
   const { admin } = useSession();
   const requested = JSON.stringify(filters);

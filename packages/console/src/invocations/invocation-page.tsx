@@ -277,8 +277,6 @@ function Link({ id }: { readonly id: string }): JSX.Element {
   );
 }
 
-/** A stacked bar that breaks down an invocation's total duration. */
-
 const FILLS: Readonly<Record<TimeSpentKind, BarFill>> = {
   steps: "run",
   retry: "retry",
@@ -311,8 +309,6 @@ function TimeBreakdown({ detail, now }: DetailProps): JSX.Element | null {
     </section>
   );
 }
-
-/** A form that reschedules an invocation that has not started. */
 
 type RescheduleProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
 

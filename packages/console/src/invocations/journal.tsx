@@ -295,8 +295,6 @@ function Callee({ id, scale, now }: CalleeProps): JSX.Element {
   );
 }
 
-/** Shows what the running steps are writing to streams. The server sends only the newest items, which bounds the page. */
-
 const OUTPUT_EVERY_MS = 250;
 
 /** Sends requests only while an invocation that has written to a stream is running. */
@@ -311,6 +309,7 @@ function useStepOutput({ id, status, streams }: InvocationDetail): readonly Step
   return value ?? [];
 }
 
+/** Shows what the running steps are writing to streams. The server sends only the newest items, which bounds the page. */
 function LiveStepOutput({
   output: { stream, items, truncated },
 }: {

@@ -1,4 +1,3 @@
-/** Builds the SQL statement that is equivalent to the list's query. */
 import { parseDuration, parseTagFilter } from "@holdfast/protocol";
 
 import { sqlLiteral } from "../components/value-text.ts";

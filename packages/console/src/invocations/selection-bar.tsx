@@ -14,7 +14,6 @@ type SelectionBarProps = {
   readonly onChange: (selection: RowSelection) => void;
   /** The rows on this page. */
   readonly items: readonly InvocationSummary[];
-  /** The number of matching invocations, if known. */
   readonly total: number | undefined;
   readonly filter: InvocationFilter;
   readonly bulk: BulkRunner;

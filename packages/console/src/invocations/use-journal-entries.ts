@@ -1,4 +1,3 @@
-/** Fetches the journal entries that are not included in an invocation's details. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import { useEffect, useRef, useState } from "preact/hooks";
 

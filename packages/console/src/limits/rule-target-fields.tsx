@@ -1,4 +1,3 @@
-/** The form fields that select the target of a rule or a pause. */
 import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
 import { fieldValue, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";

@@ -89,8 +89,6 @@ function Incidents({ report: { open, healed } }: { readonly report: IncidentRepo
   );
 }
 
-/** Counts the in-flight invocations by what they are waiting for. */
-
 /** The refresh interval for the counts. Counting requires a checkpoint, which a busy server writes at this interval anyway. */
 const COUNTS_EVERY_MS = 10_000;
 

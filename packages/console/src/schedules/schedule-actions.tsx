@@ -1,4 +1,3 @@
-/** The actions that an operator can take on a schedule. */
 import type { ScheduleInfo } from "@holdfast/client";
 import { countNoun, scheduleOutcomeText } from "@holdfast/protocol";
 import { fieldValue, Form, goTo, ConfirmDialog, formatCount, useConfirmation } from "@holdfast/ui";

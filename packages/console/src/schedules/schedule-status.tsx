@@ -1,5 +1,3 @@
-/** Shows the status, warnings and occurrences of a schedule. */
-
 import type { ScheduleInfo, ScheduleTime } from "@holdfast/client";
 import { countNoun } from "@holdfast/protocol";
 import { Badge, type BadgeState, StatusIcon, UserText } from "@holdfast/ui";

@@ -1,4 +1,3 @@
-/** Connects the search box to the server's search. */
 import type { AdminClient } from "@holdfast/client";
 import { formatTagFilter, type SearchResult } from "@holdfast/protocol";
 import { linkTo, type SearchSource, type SearchItem } from "@holdfast/ui";

@@ -1,4 +1,3 @@
-/** A form that calls a handler and shows the outcome. */
 import {
   parseDuration,
   escapeLine,

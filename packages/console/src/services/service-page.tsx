@@ -212,10 +212,7 @@ function optionRows(handler: HandlerInfo): readonly DetailRow[] {
   ];
 }
 
-/** The mean duration of each step of a service or a handler. Steps that became slower with a release come first. */
-
-/** The number of charts that are added at a time. */
-const PAGE = 4;
+const STEP_CHARTS_PER_PAGE = 4;
 
 type StepChartsProps = {
   readonly subject: ChartSubject;
@@ -223,9 +220,10 @@ type StepChartsProps = {
   readonly namesHandler: boolean;
 };
 
+/** The mean duration of each step of a service or a handler. Steps that became slower with a release come first. */
 function StepCharts({ subject, range, namesHandler }: StepChartsProps): JSX.Element {
   const { value: history, error } = useMetrics(range, { ...subject, kinds: ["step"] });
-  const [count, setCount] = useState(PAGE);
+  const [count, setCount] = useState(STEP_CHARTS_PER_PAGE);
   if (history === undefined || history.series.length === 0) return <MetricsErrorMessage error={error} />;
   const steps = history.series.toSorted(
     (a, b) =>
@@ -241,7 +239,8 @@ function StepCharts({ subject, range, namesHandler }: StepChartsProps): JSX.Elem
       />
       {steps.length > count && (
         <p class="pages">
-          {count} of {steps.length} steps <button onClick={() => setCount(count + PAGE)}>Show more</button>
+          {count} of {steps.length} steps{" "}
+          <button onClick={() => setCount(count + STEP_CHARTS_PER_PAGE)}>Show more</button>
         </p>
       )}
     </Section>

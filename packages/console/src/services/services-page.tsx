@@ -179,8 +179,6 @@ function Drain({ id, open }: { readonly id: string; readonly open: number }): JS
   );
 }
 
-/** Shows the code that in-flight invocations still depend on: versions that no deployment serves, and `ctx.since` names. */
-
 const UNSERVED_EVERY_MS = 15_000;
 
 /**

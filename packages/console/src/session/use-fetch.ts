@@ -3,7 +3,6 @@ import { useEffect, useState } from "preact/hooks";
 
 import { isUnauthorized, useSession } from "./session.ts";
 
-/** The delay before a loading message is shown, in milliseconds. */
 const SLOW_MS = 300;
 /**
  * The minimum wait before a refetch, as a multiple of the last request's duration. It limits the load that a live page puts
@@ -29,7 +28,6 @@ export type FetchState<Value> = {
   readonly error: unknown;
   /** The time at which `value` was received. */
   readonly at: number | undefined;
-  /** True if a request has been in flight long enough to show a loading message. */
   readonly isSlow: boolean;
   readonly refetch: () => void;
 };

@@ -40,7 +40,6 @@ export type BackupManifest = {
   readonly time: string;
   /** The log position that the backup reflects. With several partitions, the highest one. */
   readonly position: number;
-  /** The total size of all files, in bytes. */
   readonly bytes: number;
   /** Set if the data has several partitions. */
   readonly layout?: PartitionLayout;
@@ -70,7 +69,6 @@ export class BackupVersionError extends Error {
 }
 
 export type PackedBackup = {
-  /** The length of the stream, in bytes. */
   readonly bytes: number;
   readonly contents: AsyncIterable<Uint8Array>;
   /** Releases the backup's source. This is required even if `contents` was read to the end. */

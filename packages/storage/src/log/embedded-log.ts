@@ -56,7 +56,6 @@ type Waiting = { readonly resolve: () => void; readonly reject: (reason: Error) 
 /** A log stored as a directory of segment files and written by a dedicated thread. */
 export class EmbeddedLog implements PartitionLog {
   readonly epoch: number;
-  /** A report of what recovery found when the log was opened. */
   readonly report: LogOpenReport;
   readonly #disk: Disk;
   readonly #directory: string;

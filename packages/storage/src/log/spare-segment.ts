@@ -63,7 +63,6 @@ export class SpareSegment {
     return undefined;
   }
 
-  /** The current size of the file, in bytes. */
   get filled(): number {
     return this.#filled;
   }

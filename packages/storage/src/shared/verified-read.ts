@@ -1,5 +1,3 @@
-/** Reads entries of a shared log, and verifies their checksums and their chain. */
-
 import { sharedLogCorruption, decodeEntry, type EntryHash, type DecodedEntry } from "./entry-codec.ts";
 import type { EntryStore, StoredEntry } from "./entry-store.ts";
 

@@ -306,7 +306,6 @@ export interface CheckpointStore {
   close(): Promise<void>;
 }
 
-/** Returns the reason why a store cannot start a commit, if there is one. */
 export function checkCanCommit(
   store: CheckpointStore,
   position: number,

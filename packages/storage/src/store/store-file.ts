@@ -1,5 +1,3 @@
-/** Shared helpers for the store's file. */
-
 import { closeSync, fsyncSync, openSync, statSync } from "node:fs";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 

@@ -1,5 +1,3 @@
-/** The tables of a store. */
-
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";

@@ -47,7 +47,6 @@ export class TableBloomFilters {
     for (const table of BLOOM_FILTERED_TABLES) this.#tables.set(table, new TableKeys(table, this.#options));
   }
 
-  /** Returns true if the key is definitely not in the store. */
   lacks(table: StoreTable, key: string): boolean {
     return this.#tables.get(table)?.lacks(key) === true;
   }

@@ -12,7 +12,6 @@ import zlib from "node:zlib";
 /** The first byte of a compressed value. No engine row starts with it, because a row's first byte is its version. */
 const MARK = 0xff;
 const HEADER_BYTES = 5;
-/** A SQL condition that is true if a value is compressed. */
 export const IS_COMPRESSED_SQL = "substr(value, 1, 1) = x'ff'";
 
 /** The minimum size for compression. Compressing smaller values would take longer than writing them and save few bytes. */

@@ -1,4 +1,3 @@
-/** Chooses round values for the ticks of an axis. */
 import { DAY, HOUR, MINUTE, SECOND } from "@holdfast/protocol";
 
 /** The kind of value on an axis. A duration is in milliseconds, and a share is between 0 and 1. */

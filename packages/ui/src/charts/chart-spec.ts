@@ -13,7 +13,6 @@ export type ChartLine = {
   readonly name: string;
   readonly color: ChartColor;
   readonly values: IntervalValues;
-  /** If true, the area under the line is shaded. */
   readonly isFilled?: boolean;
 };
 

@@ -27,7 +27,6 @@ export function rangeToQuery(range: TimeRange): Readonly<Record<string, string>>
   return "last" in range ? range : { from: String(range.from), to: String(range.to) };
 }
 
-/** Returns the length of a range in milliseconds. */
 export function rangeLengthMs(range: TimeRange): number {
   return "last" in range ? (parseDuration(range.last) ?? 0) : range.to - range.from;
 }

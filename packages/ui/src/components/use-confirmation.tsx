@@ -1,4 +1,3 @@
-/** Asks for confirmation before an irreversible action. */
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 

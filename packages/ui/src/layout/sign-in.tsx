@@ -1,4 +1,3 @@
-/** A sign-in form that asks for a token. */
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 

@@ -1,5 +1,3 @@
-/** Formats durations and timestamps for display. */
-
 import { formatDuration, MINUTE, SECOND } from "@holdfast/protocol";
 
 const FRACTIONS_BELOW = 10;

@@ -1,5 +1,3 @@
-/** The options of `Engine.open`. */
-
 import type { KeyObject } from "node:crypto";
 
 import type { ApplySettings, Placement, Tables } from "@holdfast/engine";
@@ -24,7 +22,6 @@ export type EngineLimits = {
   readonly batchBytesMax: number;
   /** The maximum number of bytes that are accepted but not yet durable. Further proposals are rejected as overload. */
   readonly pendingBytesMax: number;
-  /** The maximum size of a session message, in bytes. */
   readonly messageBytesMax: number;
   readonly attemptsMax: number;
   /** The total size of the large journals in flight at which further attempts with a large journal wait, in bytes. */
@@ -86,7 +83,6 @@ export type EngineOptions = {
   readonly drainMs?: number;
   /** True if large bodies are processed in worker threads, which requires a real clock. Default: false. */
   readonly usesBodyThreads?: boolean;
-  /** The maximum size of the bodies that wait for one body thread, in bytes. */
   readonly bodyQueueBytesMax?: number;
   readonly retentionIntervalMs?: number;
   /**

@@ -1,5 +1,3 @@
-/** Creates the parts of an engine that bound its disk usage. */
-
 import { dirname } from "node:path";
 
 import type { DataUsage } from "@holdfast/protocol";

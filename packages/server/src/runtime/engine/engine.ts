@@ -419,7 +419,6 @@ export class Engine implements EngineAccess {
     return this.#endpoints.size > 0;
   }
 
-  /** A summary of the recovery that ran when the engine was opened. */
   get recovery(): Recovery {
     return this.#processor.recovery;
   }
@@ -605,7 +604,6 @@ export function outcomeError(outcome: Extract<ApplyOutcome, { ok: false }>): Hol
   return new HoldfastError(code, {}, { message: outcome.message });
 }
 
-/** Creates the tracer of an engine, if it exports spans. */
 function createTracer(
   { clock, spans }: EngineOptions,
   processor: PartitionProcessor,

@@ -93,7 +93,6 @@ export class AttemptSession {
   isMetered = false;
   /** See `StartMessage.isStrict`. */
   isStrict = false;
-  /** The span of this attempt, if tracing is enabled. */
   span: AttemptSpan | undefined;
   readonly timeouts: AttemptTimeouts;
   /** The limits that this attempt counts against. */

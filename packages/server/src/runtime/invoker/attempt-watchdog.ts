@@ -28,7 +28,6 @@ const HELD_CANCEL_SILENCE_MS = 250;
 export type AttemptWatchOptions = {
   readonly clock: EngineClock;
   readonly tables: Tables;
-  /** Called when an attempt has exceeded its abort timeout. */
   readonly onTimeout: (attempt: AttemptSession) => void;
 };
 

@@ -1,5 +1,3 @@
-/** Errors for deployments that cannot be registered. */
-
 import { HoldfastError, redactAddress, explainTlsError } from "@holdfast/protocol";
 
 /** The value of `code` for an incomplete response. */

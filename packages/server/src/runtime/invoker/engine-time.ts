@@ -1,5 +1,3 @@
-/** Converts timestamps from a handler's clock to engine time. */
-
 import { encodeMessage, MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";

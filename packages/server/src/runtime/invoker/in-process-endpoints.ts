@@ -1,5 +1,3 @@
-/** Turns the service definitions of this process into an endpoint for the engine. */
-
 import {
   ENDPOINT_FACTORY,
   formatLogLine,

@@ -23,7 +23,6 @@ export type JournalBudgetOptions = {
   readonly tables: Tables;
   readonly bytesMax: number;
   readonly isExecutingStep: (attempt: AttemptSession) => boolean;
-  /** Called after each check of the reservations. */
   readonly onChecked: () => void;
 };
 

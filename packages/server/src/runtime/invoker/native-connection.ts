@@ -81,7 +81,6 @@ type OpenSession = {
   allowance: number;
   /** The bytes that have been processed but not yet returned as credit. */
   consumed: number;
-  /** True if the peer has sent a message in this session. */
   hasResponded: boolean;
   /** True if the peer may be executing steps of the invocation, from this attempt or an earlier one. */
   mayBeAtWork: boolean;
@@ -418,7 +417,6 @@ export class NativeConnection {
     return this.#sessions.size;
   }
 
-  /** True if the connection has run out of session numbers. */
   get isExhausted(): boolean {
     return this.#nextSession > (this.#options.sessionNumberMax ?? SESSION_NUMBER_MAX);
   }

@@ -1,5 +1,3 @@
-/** Opens native transport connections with an HTTP upgrade request. */
-
 import { randomBytes } from "node:crypto";
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";

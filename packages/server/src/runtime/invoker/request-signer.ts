@@ -132,7 +132,6 @@ export class ChannelSigner {
     this.#key = key;
   }
 
-  /** Wraps `bytes` in authenticated records. */
   seal(bytes: Uint8Array): Uint8Array {
     const records = Math.ceil(bytes.length / CHANNEL_PAYLOAD_BYTES_MAX);
     const sealed = Buffer.allocUnsafe(bytes.length + records * CHANNEL_HEADER_BYTES);

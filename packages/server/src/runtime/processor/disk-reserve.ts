@@ -39,7 +39,6 @@ export type DiskReserveDeps = {
   readonly uncommittedBytes: () => number;
   /** Takes a checkpoint and releases unused space. Called before the reserve is reached, and every `CHECK_MS` after that. */
   readonly reclaimSpace: () => void;
-  /** Called when attempts may continue. */
   readonly onResumed: () => void;
 };
 

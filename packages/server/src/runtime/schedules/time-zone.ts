@@ -56,7 +56,6 @@ export class TimeZone {
   }
 }
 
-/** Returns true if the zone is known on this machine. */
 export function isTimeZone(name: string): boolean {
   try {
     return Number.isFinite(new TimeZone(name).offsetAt(0));

@@ -41,7 +41,6 @@ const RESETS_MAX = 500;
 const UNANSWERED_MAX = 100;
 
 export type ConnectionWatcher = {
-  /** Called when the connection starts accepting streams. */
   readonly opened: () => void;
   /** Called when the connection may be able to accept another stream. */
   readonly freed: () => void;

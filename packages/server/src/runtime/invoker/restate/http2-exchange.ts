@@ -14,7 +14,6 @@ import {
 export type Http2StreamListener = {
   /** Called when the engine resets the stream. Endpoints may close a connection after many resets. */
   readonly reset: () => void;
-  /** Called when the response starts. */
   readonly responded: () => void;
   /**
    * Called when the stream ends. `wasTooMuch` is true if the endpoint rejected the stream because the connection uses too

@@ -1,5 +1,3 @@
-/** Decodes messages from Restate's SDKs and rejects invalid ones. */
-
 import {
   decodeMessage,
   encodeMessage,

@@ -26,7 +26,6 @@ import {
 export type LambdaOptions = HttpTransportOptions & {
   /** The headers of the outer POST, including `host`. They are for the gateway in front of the function. */
   readonly headers: Readonly<Record<string, string>>;
-  /** True if the function accepts zstd-compressed bodies. */
   readonly compresses: boolean;
 };
 

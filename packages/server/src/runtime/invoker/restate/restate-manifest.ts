@@ -75,7 +75,6 @@ export type ManifestOrigin = {
   readonly server: string;
   readonly http: "1.1" | "2";
   readonly versionMax: number;
-  /** True if the endpoint was invoked as a Lambda function. */
   readonly isLambda?: boolean;
 };
 
