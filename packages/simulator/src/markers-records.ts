@@ -45,7 +45,8 @@ export const RECORD_MARKERS: Readonly<Record<string, MarkerPredicate>> = {
   ...Object.fromEntries(
     ACTION_KINDS.map((kind): [string, MarkerPredicate] => [
       `operator: ${kind} was accepted`,
-      ({ record: { body }, outcome }) => body.kind === kind && outcome.ok,
+      ({ record: { body }, outcome }) =>
+        body.kind === (kind === "restart" ? "restart-slice" : kind) && outcome.ok,
     ]),
   ),
 };

@@ -21,7 +21,7 @@ import { completeCommand, cancel, complete, startAttempt, startReady } from "./l
 import { payDebt, setTimers } from "./limit-buckets.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
-import { applyAction, expireAll, move } from "./operators.ts";
+import { applyAction, expireAll, move, restartInOneSlice } from "./operators.ts";
 import { completePromise } from "./promises.ts";
 import { receive } from "./receive.ts";
 import { changeSchedule, syncDeclaredSchedules, tick } from "./schedules.ts";
@@ -118,7 +118,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "redeliver-event":
       throw new Error("The model does not cover an operator's changes to events");
     case "restart-slice":
-      throw new Error("The model covers only restarts that fit into one slice");
+      return restartInOneSlice(state, body);
     default:
       return applyAction(state, body);
   }

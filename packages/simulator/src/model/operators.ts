@@ -134,6 +134,25 @@ function completeStep(
   return resume(state, { kind: "resume", id, deployment: undefined });
 }
 
+/** Applies a plan's restarts, callees first, unless an invocation or its object has changed since the plan was made. */
+export function restartInOneSlice(state: ModelState, { restarts, part }: RecordOf<"restart-slice">): void {
+  if (part !== undefined || restarts.some(({ sliced }) => sliced !== undefined))
+    throw new Error("The model covers only restarts that fit into one slice");
+  const isCurrent = restarts.every(({ record, expected }) => {
+    const old = state.invocations.get(record.id);
+    if (old === undefined || (old.restartedAs ?? "") !== expected.restart) return false;
+    if (old.target.kind === "plain") return true;
+    const { version, holder } = state.object(old.target);
+    return (expected.stateVersion ?? version) === version && !(expected.needsLock && holder !== undefined);
+  });
+  if (!isCurrent) throw new Refused("state-version-conflict");
+  try {
+    for (const { record } of restarts) restart(state, record);
+  } catch (error) {
+    throw error instanceof Refused ? new Refused("state-version-conflict") : error;
+  }
+}
+
 /**
  * Creates a new invocation with the same input, optionally keeping a prefix of the journal. The old invocation is unchanged.
  * For a workflow, the new invocation becomes the current run for its key. Commands in the prefix that have no completion are
