@@ -92,8 +92,10 @@ export class InvocationTracer {
   }
 
   /** Call this when an external record is durable. */
-  proposed({ kind }: RecordBody, outcome: ApplyOutcome): void {
-    if ((kind !== "invoke" && kind !== "restart") || !outcome.ok) return;
+  proposed(body: RecordBody, outcome: ApplyOutcome): void {
+    if (!outcome.ok) return;
+    if (body.kind === "restart-slice") for (const { record } of body.restarts) this.#accepted(record.newId);
+    if (body.kind !== "invoke" && body.kind !== "restart") return;
     const { id, existed = false } = outcome.detail ?? {};
     if (id !== undefined && !existed) this.#accepted(id);
   }

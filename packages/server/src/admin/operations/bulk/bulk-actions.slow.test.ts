@@ -1,10 +1,10 @@
 /** Tests bulk actions on partitions with arbitrary histories. A dry run must predict what the action then does. */
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-import type { LogRecord } from "@holdfast/engine";
+import type { LogRecord, RestartRecord } from "@holdfast/engine";
 import {
   ACTION_NAMES,
   actionInfo,
@@ -25,6 +25,7 @@ import { resolveMoveTarget } from "../actions/move-to-deployment.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import { readAction } from "../invocations/action-request.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import { performRestart } from "../restart/perform-restart.ts";
 import { BulkActions, type BulkDeps } from "./bulk-actions.ts";
 import type { BulkJobSpec } from "./bulk-job.ts";
 
@@ -247,6 +248,72 @@ for (const fromCommand of ["failed", 0])
     assert.deepEqual([first.done + second.done, first.leftOutCount + second.leftOutCount], [1, 1]);
   });
 
+/** Returns the records of the restarts in the log, including those that a slice contains. */
+function restartsIn({ body }: LogRecord): RestartRecord[] {
+  if (body.kind === "restart-slice") return body.restarts.map(({ record }) => record);
+  return body.kind === "restart" ? [body] : [];
+}
+
+/** Starts a bulk restart of a failed payment, and returns once its plan is stored but none of its steps has run. */
+async function plannedRestart(t: TestContext, order: Partial<Order>) {
+  const engine = await shop();
+  const [, payment] = await ordered(engine);
+  fail(engine, payment);
+  const restart = () => performRestart(engine, payment, readAction("restart", {}), {});
+  if (order.repeat === true) await restart();
+  const [planned, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const propose = engine.propose.bind(engine);
+  t.mock.method(engine, "propose", async (body, documents) => {
+    if (documents?.some(({ key }) => key.startsWith("job-places/"))) {
+      planned.resolve();
+      await resumed.promise;
+    }
+    return await propose(body, documents);
+  });
+  const job = finished(engine, { request: readAction("restart", {}), filter: { ids: [payment] }, ...order });
+  await planned.promise;
+  engine.time += 1;
+  return { engine, payment, restart, job, resume: resumed.resolve };
+}
+
+for (const repeat of [false, true])
+  test(`a bulk restart skips an invocation that was restarted after its plan (repeat: ${repeat})`, async (t) => {
+    const { engine, payment, restart, job, resume } = await plannedRestart(t, { repeat });
+    const { newInvocationId } = await restart();
+    const recovered = await engineAfter(engine.log);
+    resume();
+    const progress = await job;
+    const resumed = bulkActions(recovered).get(progress.id);
+    while (!resumed.finished) await nextTurn();
+    const leftOut = [{ id: payment, reason: `it was already restarted as ${newInvocationId}` }];
+    for (const each of [progress, resumed]) assert.deepEqual([each.done, each.leftOut], [0, leftOut]);
+    for (const { log } of [engine, recovered])
+      assert.equal(log.flatMap(restartsIn).at(-1)?.newId, newInvocationId);
+    assert.equal((await restart()).outcome, "done", "an operator can still restart it deliberately");
+  });
+
+test("a bulk restart skips an invocation that was restarted while backpressure held its record", async (t) => {
+  const { engine, payment, job, resume } = await plannedRestart(t, {});
+  const submit = engine.submit.bind(engine);
+  const newId = engine.invocationIdFor({ service: "payments", handler: "charge", key: "", isRun: false });
+  let isFirst = true;
+  t.mock.method(engine, "submit", (body, ...rest) => {
+    if (isFirst && body.kind !== "keep-documents") {
+      isFirst = false;
+      submit({ kind: "restart", id: payment, newId, fromCommand: 0, deployment: undefined }, () => {});
+    }
+    submit(body, ...rest);
+  });
+  resume();
+  const { done, leftOutCount } = await job;
+  assert.deepEqual([done, leftOutCount], [0, 1]);
+  const { events } = engine.tables.invocations.get(payment) ?? assert.fail();
+  assert.deepEqual(
+    events.filter(({ kind }) => kind === "restarted").map(({ code }) => code),
+    [newId],
+  );
+});
+
 async function shop(): Promise<FakeEngine> {
   const engine = await FakeEngine.open();
   const plain = (name: string, handler: string) =>
@@ -267,7 +334,7 @@ test("restarting all failures skips callees that a restarted caller calls again,
   assert.deepEqual([first.matched, first.done, first.leftOutCount], [2, 1, 1]);
   assert.equal(first.leftOut[0]?.id, payment);
   assert.match(first.leftOut[0].reason, new RegExp(`^its upstream caller ${order} is also being restarted`));
-  const [again] = engine.proposed.flatMap((body) => (body.kind === "restart" ? [body.newId] : []));
+  const [again] = engine.log.flatMap(restartsIn).map(({ newId }) => newId);
 
   const second = await finished(engine, failed);
   assert.deepEqual([second.matched, second.done, second.leftOutCount], [2, 0, 2]);
@@ -336,7 +403,7 @@ async function interruptedRestart(): Promise<{ log: LogRecord[]; id: string }> {
     for (const id of (await ordered(engine)).toReversed()) fail(engine, id);
   const order = { request: readAction("restart", {}), filter: { service: "orders" }, repeat: true };
   const { id } = await finished(engine, order);
-  const second = engine.log.filter(({ body }) => body.kind === "restart")[1];
+  const second = engine.log.filter((record) => restartsIn(record).length > 0)[1];
   return { log: engine.log.slice(0, engine.log.indexOf(second) + 1), id };
 }
 
@@ -344,11 +411,11 @@ test("resumes the job of an older server, which has a position within a slice an
   const { log, id } = await interruptedRestart();
   const documents = [{ key: `job-places/${id}`, text: '{"next":2,"done":2,"failedCount":0}' }];
   const engine = await engineAfter(
-    log.map((each) => (each.body.kind === "restart" ? { ...each, documents } : each)),
+    log.map((each) => (restartsIn(each).length > 0 ? { ...each, documents } : each)),
   );
   const progress = bulkActions(engine).get(id);
   while (!progress.finished) await nextTurn();
-  const restarts = engine.log.flatMap(({ body }) => (body.kind === "restart" ? [body.id] : []));
+  const restarts = engine.log.flatMap(restartsIn).map((record) => record.id);
   assert.deepEqual([progress.done, restarts.length, new Set(restarts).size], [5, 5, 5]);
   assert.deepEqual(
     progress.restarted?.map((each) => each.id),
@@ -365,7 +432,7 @@ test("a running job keeps its links after its audit entry is removed", async (t)
   await new AuditLog(engine, { keptMs: 0, entriesMax: 0 }).sweep((entryId) => actions.isRunning(entryId));
   swept.resolve();
   while (!actions.get(id).finished) await nextTurn();
-  assert.equal(engine.log.filter(({ body }) => body.kind === "restart").length, 5);
+  assert.equal(engine.log.flatMap(restartsIn).length, 5);
 });
 
 test("the search reports its matches while it runs, and ends when the job is stopped", async (t) => {

@@ -65,7 +65,6 @@ export class BulkActions {
    * changed nor removed.
    */
   readonly #unreadable = new Map<string, HoldfastError>();
-  #lastRestart: Promise<void> = Promise.resolve();
 
   /** Resumes the jobs that an earlier process did not finish. */
   constructor(deps: BulkDeps) {
@@ -75,7 +74,7 @@ export class BulkActions {
     for (const [id, error] of unreadable) this.#setAside(id, error);
     for (const job of jobs) {
       this.#jobs.set(job.progress.id, job);
-      if (!job.progress.finished) this.#schedule(job);
+      if (!job.progress.finished) void this.#run(job);
     }
   }
 
@@ -126,7 +125,7 @@ export class BulkActions {
       this.#jobs.delete(progress.id);
       throw error;
     }
-    this.#schedule(job);
+    void this.#run(job);
     return progress;
   }
 
@@ -186,12 +185,6 @@ export class BulkActions {
     await this.#store([bulkJobDocument(job), auditDocument(entry)]);
     this.#deps.onAction(changeLogEntry(entry));
     return job.progress;
-  }
-
-  /** Restart jobs run one at a time, because a plan excludes only the invocations that have already been restarted. */
-  #schedule(job: BulkJob): void {
-    if (job.order.dryRun || job.order.request.action !== "restart") void this.#run(job);
-    else this.#lastRestart = this.#lastRestart.then(() => this.#run(job));
   }
 
   async #run(job: BulkJob): Promise<void> {

@@ -27,7 +27,13 @@ import {
   type InvocationMatch,
   type ParsedFilter,
 } from "../invocations/invocation-search.ts";
-import { previewRestart, performRestart, checkRestart } from "../restart/perform-restart.ts";
+import type { RestartJob } from "../restart/bulk-exclusions.ts";
+import {
+  previewRestart,
+  performRestart,
+  checkRestart,
+  type RestartOptions,
+} from "../restart/perform-restart.ts";
 import { newestRestart } from "./bulk-plan.ts";
 
 /** The error codes of a server that is shutting down or has lost leadership. */
@@ -86,6 +92,8 @@ export type BulkSlice = {
   readonly ids: readonly string[];
   readonly request: ActionRequest;
   readonly entry?: AuditEntry;
+  /** Absent in previews, and in slices from older servers. */
+  readonly job?: RestartJob;
 };
 
 /** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
@@ -115,7 +123,7 @@ export type BulkSliceOptions = {
 /** Returns the results in the order of the slice. No step is still running when it returns or throws. */
 export async function runBulkSteps(
   engine: EngineAccess,
-  { ids, request: input, entry }: BulkSlice,
+  { ids, request: input, entry, job }: BulkSlice,
   { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: BulkSliceOptions = {},
 ): Promise<ReadonlyMap<string, BulkStepResult>> {
   if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
@@ -126,7 +134,7 @@ export async function runBulkSteps(
     try {
       const result = await (entry === undefined
         ? previewStep(engine, id, request)
-        : perform(engine, id, request, entry, onProposed));
+        : perform(engine, id, request, entry, { job, onProposed }));
       return [id, { ...before, ...result }];
     } catch (error) {
       // A restart also needs the partitions of its callees.
@@ -174,7 +182,7 @@ async function perform(
   id: string,
   request: ActionRequest,
   entry: AuditEntry,
-  onProposed = (): void => {},
+  options: RestartOptions,
 ): Promise<BulkStepResult> {
   const { action } = request;
   const link = readAuditLink(engine.tables, entry, id);
@@ -193,8 +201,8 @@ async function perform(
   }
   const own = await withOwnChoices(engine, id, request);
   const { outcome, newInvocationId, skippedCallees } = await performRestart(engine, id, own, {
+    ...options,
     documents,
-    onProposed,
   });
   return outcome === "done"
     ? { ...restartResult(engine, newInvocationId), skippedCallees }

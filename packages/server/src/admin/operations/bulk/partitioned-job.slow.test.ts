@@ -204,3 +204,21 @@ it("groups the questions of all partitions, and passes the answers to callees in
   const { done, failed, questions } = await bulk({ ...order, keep: ["notify"] });
   assert.deepEqual([done, failed, questions], [3, [], undefined]);
 });
+
+it("skips an invocation of another partition that was restarted while the job was planning", async (t) => {
+  const { get, post, send, counted, bulk, keyIn, servers } = await serve(t);
+  const id = await send(`/box/${keyIn(2)}/fail`);
+  await counted("result=failure", 1);
+  const { engine } = servers[2];
+  let single;
+  engine.partitions.serve(RUN_BULK_STEPS, async (steps) => {
+    single ??= await post(`/invocations/${id}/restart`, {});
+    return await RUN_BULK_STEPS.run(engine, steps);
+  });
+  const { done, leftOut } = await bulk({ action: "restart", filter: { result: "failure" } });
+  assert.deepEqual(
+    [done, leftOut],
+    [0, [{ id, reason: `it was already restarted as ${single.newInvocationId}` }]],
+  );
+  assert.equal((await get("/invocations/count")).total, 2);
+});

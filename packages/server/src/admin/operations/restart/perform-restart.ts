@@ -8,6 +8,7 @@ import type { EngineAccess } from "../../../runtime/index.ts";
 import { withoutAudit } from "../audit/audited-engine.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import { newestSuccessor } from "../journal/command-history.ts";
+import { conflictingRestart, type RestartJob } from "./bulk-exclusions.ts";
 import { OperatorChoices, choicesForCallees } from "./operator-choices.ts";
 import { describeRestartPlan } from "./plan-view.ts";
 import { keptDecisionWarning } from "./plan-warnings.ts";
@@ -26,8 +27,10 @@ const POLL_MS = 20;
 export type RestartOptions = {
   /** The documents to store with the record that creates the new invocation. */
   readonly documents?: readonly DocumentChange[] | undefined;
-  /** Called when all records of a small restart have been proposed. */
-  readonly onProposed?: () => void;
+  /** Called when the only slice of a job's small restart has been proposed. */
+  readonly onProposed?: (() => void) | undefined;
+  /** Set for a step of a bulk job. The outcome is "unchanged" if there is a `conflictingRestart`. */
+  readonly job?: RestartJob | undefined;
   /** Set if another partition requests the restart, for one of its callers. */
   readonly callers?: readonly string[];
 };
@@ -71,8 +74,17 @@ async function startRestart(
   request: ActionRequest,
   options: RestartOptions,
 ): Promise<Started | InvocationActionResponse> {
+  const { job, documents, onProposed } = options;
+  const findConflict = (): InvocationActionResponse | undefined => {
+    const newInvocationId = job && conflictingRestart(engine.tables, id, job);
+    return newInvocationId === undefined
+      ? undefined
+      : { id, action: "restart", outcome: "unchanged", newInvocationId };
+  };
   let hasRestartedCallees = false;
   for (let plans = 0; plans < PLANS_MAX; plans++) {
+    const conflict = findConflict();
+    if (conflict !== undefined) return conflict;
     const preparing = withRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
     const tree = preparing instanceof Promise ? await preparing : preparing;
     if ("outcome" in tree) return tree;
@@ -89,16 +101,19 @@ async function startRestart(
       continue;
     }
     const restarts = withPreconditions(engine.tables, tree, choices);
-    if (restarts === undefined) continue;
+    // The preconditions name the latest restart as of this check, so the state machine rejects the slice if another one follows.
+    if (restarts === undefined || findConflict() !== undefined) continue;
     const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root) };
     // A plan that was paused can be stale in any part, so it needs a record that is applied entirely or not at all.
-    if (!tree.isLarge && tree === preparing) {
-      const outcome = await proposeAll(engine, tree, options);
+    if (!tree.isLarge && tree === preparing && job === undefined) {
+      const outcome = await proposeAll(engine, tree, documents);
       if (!outcome.ok) throw rejectionError(outcome, { invocationId: id });
       return { ...started, mayHaveSlices: false };
     }
-    const first = await engine.propose({ kind: "restart-slice", restarts }, options.documents);
-    if (first.ok) return { ...started, mayHaveSlices: true };
+    const proposal = engine.propose({ kind: "restart-slice", restarts }, documents);
+    if (!tree.isLarge) onProposed?.();
+    const first = await proposal;
+    if (first.ok) return { ...started, mayHaveSlices: tree.isLarge };
     // The tables contain a slice that may not be durable, so they cannot be used for another plan.
     if (first.code === "outcome-unknown") throw rejectionError(first, { invocationId: id });
   }
@@ -168,12 +183,10 @@ function hasPendingStop(tables: Tables, id: string): boolean {
 async function proposeAll(
   engine: EngineAccess,
   { root, callees }: RestartTree,
-  { documents, onProposed }: RestartOptions,
+  documents: RestartOptions["documents"],
 ): Promise<ApplyOutcome> {
   const before = callees.map(({ record }) => withoutAudit(engine).propose(record));
-  const own = engine.propose(root.record, documents);
-  onProposed?.();
-  const [outcome] = await Promise.all([own, ...before]);
+  const [outcome] = await Promise.all([engine.propose(root.record, documents), ...before]);
   return outcome;
 }
 
