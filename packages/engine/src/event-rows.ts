@@ -39,7 +39,6 @@ export type EventRow = {
   readonly origin?: CancelEventOrigin;
 };
 
-/** An event in its topic. */
 export type RetainedEventRow = EventRow & EventStatus;
 
 export type EventStatus = {

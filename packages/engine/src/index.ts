@@ -241,7 +241,7 @@ export type { InvocationColumns } from "./tables/packed-writes.ts";
 export { aliasKey } from "./tables/partition-tables.ts";
 export { firstOffset, splitStreamKey, streamKey } from "./tables/stream-list-tables.ts";
 export { indexSubscribers } from "./tables/subscribers.ts";
-export type { RowSource } from "./tables/table.ts";
+export { type RowSource, scanInPages } from "./tables/table.ts";
 export {
   documentKey,
   HANDLERS_BUCKET,

@@ -180,7 +180,6 @@ type Typed<Fields extends ActionLayout["fields"]> = {
   readonly [Name in keyof Fields]: ActionFieldTypes[Fields[Name]];
 };
 
-/** The record type for each entry of `ACTION_RECORDS`. */
 export type ActionRecords = {
   readonly [Kind in keyof typeof ACTION_RECORDS]: { readonly kind: Kind; readonly id: string } & Typed<
     (typeof ACTION_RECORDS)[Kind]["fields"]

@@ -66,7 +66,7 @@ export type InvokeMessage = {
   readonly isCancelled?: true | undefined;
   /** Set with `isCancelled` if the call has a cancellation rule, so that a shared or detached callee continues. */
   readonly hasRule?: true | undefined;
-  /** The key of the sender's document that receives the outcome. See `records/remote-starts.ts`. */
+  /** The key of the sender's document that receives the outcome. See `records/receive-messages.ts`. */
   readonly replyTo?: string | undefined;
   /** See `InvokeRecord`. */
   readonly replyIf?: string | undefined;

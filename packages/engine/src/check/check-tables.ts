@@ -6,7 +6,8 @@
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
 import { undeliveredResults } from "../rules/core/deferred-tasks.ts";
 import { isSliceTimer } from "../rules/core/work-budget.ts";
-import { isInBacklog } from "../rules/dispatch/backlog.ts";
+import { nextBacklogStep } from "../rules/dispatch/backlog-drain.ts";
+import { idAtBacklogPosition, isInBacklog } from "../rules/dispatch/backlog.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
 import { hasUnclaimedPromise } from "../rules/journal/unclaimed-promises.ts";
 import { areBucketsOpen, bucketPath, heldSlotBuckets, scopeBuckets } from "../rules/limits/limit-buckets.ts";
@@ -15,14 +16,13 @@ import { isWithinRate } from "../rules/limits/rate-limits.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
 import { outboxMessageKey } from "../tables/partition-tables.ts";
 import {
+  type Tables,
   HANDLERS_BUCKET,
   inboxKey,
   ROOT_BUCKET,
   splitObjectKey,
-  type Tables,
   toObjectKey,
 } from "../tables/tables.ts";
-import { BacklogInvariants } from "./check-backlog.ts";
 import { checkEventTables } from "./check-events.ts";
 import { SliceTimerCheck } from "./check-slice-timers.ts";
 import { StreamListInvariants } from "./check-streams-and-lists.ts";
@@ -74,7 +74,6 @@ export type TableProblem = {
 
 export type TableCheckReport = {
   readonly invocations: number;
-  /** Invocations by status. */
   readonly byStatus: Readonly<Record<string, number>>;
   readonly objects: number;
   readonly timers: number;
@@ -370,4 +369,52 @@ function isNextOfGroup(tables: Tables, row: Readonly<Invocation>): boolean {
   const group = key === undefined ? undefined : tables.groups.get(key);
   const status = group?.next === row.id ? tables.invocations.get(group.active)?.status : undefined;
   return status !== undefined && status !== "completed";
+}
+
+// Checks that the backlog agrees with the invocation rows, and that it will be served.
+
+class BacklogInvariants {
+  readonly #tables: Tables;
+  /** The number of invocations found, by queue. */
+  readonly #lengths = new Map<number, number>();
+  #running = 0;
+
+  constructor(tables: Tables) {
+    this.#tables = tables;
+  }
+
+  /** Counts an invocation. Returns its problem, if it has one. */
+  add(row: Readonly<Invocation>): string | undefined {
+    if (row.status === "running") this.#running += 1;
+    const position = row.extras?.backlog;
+    if (position === undefined) return undefined;
+    const [id, seq] = position;
+    this.#lengths.set(id, (this.#lengths.get(id) ?? 0) + 1);
+    if (row.status !== "ready" && row.status !== "backing-off")
+      return `is in the backlog, but is ${row.status}`;
+    const queue = this.#tables.backlog.queues.find((each) => each.id === id);
+    const isQueued =
+      queue?.deployment === (row.deployment ?? "") &&
+      queue.hasSlots === row.hasSlot &&
+      queue.head <= seq &&
+      idAtBacklogPosition(this.#tables, position) === row.id;
+    return isQueued ? undefined : "is missing from its queue in the backlog, so it would never start";
+  }
+
+  /** Yields the problems of the backlog itself. Call this after adding every invocation. */
+  *problems(): Generator<string, void, undefined> {
+    const tables = this.#tables;
+    const { running, queues, breakers, timer } = tables.backlog;
+    // The count can be lower, because earlier editions did not maintain it.
+    if (running > this.#running) yield `counts ${running} running invocations, expected ${this.#running}`;
+    for (const queue of queues) {
+      const name = `${queue.service}/${queue.handler}`;
+      if (queue.length !== this.#lengths.get(queue.id)) yield `has an incorrect count for ${name}`;
+      if (nextBacklogStep(tables, queue) !== undefined && tables.timers.get(timer) === undefined)
+        yield `has no timer, so the calls to ${name} would never start`;
+    }
+    for (const { deployment, throttle } of breakers)
+      if (throttle !== undefined && tables.timers.get(throttle.timer) === undefined)
+        yield `has no timer to probe the deployment ${deployment}`;
+  }
 }

@@ -14,7 +14,7 @@ import { checkRowVersion } from "./versioned-row-codec.ts";
 
 const CHUNK_FORMAT_VERSION = 3;
 /** The format used when no result is omitted, so that an older server can read the chunk. */
-const WHOLE_CHUNK_VERSION = 2;
+const FULL_CHUNK_VERSION = 2;
 /** The minimum size at which a result is omitted from the chunk, in bytes. */
 const LEFT_OUT_BYTES_MIN = 64;
 
@@ -56,7 +56,7 @@ export function encodeChunkParts(entries: readonly JournalEntry[], result?: Resu
   const location = locateResult(entries, result);
   // Discard any partial output of a failed write.
   writer.clear();
-  writer.byte(location === undefined ? WHOLE_CHUNK_VERSION : CHUNK_FORMAT_VERSION);
+  writer.byte(location === undefined ? FULL_CHUNK_VERSION : CHUNK_FORMAT_VERSION);
   if (location !== undefined) {
     writer.uint(location.index);
     writer.uint(location.offset);

@@ -121,7 +121,7 @@ export class PartitionSplitter {
       const { id, topic } = WAITER.decode(value);
       this.#count(this.#idOwner(id), topic);
     }
-    for (const [, value] of rows.all("meta", "batches/")) this.#placeBatch(EVENT_BATCH_CODEC.decode(value));
+    for (const [, value] of rows.all("meta", "batches/")) this.#assignBatch(EVENT_BATCH_CODEC.decode(value));
     yield* splitCancelLists(this.#old.tables.events, (id) => this.#idOwner(id));
     const tables: Record<string, (key: string, value: Uint8Array) => Copies> = {
       objects: (key, value) => this.#object(key, value),
@@ -214,7 +214,7 @@ export class PartitionSplitter {
   }
 
   /** A batch of events already has the ID of its future invocation, which must be with its key or group. */
-  #placeBatch({ id, target }: EventBatchRow): void {
+  #assignBatch({ id, target }: EventBatchRow): void {
     const { layout, tables } = this.#old;
     const group = callGroupKey({
       target,

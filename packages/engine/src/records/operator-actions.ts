@@ -14,9 +14,15 @@ import {
   previewCancel,
   previewKill,
 } from "./cancel-kill.ts";
-import { completeStep, previewCompleteStep } from "./complete-step.ts";
 import { previewMove } from "./move-invocation.ts";
-import { pauseRunning, previewPause, previewResume, resumeInvocation } from "./pause-resume.ts";
+import {
+  completeStep,
+  previewCompleteStep,
+  pauseRunning,
+  previewPause,
+  previewResume,
+  resumeInvocation,
+} from "./pause-resume.ts";
 import { previewPurge, purgeInvocation } from "./remove-invocations.ts";
 import { previewReschedule, rescheduleInvocation } from "./reschedule.ts";
 import { previewRestart, restartInvocation } from "./restart.ts";

@@ -1,4 +1,6 @@
 /** Pauses an invocation for an operator, and resumes it on its own deployment or on another one. */
+import { MessageType } from "@holdfast/protocol";
+
 import type { ApplyOutcome } from "../effect.ts";
 import type { ActionRecords } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
@@ -7,8 +9,8 @@ import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
 import {
   rejectCompleted,
   rejectNotFound,
-  rejectNotStarted,
   rejectRecord,
+  rejectNotStarted,
   UNCHANGED,
 } from "../rules/core/rejections.ts";
 import { bypassBreakerOnce } from "../rules/deployments/circuit-breaker.ts";
@@ -19,7 +21,8 @@ import { isInBacklog } from "../rules/dispatch/backlog.ts";
 import { releaseSlot } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
-import { pauseInvocation } from "../rules/lifecycle/attempt-end.ts";
+import { appendNotification } from "../rules/journal/journal.ts";
+import { resetFailureCounts, pauseInvocation } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /**
@@ -90,5 +93,41 @@ function keepDeployment(
   return rejectRecord(
     "invocation-runs-elsewhere",
     `The invocation ${id} is currently running on ${current}: pause it first, then resume it on ${requested}`,
+  );
+}
+
+// Completes a step of a paused invocation with a result supplied by an operator.
+
+/**
+ * Records the operator's result for the step. The step's own result cannot race with it, because messages from a paused
+ * invocation's attempts are rejected.
+ */
+export function completeStep(context: ApplyContext, record: ActionRecords["complete-step"]): ApplyOutcome {
+  const outcome = previewCompleteStep(context.tables, record);
+  if (!outcome.ok) return outcome;
+  const { id, completionId, result, staysPaused } = record;
+  const row = context.tables.invocations.edit(id);
+  row.open.delete(completionId);
+  // From now on only an operator can resume the invocation, as after a manual pause.
+  row.awaiting = undefined;
+  appendNotification(context, row, { type: MessageType.RunCompletion, completionId, result }, "admin");
+  if (staysPaused) return outcome;
+  resetFailureCounts(row);
+  return resumeInvocation(context, { kind: "resume", id, deployment: undefined });
+}
+
+export function previewCompleteStep(
+  tables: Tables,
+  { id, completionId }: ActionRecords["complete-step"],
+): ApplyOutcome {
+  const known = tables.invocations.get(id);
+  if (known === undefined) return rejectNotFound(id);
+  if (known.status === "completed") return rejectCompleted(id);
+  if (known.status !== "paused")
+    return rejectRecord("invocation-not-paused", `The invocation ${id} is ${known.status}, not paused`);
+  if (known.open.get(completionId)?.kind === "run") return { ok: true };
+  return rejectRecord(
+    "step-not-open",
+    `The invocation ${id} has no open step with completion ID ${completionId}`,
   );
 }

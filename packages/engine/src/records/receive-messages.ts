@@ -1,9 +1,15 @@
 /** Applies the messages of another partition, exactly once and in the order in which they were sent. */
-import { unreachable } from "../assert.ts";
+import { assert, unreachable } from "../assert.ts";
 import { decodePartitionMessage, readSentTime } from "../codec/partition-message-codec.ts";
 import type { ApplyOutcome } from "../effect.ts";
 import type { EmitEventMessage, EventMessage } from "../event-rows.ts";
-import type { PartitionMessage, ReceiveMessagesRecord, RemoteTaskMessage } from "../partition-rows.ts";
+import type {
+  InvokeMessage,
+  RemoteStartMessage,
+  PartitionMessage,
+  ReceiveMessagesRecord,
+  RemoteTaskMessage,
+} from "../partition-rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { TaskStack } from "../rules/core/deferred-tasks.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
@@ -15,20 +21,28 @@ import { wakeEventWaiters } from "../rules/journal/event-waits.ts";
 import { startCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
 import { continueDeadlockProbe } from "../rules/lifecycle/deadlock-probe.ts";
 import { runTask, runTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
+import { rejectFullInbox, submitInvocation, type Submission } from "../rules/lifecycle/submit.ts";
 import { advanceCancelClock } from "../rules/partitions/cancel-clock.ts";
-import { trimAckedOutbox, sendToPartition } from "../rules/partitions/partition-outbox.ts";
-import { toLocalTask } from "../rules/partitions/remote-tasks.ts";
+import { sendToPartition, trimAckedOutbox } from "../rules/partitions/partition-outbox.ts";
+import { addInvocationAlias, toLocalTask } from "../rules/partitions/remote-tasks.ts";
+import { applyScheduleReport } from "../rules/schedules/schedules.ts";
 import { confirmStreamWriter } from "../rules/streams/remote-streams.ts";
 import { appendStreamItems, closeLocalStepOutput, endLocalStream } from "../rules/streams/streams.ts";
+import type { ScheduleRunReport } from "../schedule-rows.ts";
 import { REPLY_BYTES_MAX } from "../settings.ts";
 import type { RemoteStreamMessage } from "../stream-list-rows.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
+import { aliasKey } from "../tables/partition-tables.ts";
+import { documentKey } from "../tables/tables.ts";
 import { applyRemoteReply } from "./attempt-messages/remote-call.ts";
 import { applySignalMessage } from "./attempt-messages/signal.ts";
+import { cancelInvocation, killInvocation } from "./cancel-kill.ts";
 import { applyConfigureMessage } from "./configuration.ts";
 import { acceptEvent } from "./emit-event.ts";
+import { applyInvoke } from "./invoke.ts";
 import { serveRemoteInvoke, serveRemoteLookup } from "./remote-requests.ts";
-import { applyRemoteStart, serveRemoteStart } from "./remote-starts.ts";
+import { findConflictingRun } from "./schedules-due.ts";
+import { storeDocuments } from "./store-documents.ts";
 
 /**
  * Ignores the messages that were already applied. The proposer bounds the number of messages, but each small request can cause
@@ -159,4 +173,76 @@ function acceptRemote(
   const resolved = starts.map((start, index) => ({ ...start, id: ids[index] ?? start.id }));
   acceptEvent(context, { ...event, value }, resolved);
   reportEventPressure(context);
+}
+
+// Starts the invocations of schedules, subscriptions and the database outbox that belong to this partition, and reports back.
+
+/** Returns false if the message has another sender. */
+function serveRemoteStart(
+  context: ApplyContext,
+  from: number,
+  message: InvokeMessage,
+  reservedId?: string,
+): boolean {
+  const { id, target, bytes: input, inputHash, idempotencyKey, startAt, source, extras, replyTo } = message;
+  if (replyTo === undefined && source.kind !== "schedule") return false;
+  const call = { id: reservedId ?? id, target, input, inputHash, idempotencyKey, startAt, source };
+  if (replyTo === undefined) startRun(context, from, id, call);
+  else if (source.kind === "subscription") {
+    // A full inbox cannot reject the record, because later records are already on their way. Only a conflict is reported.
+    const existing = submitAccepted(context, id, call);
+    if (existing !== undefined)
+      sendToPartition(context, from, {
+        kind: "start-outcome",
+        key: replyTo,
+        text: existing,
+        replyIf: message.replyIf,
+      });
+  } else {
+    const outcome = applyInvoke(context, { kind: "invoke", ...call, ...(extras && { extras }) });
+    const text = JSON.stringify(outcome.ok ? { ok: true } : outcome);
+    sendToPartition(context, from, { kind: "start-outcome", key: replyTo, text });
+  }
+  return true;
+}
+
+function startRun(context: ApplyContext, from: number, id: string, call: Submission): void {
+  const earlier = findConflictingRun(context.tables, call.target);
+  const rejection = rejectFullInbox(context, call);
+  const report: ScheduleRunReport =
+    earlier !== undefined
+      ? { why: "exists", detail: earlier }
+      : rejection === undefined
+        ? { startedAs: call.id }
+        : { why: "refused", detail: rejection.message };
+  // Report first, because an invocation can complete in the record that creates it.
+  sendToPartition(context, from, { kind: "run-report", schedule: call.source.id, id, report });
+  if ("startedAs" in report)
+    assert(submitAccepted(context, id, call) === undefined, "a new run already existed");
+}
+
+/** Returns the ID of the existing invocation, if there is one. `sentId` is the only ID that the sender knows. */
+function submitAccepted(context: ApplyContext, sentId: string, call: Submission): string | undefined {
+  const submitted = submitInvocation(context, { ...call, isAccepted: true });
+  assert(submitted.kind !== "refused", "an accepted call was rejected");
+  const { id, result } = submitted.row;
+  if (submitted.kind === "existed") return id;
+  if (id !== sentId && result === undefined) addInvocationAlias(context.tables, sentId, id);
+  return undefined;
+}
+
+function applyRemoteStart(context: ApplyContext, message: RemoteStartMessage): void {
+  const { tables } = context;
+  if (message.kind === "start-outcome") {
+    const { replyIf } = message;
+    if (replyIf === undefined || tables.documents.get(documentKey(replyIf)) !== undefined)
+      storeDocuments(tables, [message]);
+  } else if (message.kind === "run-report")
+    applyScheduleReport(context, message.schedule, message.id, message.report);
+  else {
+    const id = tables.partitions.aliases.get(aliasKey(message.id)) ?? message.id;
+    // A reserved ID can belong to another caller's run by now.
+    if (tables.invocations.get(id)?.source.kind === "schedule")
+      (message.how === "cancel" ? cancelInvocation : killInvocation)(context, id);
+  }
 }

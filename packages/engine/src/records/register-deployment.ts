@@ -100,7 +100,7 @@ function isSameRegistration(
   known: Readonly<DeploymentRow>,
   record: RegisterDeploymentRecord,
   manifest: EndpointManifest,
-  comparable: (manifest: EndpointManifest) => object = (whole) => whole,
+  comparable: (manifest: EndpointManifest) => object = (each) => each,
 ): boolean {
   const before = [comparable(known.manifest), known.headers, known.metadata];
   return JSON.stringify(before) === JSON.stringify([comparable(manifest), record.headers, record.metadata]);

@@ -17,7 +17,6 @@ import { joinRemoteCallee } from "./attempt-messages/remote-call.ts";
 import { applyRun, applySleep } from "./attempt-messages/steps.ts";
 
 export type PendingCommand = {
-  /** Index of the command. */
   readonly index: number;
   readonly completionId: number;
   readonly command: Command;

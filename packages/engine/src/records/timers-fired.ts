@@ -1,9 +1,10 @@
 /** Fires due timers. A timer fires once, because its row is removed first. */
-import { MessageType } from "@holdfast/protocol";
+import { type Failure, MessageType } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
-import type { SliceTimerKind, TimerRow } from "../rows.ts";
+import type { Invocation, SliceTimerKind, TimerRow } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { codedFailure } from "../rules/core/rejections.ts";
 import { isSliceTimer } from "../rules/core/work-budget.ts";
 import { drainBacklog, probeDeployment } from "../rules/dispatch/backlog-drain.ts";
 import { continueBucketDrain, continueBucketSweep } from "../rules/dispatch/bucket-sweeps.ts";
@@ -19,13 +20,13 @@ import { startDueInvocation, expireUnstarted } from "../rules/lifecycle/admissio
 import { continueCalleeWait } from "../rules/lifecycle/callee-wait.ts";
 import { continueCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
 import { cancelCall, cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
+import { completeInvocation } from "../rules/lifecycle/completion.ts";
 import { continueDeadlockSearches } from "../rules/lifecycle/deadlock.ts";
-import { failOutdatedRestart } from "../rules/lifecycle/fail-outdated-restart.ts";
 import { runTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
 import { continueSubscriberStarts, startEventBatch } from "../rules/lifecycle/start-subscribers.ts";
 import { dropEmptyBucket } from "../rules/limits/limit-buckets.ts";
 import { decayRateDebt, scheduleRateTimer } from "../rules/limits/rate-limits.ts";
-import { checkOutdatedState } from "../rules/restarts/state-validation.ts";
+import { changedStateReads, checkOutdatedState } from "../rules/restarts/state-validation.ts";
 import { removeList } from "../rules/streams/state-lists.ts";
 import { expireStream } from "../rules/streams/streams.ts";
 import { timerDue } from "../tables/tables.ts";
@@ -135,4 +136,38 @@ function passDeadline(context: ApplyContext, key: string, { id, completionId }: 
   }
   setExtras(row, { deadline: undefined });
   cancelCallTree(context, id, "", "timeout");
+}
+
+// Fails an outdated invocation. See `state-validation.ts`.
+
+const NAMES_MAX = 10;
+const NAME_LENGTH_MAX = 100;
+
+/** The callees of kept calls are not cancelled, because the next restart waits for them again. */
+export function failOutdatedRestart(context: ApplyContext, row: Invocation): void {
+  const { invocations } = context.tables;
+  const { id, source } = row;
+  const isEdited = row.extras?.isEdited === true;
+  setExtras(row, { isOutdated: true });
+  if (source.kind === "restart") {
+    setExtras(row, { partial: isEdited ? "edited" : "copy" });
+    const events = invocations.get(source.id)?.events ?? [];
+    if (events.some(({ kind, code }) => kind === "restarted" && code === id))
+      setExtras(invocations.edit(source.id), { outdatedRestart: { id, isEdited } });
+  }
+  completeInvocation(context, row, { kind: "failure", failure: outdatedFailure(row, isEdited) });
+}
+
+function outdatedFailure(row: Readonly<Invocation>, isEdited: boolean): Failure {
+  const { source } = row;
+  const changed = changedStateReads(row);
+  const names = changed
+    .slice(0, NAMES_MAX)
+    .map((name) => (name === "" ? "the set of keys" : JSON.stringify(name.slice(0, NAME_LENGTH_MAX))));
+  if (changed.length > NAMES_MAX) names.push(`${changed.length - NAMES_MAX} more`);
+  const remedy = isEdited ? `restart ${source.id} with the same edit and` : "restart with";
+  const message =
+    `The restart did not run, because state that the original invocation read has changed: ${names.join(", ")}. ` +
+    `If the kept results do not depend on that state, ${remedy} --reread-state`;
+  return codedFailure(409, "restart-unsafe", message);
 }

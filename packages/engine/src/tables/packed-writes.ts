@@ -151,7 +151,6 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return this.#count;
   }
 
-  /** Adds the writes of one row. */
   addRow(writes: readonly NewCheckpointWrite[]): WriteLocation {
     const size = writes.reduce((sum, write) => sum + maxWriteBytes(write), 0);
     const block = this.#blockFor(size);
@@ -340,7 +339,6 @@ function readColumns(
   };
 }
 
-/** Offset of the write's key. */
 function keyOffset(view: DataView, start: number): number {
   const at = start + HEADER_BYTES;
   if ((view.getUint8(start) & HAS_COLUMNS) === 0) return at;

@@ -387,27 +387,27 @@ export class Table<Row> {
     const storedFrom = (key: string): string | undefined =>
       this.#source.scan(this.#options.name, key, to, 1)[0]?.[0];
     let stored = storedFrom(from);
-    for (let place = 0; ;) {
-      const loaded = inMemory[place];
+    for (let index = 0; ;) {
+      const loaded = inMemory[index];
       const key = loaded === undefined || (stored !== undefined && stored < loaded) ? stored : loaded;
       if (key === undefined) return;
       const row = this.get(key);
       if (row !== undefined) yield [key, row];
-      if (key === loaded) place += 1;
+      if (key === loaded) index += 1;
       if (key === stored) stored = storedFrom(`${key}\u0000`);
     }
   }
 
   /**
    * Yields every row in memory, with `undefined` for deleted rows. These take precedence over the rows in the store.
-   * Decoding many sealed rows is slow, so `isWanted` can skip rows based on their columns.
+   * Decoding many sealed rows is slow, so `isNeeded` can skip rows based on their columns.
    */
   *loaded(
-    isWanted: (key: string, columns: InvocationColumns | undefined) => boolean = () => true,
+    isNeeded: (key: string, columns: InvocationColumns | undefined) => boolean = () => true,
   ): IterableIterator<readonly [string, Readonly<Row> | undefined]> {
     for (const [key, slot] of this.#slots) {
       const { sealed } = slot;
-      if (sealed === NOT_SEALED || isWanted(key, this.#writesWith(slot).columns(sealed)))
+      if (sealed === NOT_SEALED || isNeeded(key, this.#writesWith(slot).columns(sealed)))
         yield [key, this.#rowOf(key, slot)];
     }
   }

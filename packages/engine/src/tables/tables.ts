@@ -103,13 +103,10 @@ const SCOPE_MARK = "\u0001";
 export const ROOT_BUCKET = "lanes";
 /** The key of the root bucket of all services with limit rules. Like `ROOT_BUCKET`, it is a stored prefix. */
 export const HANDLERS_BUCKET = "shares";
-/** The key prefix of call groups. */
 export const CALL_GROUP_PREFIX = "groups/";
 
-/** The key prefix of documents. */
 const DOCUMENTS = "documents/";
 
-/** Key of a document's row. */
 export function documentKey(name: string): string {
   return DOCUMENTS + name;
 }

@@ -38,6 +38,7 @@ import { DeploymentChanges } from "./operations/deployments/deployment-changes.t
 import { resumeRestarts } from "./operations/restart/sliced-restart.ts";
 import { RollbackExecutor } from "./operations/rollback/rollback-executor.ts";
 import { serveAdminProcedures } from "./partition-procedures.ts";
+import { registerInEitherApi, updateInEitherApi } from "./restate/deployments.ts";
 import { patchInvocationRoute } from "./restate/invocations.ts";
 import { putRulesInEitherApi } from "./restate/limit-rules.ts";
 import {
@@ -48,8 +49,7 @@ import {
   type RestateRoute,
 } from "./restate/request-context.ts";
 import { RestateRefusal, sendRestateError } from "./restate/restate-errors.ts";
-import { restateRoutes } from "./restate/routes.ts";
-import { getVersion, registerInEitherApi, updateInEitherApi } from "./restate/unversioned-routes.ts";
+import { restateRoutes, getVersion } from "./restate/routes.ts";
 import type { AdminSettings } from "./routes/admin-settings.ts";
 import * as rules from "./routes/configuration/limit-rules.ts";
 import { deleteTag, listTags, putTags } from "./routes/configuration/tags.ts";
@@ -61,15 +61,13 @@ import {
 import * as deployments from "./routes/deployments/deployments.ts";
 import { listReleases, getService, listServices } from "./routes/deployments/services.ts";
 import * as actions from "./routes/invocations/action-routes.ts";
+import { sendToHandler } from "./routes/invocations/action-routes.ts";
 import * as invocations from "./routes/invocations/invocations.ts";
-import { sendToHandler } from "./routes/invocations/operator-sends.ts";
-import { listAudit } from "./routes/monitoring/audit-route.ts";
 import { getChangeFeed } from "./routes/monitoring/change-feed.ts";
-import { getHistory } from "./routes/monitoring/history-route.ts";
+import { listAudit, getHistory } from "./routes/monitoring/history-route.ts";
 import * as incidents from "./routes/monitoring/incidents-route.ts";
 import { forwardToOwner } from "./routes/partition-routing.ts";
-import { handleQuery } from "./routes/queries/query-route.ts";
-import { search } from "./routes/queries/search-route.ts";
+import { handleQuery, search } from "./routes/queries/query-route.ts";
 import {
   withInspection,
   type AdminExchange,
@@ -77,18 +75,25 @@ import {
   type AdminScope,
   requireRole,
   requiredRole,
-  type PartitionRouting,
   type RouteOptions,
   type RouteDeclaration,
+  routingOf,
 } from "./routes/request-context.ts";
 import { getBackup } from "./routes/server/backup-route.ts";
-import { getCluster, handOver } from "./routes/server/cluster-routes.ts";
 import { isConsoleRequest, sendConsole } from "./routes/server/console-page.ts";
 import * as server from "./routes/server/server-info.ts";
+import { getCluster, handOver } from "./routes/server/server-info.ts";
 import { deleteList, getListItems, listLists } from "./routes/state/lists.ts";
-import { getQueue, listObjects } from "./routes/state/objects.ts";
 import { completePromise, getPromise, listPromises } from "./routes/state/promises.ts";
-import { clearState, getState, listState, patchState, putState } from "./routes/state/state.ts";
+import {
+  getQueue,
+  listObjects,
+  clearState,
+  getState,
+  listState,
+  patchState,
+  putState,
+} from "./routes/state/state.ts";
 import { deleteStreams, listStreams } from "./routes/state/streams.ts";
 import { deleteEvents, listEvents, redeliverEvents } from "./routes/triggers/event-routes.ts";
 import * as kafka from "./routes/triggers/kafka-routes.ts";
@@ -98,7 +103,7 @@ import * as webhookQueue from "./routes/triggers/webhook-queue-routes.ts";
 /** Responses for paths with these prefixes may be streamed, which only Node's HTTP server supports. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];
 
-type Row = readonly [methods: string, pattern: string, Role, PartitionRouting, AdminRoute, RouteOptions?];
+type Row = readonly [methods: string, pattern: string, Role, AdminRoute, RouteOptions?];
 
 const PARSES_BODY: RouteOptions = { parsesBody: true };
 const purgeJournal = asAdminRoute(patchInvocationRoute("purge-journal"));
@@ -106,135 +111,120 @@ const restartAsNew = asAdminRoute(patchInvocationRoute("restart-as-new"));
 
 /** If two routes match, the first one wins. */
 const ROUTES: readonly Row[] = [
-  ["GET", "/health", "viewer", "merged", server.getHealth],
-  ["GET", "/counts", "viewer", "merged", server.getCounts],
-  ["GET", "/search", "viewer", "merged", search],
-  ["GET", "/metrics", "viewer", "merged", server.getMetrics],
-  ["GET", "/incidents", "viewer", "merged", incidents.getIncidents],
-  ["GET", "/incidents/:id", "viewer", "merged", incidents.getIncident],
-  ["POST", "/incidents/:id/acknowledge", "operator", "merged", incidents.acknowledgeIncident],
-  ["POST", "/incidents/:id/unacknowledge", "operator", "merged", incidents.unacknowledgeIncident],
-  ["POST", "/alerts/test", "operator", "coordinator", incidents.testAlerts],
-  ["GET", "/history", "viewer", "merged", getHistory],
-  ["GET", "/version", "viewer", "coordinator", getVersion],
-  ["GET", "/whoami", "viewer", "coordinator", server.getIdentity],
-  ["GET", "/cluster", "viewer", "merged", getCluster],
-  ["POST", "/cluster/hand-over", "operator", "merged", handOver],
-  ["GET", "/limits", "viewer", "coordinator", server.getLimits],
-  ["GET", "/limits/rules", "viewer", "coordinator", rules.listLimitRules],
-  ["PUT", "/limits/rules", "operator", "coordinator", putRulesInEitherApi],
-  ["DELETE", "/limits/rules", "operator", "coordinator", rules.deleteLimitRule],
-  ["POST", "/limits/rules/pause", "operator", "coordinator", rules.pauseLimitRule],
-  ["POST", "/limits/rules/resume", "operator", "coordinator", rules.resumeLimitRule],
-  ["POST", "/query", "viewer", "coordinator", handleQuery],
-  ...API_VERSIONS.map((version): Row => ["POST", `/v${version}/query`, "viewer", "coordinator", handleQuery]),
-  ["GET", "/config", "viewer", "coordinator", server.getConfig],
-  ["GET", "/audit", "viewer", "merged", listAudit],
+  ["GET", "/health", "viewer", server.getHealth],
+  ["GET", "/counts", "viewer", server.getCounts],
+  ["GET", "/search", "viewer", search],
+  ["GET", "/metrics", "viewer", server.getMetrics],
+  ["GET", "/incidents", "viewer", incidents.getIncidents],
+  ["GET", "/incidents/:id", "viewer", incidents.getIncident],
+  ["POST", "/incidents/:id/acknowledge", "operator", incidents.acknowledgeIncident],
+  ["POST", "/incidents/:id/unacknowledge", "operator", incidents.unacknowledgeIncident],
+  ["POST", "/alerts/test", "operator", incidents.testAlerts],
+  ["GET", "/history", "viewer", getHistory],
+  ["GET", "/version", "viewer", getVersion],
+  ["GET", "/whoami", "viewer", server.getIdentity],
+  ["GET", "/cluster", "viewer", getCluster],
+  ["POST", "/cluster/hand-over", "operator", handOver],
+  ["GET", "/limits", "viewer", server.getLimits],
+  ["GET", "/limits/rules", "viewer", rules.listLimitRules],
+  ["PUT", "/limits/rules", "operator", putRulesInEitherApi],
+  ["DELETE", "/limits/rules", "operator", rules.deleteLimitRule],
+  ["POST", "/limits/rules/pause", "operator", rules.pauseLimitRule],
+  ["POST", "/limits/rules/resume", "operator", rules.resumeLimitRule],
+  ["POST", "/query", "viewer", handleQuery],
+  ...API_VERSIONS.map((version): Row => ["POST", `/v${version}/query`, "viewer", handleQuery]),
+  ["GET", "/config", "viewer", server.getConfig],
+  ["GET", "/audit", "viewer", listAudit],
   // A backup contains every payload, and the key that signs requests to handlers.
-  ["GET", "/backup", "admin", "coordinator", getBackup],
-  ["GET", "/changes", "viewer", "merged", getChangeFeed],
-  ["GET", "/deployments", "viewer", "merged", deployments.listDeployments],
-  ["POST", "/deployments", "operator", "merged", registerInEitherApi],
-  ["GET", "/deployments/since", "viewer", "merged", deployments.listSinceNames],
-  ["GET", "/deployments/unserved", "viewer", "merged", deployments.getUnserved],
-  ["GET", "/deployments/:id", "viewer", "merged", deployments.getDeployment],
-  ["PATCH", "/deployments/:id", "operator", "merged", updateInEitherApi],
+  ["GET", "/backup", "admin", getBackup],
+  ["GET", "/changes", "viewer", getChangeFeed],
+  ["GET", "/deployments", "viewer", deployments.listDeployments],
+  ["POST", "/deployments", "operator", registerInEitherApi],
+  ["GET", "/deployments/since", "viewer", deployments.listSinceNames],
+  ["GET", "/deployments/unserved", "viewer", deployments.getUnserved],
+  ["GET", "/deployments/:id", "viewer", deployments.getDeployment],
+  ["PATCH", "/deployments/:id", "operator", updateInEitherApi],
   // With `force`, in-flight invocations can lose their deployment.
-  [
-    "DELETE",
-    "/deployments/:id",
-    "operator",
-    "merged",
-    deployments.removeDeployment,
-    { roleIfForced: "admin" },
-  ],
+  ["DELETE", "/deployments/:id", "operator", deployments.removeDeployment, { roleIfForced: "admin" }],
   // A compatibility check needs the operator role, because it sends journals to an address that the caller chooses.
-  ["POST", "/check", "operator", "merged", checkCompatibility],
-  ["POST", "/check/triggers", "operator", "coordinator", checkTriggers],
-  ["POST", "/journals", "operator", "merged", sendJournals],
-  ["GET", "/services", "viewer", "merged", listServices],
-  ["GET", "/services/:service", "viewer", "merged", getService],
-  ["GET", "/services/:service/releases", "viewer", "merged", listReleases],
-  ["POST", "/deployments/:id/activate", "operator", "merged", deployments.activateDeployment],
-  ["POST", "/services/:service/roll-back", "operator", "merged", deployments.rollBackService],
+  ["POST", "/check", "operator", checkCompatibility],
+  ["POST", "/check/triggers", "operator", checkTriggers],
+  ["POST", "/journals", "operator", sendJournals],
+  ["GET", "/services", "viewer", listServices],
+  ["GET", "/services/:service", "viewer", getService],
+  ["GET", "/services/:service/releases", "viewer", listReleases],
+  ["POST", "/deployments/:id/activate", "operator", deployments.activateDeployment],
+  ["POST", "/services/:service/roll-back", "operator", deployments.rollBackService],
   // This route forwards the request itself.
-  [
-    "POST",
-    "/services/:service/handlers/:handler/send",
-    "operator",
-    "coordinator",
-    sendToHandler,
-    PARSES_BODY,
-  ],
-  ["GET", "/schedules", "viewer", "coordinator", scheduleRoutes.list],
-  ["POST", "/schedules", "operator", "coordinator", scheduleRoutes.create],
-  ["GET", "/schedules/:name", "viewer", "coordinator", scheduleRoutes.get],
-  ["PATCH", "/schedules/:name", "operator", "coordinator", scheduleRoutes.update],
-  ["DELETE", "/schedules/:name", "operator", "coordinator", scheduleRoutes.delete],
-  ["POST", "/schedules/:name/pause", "operator", "coordinator", scheduleRoutes.pause],
-  ["POST", "/schedules/:name/resume", "operator", "coordinator", scheduleRoutes.resume],
-  ["POST", "/schedules/:name/run", "operator", "coordinator", scheduleRoutes.run],
-  ["POST", "/schedules/:name/backfill", "operator", "coordinator", scheduleRoutes.backfill],
-  ["GET", "/events", "viewer", "coordinator", listEvents],
-  ["DELETE", "/events", "operator", "coordinator", deleteEvents],
-  ["POST", "/events/redeliver", "operator", "coordinator", redeliverEvents],
-  ["GET", "/subscriptions", "viewer", "coordinator", kafka.listSubscriptions],
-  ["POST", "/subscriptions", "operator", "coordinator", kafka.createSubscription],
-  ["GET", "/subscriptions/:id", "viewer", "coordinator", kafka.getSubscription],
-  ["PATCH", "/subscriptions/:id", "operator", "coordinator", kafka.updateSubscription],
-  ["DELETE", "/subscriptions/:id", "operator", "coordinator", kafka.deleteSubscription],
-  ["GET", "/kafka-clusters", "viewer", "coordinator", kafka.listKafkaClusters],
+  ["POST", "/services/:service/handlers/:handler/send", "operator", sendToHandler, PARSES_BODY],
+  ["GET", "/schedules", "viewer", scheduleRoutes.list],
+  ["POST", "/schedules", "operator", scheduleRoutes.create],
+  ["GET", "/schedules/:name", "viewer", scheduleRoutes.get],
+  ["PATCH", "/schedules/:name", "operator", scheduleRoutes.update],
+  ["DELETE", "/schedules/:name", "operator", scheduleRoutes.delete],
+  ["POST", "/schedules/:name/pause", "operator", scheduleRoutes.pause],
+  ["POST", "/schedules/:name/resume", "operator", scheduleRoutes.resume],
+  ["POST", "/schedules/:name/run", "operator", scheduleRoutes.run],
+  ["POST", "/schedules/:name/backfill", "operator", scheduleRoutes.backfill],
+  ["GET", "/events", "viewer", listEvents],
+  ["DELETE", "/events", "operator", deleteEvents],
+  ["POST", "/events/redeliver", "operator", redeliverEvents],
+  ["GET", "/subscriptions", "viewer", kafka.listSubscriptions],
+  ["POST", "/subscriptions", "operator", kafka.createSubscription],
+  ["GET", "/subscriptions/:id", "viewer", kafka.getSubscription],
+  ["PATCH", "/subscriptions/:id", "operator", kafka.updateSubscription],
+  ["DELETE", "/subscriptions/:id", "operator", kafka.deleteSubscription],
+  ["GET", "/kafka-clusters", "viewer", kafka.listKafkaClusters],
   // A cluster determines where stored credentials are sent, and which certificate files the server reads.
-  ["POST", "/kafka-clusters", "admin", "coordinator", kafka.createKafkaCluster],
-  ["GET", "/kafka-clusters/:name", "viewer", "coordinator", kafka.getKafkaCluster],
-  ["PATCH", "/kafka-clusters/:name", "admin", "coordinator", kafka.updateKafkaCluster],
-  ["DELETE", "/kafka-clusters/:name", "admin", "coordinator", kafka.deleteKafkaCluster],
-  ["GET", "/webhook-queue", "viewer", "merged", webhookQueue.listQueuedDeliveries],
-  ["DELETE", "/webhook-queue", "operator", "merged", webhookQueue.deleteQueuedDeliveries],
-  ["POST", "/webhook-queue/retry", "operator", "merged", webhookQueue.retryQueuedDeliveries],
-  ["GET", "/tags", "viewer", "coordinator", listTags],
-  ["PUT", "/tags", "operator", "coordinator", putTags],
-  ["DELETE", "/tags", "operator", "coordinator", deleteTag],
-  ["GET", "/objects", "viewer", "merged", listObjects],
-  ["GET", "/decisions", "viewer", "merged", invocations.listDecisions],
-  ["POST", "/awakeables/:id/:verb", "operator", "awakeable", invocations.settleAwakeable, PARSES_BODY],
-  ["GET", "/invocations", "viewer", "merged", invocations.listInvocations],
-  ["GET", "/invocations/count", "viewer", "merged", invocations.getInvocationCounts],
-  ["GET", "/invocations/failures", "viewer", "merged", invocations.getFailures],
-  ["GET", "/invocations/bulk", "viewer", "merged", actions.listBulk],
+  ["POST", "/kafka-clusters", "admin", kafka.createKafkaCluster],
+  ["GET", "/kafka-clusters/:name", "viewer", kafka.getKafkaCluster],
+  ["PATCH", "/kafka-clusters/:name", "admin", kafka.updateKafkaCluster],
+  ["DELETE", "/kafka-clusters/:name", "admin", kafka.deleteKafkaCluster],
+  ["GET", "/webhook-queue", "viewer", webhookQueue.listQueuedDeliveries],
+  ["DELETE", "/webhook-queue", "operator", webhookQueue.deleteQueuedDeliveries],
+  ["POST", "/webhook-queue/retry", "operator", webhookQueue.retryQueuedDeliveries],
+  ["GET", "/tags", "viewer", listTags],
+  ["PUT", "/tags", "operator", putTags],
+  ["DELETE", "/tags", "operator", deleteTag],
+  ["GET", "/objects", "viewer", listObjects],
+  ["GET", "/decisions", "viewer", invocations.listDecisions],
+  ["POST", "/awakeables/:id/:verb", "operator", invocations.settleAwakeable, PARSES_BODY],
+  ["GET", "/invocations", "viewer", invocations.listInvocations],
+  ["GET", "/invocations/count", "viewer", invocations.getInvocationCounts],
+  ["GET", "/invocations/failures", "viewer", invocations.getFailures],
+  ["GET", "/invocations/bulk", "viewer", actions.listBulk],
   // An action's entry in the action table may require a higher role.
-  ["POST", "/invocations/bulk", "operator", "merged", actions.startBulk],
-  ["GET", "/invocations/bulk/:id", "viewer", "merged", actions.getBulk],
-  ["DELETE", "/invocations/bulk/:id", "operator", "merged", actions.stopBulk],
-  ["GET", "/invocations/:id", "viewer", "invocation", invocations.getInvocation],
-  ["GET", "/invocations/:id/tree", "viewer", "merged", invocations.getCallTree],
-  ["GET", "/invocations/:id/step-output", "operator", "invocation", invocations.getStepOutput],
-  ["GET", "/invocations/:id/journal", "viewer", "invocation", invocations.getJournal],
-  ["GET", "/invocations/:id/journal/:index", "operator", "invocation", invocations.getPayload],
-  ["PATCH", "/invocations/:id/purge-journal", "operator", "invocation", purgeJournal],
-  ["PATCH", "/invocations/:id/restart-as-new", "operator", "invocation", restartAsNew],
-  ["POST PATCH", "/invocations/:id/:action", "operator", "invocation", actions.actOnInvocation],
-  ["GET", "/services/:service/state", "viewer", "merged", listState],
-  ["GET", "/services/:service/state/:key", "viewer", "key", getState],
-  ["PUT", "/services/:service/state/:key", "operator", "key", putState, PARSES_BODY],
-  ["PATCH", "/services/:service/state/:key", "operator", "key", patchState, PARSES_BODY],
-  ["DELETE", "/services/:service/state/:key", "operator", "key", clearState],
-  ["GET", "/lists", "viewer", "merged", listLists],
-  ["GET", "/services/:service/lists/:key", "viewer", "key", getListItems],
-  ["DELETE", "/services/:service/lists/:key", "operator", "key", deleteList],
-  ["GET", "/streams", "viewer", "merged", listStreams],
-  ["POST", "/streams/bulk-delete", "operator", "merged", deleteStreams],
-  ["GET", "/services/:service/queue/:key", "viewer", "key", getQueue],
-  ["GET", "/services/:service/promises/:key", "viewer", "key", listPromises],
-  ["GET", "/services/:service/promises/:key/:name", "viewer", "key", getPromise],
-  ["POST", "/services/:service/promises/:key/:name/:verb", "operator", "key", completePromise, PARSES_BODY],
+  ["POST", "/invocations/bulk", "operator", actions.startBulk],
+  ["GET", "/invocations/bulk/:id", "viewer", actions.getBulk],
+  ["DELETE", "/invocations/bulk/:id", "operator", actions.stopBulk],
+  ["GET", "/invocations/:id", "viewer", invocations.getInvocation],
+  ["GET", "/invocations/:id/tree", "viewer", invocations.getCallTree, { routing: "coordinator" }],
+  ["GET", "/invocations/:id/step-output", "operator", invocations.getStepOutput],
+  ["GET", "/invocations/:id/journal", "viewer", invocations.getJournal],
+  ["GET", "/invocations/:id/journal/:index", "operator", invocations.getPayload],
+  ["PATCH", "/invocations/:id/purge-journal", "operator", purgeJournal],
+  ["PATCH", "/invocations/:id/restart-as-new", "operator", restartAsNew],
+  ["POST PATCH", "/invocations/:id/:action", "operator", actions.actOnInvocation],
+  ["GET", "/services/:service/state", "viewer", listState],
+  ["GET", "/services/:service/state/:key", "viewer", getState],
+  ["PUT", "/services/:service/state/:key", "operator", putState, PARSES_BODY],
+  ["PATCH", "/services/:service/state/:key", "operator", patchState, PARSES_BODY],
+  ["DELETE", "/services/:service/state/:key", "operator", clearState],
+  ["GET", "/lists", "viewer", listLists],
+  ["GET", "/services/:service/lists/:key", "viewer", getListItems],
+  ["DELETE", "/services/:service/lists/:key", "operator", deleteList],
+  ["GET", "/streams", "viewer", listStreams],
+  ["POST", "/streams/bulk-delete", "operator", deleteStreams],
+  ["GET", "/services/:service/queue/:key", "viewer", getQueue],
+  ["GET", "/services/:service/promises/:key", "viewer", listPromises],
+  ["GET", "/services/:service/promises/:key/:name", "viewer", getPromise],
+  ["POST", "/services/:service/promises/:key/:name/:verb", "operator", completePromise, PARSES_BODY],
 ];
 
 export const adminRoutes: Router<RouteDeclaration> = new Router();
-for (const [methods, pattern, role, routing, handler, options] of ROUTES)
-  adminRoutes.on(methods, pattern, { role, routing, handler, ...options });
+for (const [methods, pattern, role, handler, options] of ROUTES)
+  adminRoutes.on(methods, pattern, { role, routing: routingOf(pattern), handler, ...options });
 
-/** The default retention limits of the audit log. */
 const DEFAULT_AUDIT_LIMITS: AuditLimits = { keptMs: 365 * 86_400_000, entriesMax: 10_000 };
 
 /** Resumes the work that an earlier process left, and serves the requests of other partitions. */
@@ -306,12 +296,12 @@ export function createAdmin(
       const { params } = found;
       api = found.api;
       requireRole(identity, requiredRole(found.handler, query));
-      const theirs = isWriteRequest(method, segments)
+      const requestEngine = isWriteRequest(method, segments)
         ? auditedEngine(engine, scope.audit, known, (entry) => settings.onAction?.(changeLogEntry(entry)))
         : engine;
       const limit = { bytesMax: settings.bodyBytesMax, name: "admin.bodyBytesMax", budget: settings.budget };
       const withBody = (body: Uint8Array): void => {
-        const who = { engine: theirs, operator: known, onRejected };
+        const who = { engine: requestEngine, operator: known, onRejected };
         respond(found.handler, { ...scope, ...who, req, res, params, query, body }).catch(reject);
       };
       readBody(req, limit, withBody, reject);
@@ -330,11 +320,17 @@ type FoundRoute = RouteMatch<RouteDeclaration> & { readonly api: ApiKind };
  * routes.
  */
 function findRoute(method: string, segments: readonly string[]): FoundRoute {
-  const ours = adminRoutes.peek(method, segments);
-  if (ours !== undefined) return { ...ours, api: "holdfast" };
+  const own = adminRoutes.peek(method, segments);
+  if (own !== undefined) return { ...own, api: "holdfast" };
   const versioned = versionedPath(segments);
   if (versioned !== undefined) {
-    if (versioned.apiVersion === undefined) throw unknownVersion(segments[0]);
+    if (versioned.apiVersion === undefined) {
+      const known = API_VERSIONS.map((number) => `v${number}`).join(", ");
+      throw new RestateRefusal(
+        400,
+        `Unsupported admin API version ${segments[0]}; supported versions: ${known}`,
+      );
+    }
     return fromRestate(restateRoutes.find(method, versioned.segments), versioned.apiVersion);
   }
   const restates = restateRoutes.peek(method, segments);
@@ -353,11 +349,6 @@ function fromRestate(
   version?: ApiVersion,
 ): FoundRoute {
   return { ...found, api: "restate", handler: { ...route, handler: asAdminRoute(route.handler, version) } };
-}
-
-function unknownVersion(version: string | undefined): RestateRefusal {
-  const known = API_VERSIONS.map((number) => `v${number}`).join(", ");
-  return new RestateRefusal(400, `Unsupported admin API version ${version}; supported versions: ${known}`);
 }
 
 async function respond(

@@ -10,10 +10,15 @@ export { ownedBackups, type BackupOwnerEngine } from "./operations/backup/owned-
 export { type BackedUpPartition, PartitionBackups } from "./operations/backup/partition-backup.ts";
 export type { S3Options } from "./operations/backup/s3-address.ts";
 export { type BackupState, ScheduledBackups } from "./operations/backup/scheduled-backups.ts";
-export { isUnresponsive } from "./operations/deployments/deployment-probe.ts";
-export { measureProblems, problemKey, serverProblems } from "./operations/health/server-problems.ts";
+export { isUnresponsive } from "./operations/deployments/deployment-lookup.ts";
+export {
+  measureProblems,
+  measureWebhookQueue,
+  problemKey,
+  serverProblems,
+  webhookQueueProblems,
+} from "./operations/health/server-problems.ts";
 export { READ_METRICS } from "./operations/health/server-status.ts";
-export { measureWebhookQueue, webhookQueueProblems } from "./operations/health/webhook-queue-health.ts";
 export { findBreakingChange, releaseHandler } from "./operations/history/breaking-changes.ts";
 export { MetricsHistory, stepSeriesName } from "./operations/history/metrics-history.ts";
 export {

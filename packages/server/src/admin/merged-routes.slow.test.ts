@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { mergeByText, mergePages } from "./operations/pagination/merge-pages.ts";
+import { compareStrings, mergePages, mergePartitionPages } from "./operations/pagination/merge-pages.ts";
 import { partitionedAdmin } from "./testing/partitioned-admin.ts";
 
 const box = object("box", {
@@ -25,7 +25,7 @@ it("does not pass the end of a partition whose page is short", () => {
     { rows: [row("a"), row("d")], end: undefined },
     { rows: [], end: "b" },
   ];
-  assert.deepEqual(mergeByText(runs, 10), { items: ["a"], nextCursor: "b" });
+  assert.deepEqual(mergePartitionPages(runs, 10, compareStrings, String), { items: ["a"], nextCursor: "b" });
 });
 
 it("keeps the page of the only partition unchanged", () => {

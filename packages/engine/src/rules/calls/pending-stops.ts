@@ -124,7 +124,6 @@ export function forwardPendingStop(context: ApplyContext, row: Invocation): void
     deferTasks(context, propagateCancel(tables, row), { stopped: row.id });
 }
 
-/** Returns the tasks that propagate the kill of an invocation. */
 export function killPropagationTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
   return toKillTasks("kill", row.id, listCallees(tables, row)).concat(calleeKillTasks(tables, row));
 }

@@ -1,9 +1,9 @@
-/** The context that is passed to every function of the state machine. */
 import type { Effect } from "../../effect.ts";
 import type { NewEvent } from "../../event-rows.ts";
-import type { Invocation, InvocationExtras, InvocationStatus } from "../../rows.ts";
+import type { IdlePeriod, Invocation, InvocationStatus, InvocationExtras } from "../../rows.ts";
+import { IDLE_PERIODS_MAX } from "../../settings.ts";
 import { toObjectKey, type Tables } from "../../tables/tables.ts";
-import { recordIdlePeriod } from "./idle-periods.ts";
+/** The context that is passed to every function of the state machine. */
 
 /**
  * Observes invocations in order to count events. The tables do not depend on the watcher, so a replay without one gives the
@@ -69,3 +69,37 @@ export function setExtras(
  * is recorded.
  */
 export type Rejection = { readonly code: string; readonly message: string };
+
+// Records the periods in which an invocation had no attempt, so that operators can see how the invocation spent its time.
+
+const BREAKS: ReadonlySet<InvocationStatus> = new Set<IdlePeriod["why"]>([
+  "suspended",
+  "ready",
+  "backing-off",
+  "paused",
+]);
+
+/** Updates the breaks on a status change. `status` is the new status. */
+function recordIdlePeriod({ breaks }: Invocation, status: InvocationStatus, at: number): void {
+  const last = breaks.at(-1);
+  if (last?.to === 0) {
+    breaks.pop();
+    if (at > last.from) breaks.push({ ...last, to: at });
+  }
+  if (!BREAKS.has(status)) return;
+  if (breaks.length === IDLE_PERIODS_MAX) joinNearest(breaks);
+  breaks.push({ why: status as IdlePeriod["why"], from: at, to: 0 });
+}
+
+/** Merges the two breaks with the shortest gap between them. The result takes the reason of the longer break. */
+function joinNearest(breaks: IdlePeriod[]): void {
+  const gapAfter = (index: number): number =>
+    (breaks[index + 1]?.from ?? Infinity) - (breaks[index]?.to ?? 0);
+  let nearest = 0;
+  for (let index = 1; index < breaks.length - 1; index++)
+    if (gapAfter(index) < gapAfter(nearest)) nearest = index;
+  const [one, other] = breaks.slice(nearest, nearest + 2);
+  if (one === undefined || other === undefined) return;
+  const { why } = one.to - one.from >= other.to - other.from ? one : other;
+  breaks.splice(nearest, 2, { why, from: one.from, to: other.to });
+}

@@ -40,7 +40,6 @@ export function clearTimer(context: ApplyContext, key: string): void {
   context.effects.push({ kind: "clear-timer", key });
 }
 
-/** Removes the timer of a row, if it has one. */
 export function clearRowTimer(context: ApplyContext, row: { timer: string }): void {
   if (row.timer !== "") clearTimer(context, row.timer);
   row.timer = "";

@@ -30,7 +30,6 @@ export function spendBudget(context: ApplyContext): boolean {
 /** Copying this many bytes costs one unit. */
 const UNIT_BYTES = 64 * 1024;
 
-/** Charges the record's budget for a copy of a value. */
 export function spendCopyBudget(context: ApplyContext, value: Uint8Array): void {
   context.budget -= Math.floor(value.length / UNIT_BYTES);
 }

@@ -16,7 +16,6 @@ export type SettleResult =
   | { readonly kind: "already"; readonly result: Result }
   | { readonly kind: "closed" };
 
-/** A promise of a workflow. */
 export type PromiseName = ObjectName & { readonly name: string };
 
 function closedFailure(target: ObjectName): Failure {

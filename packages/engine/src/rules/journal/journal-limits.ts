@@ -82,7 +82,6 @@ export function isUndoing(row: Readonly<Invocation>): boolean {
   return pendingStepNames(row).some((name) => isNamedUndoStep(row, name));
 }
 
-/** Returns true if the journal exceeds its limits. */
 export function exceedsJournalLimits(settings: ApplySettings, row: Readonly<Invocation>): boolean {
   if (!mayJournalBeFull(settings, row) || !hasBehavior(settings, "journalMargin")) return false;
   const { entries, bytes } = journalLimits(settings, row);

@@ -34,7 +34,6 @@ export function bucketPath(bucket: string | undefined): string[] {
   return path;
 }
 
-/** Returns the leaf bucket for a scope and a limit key. */
 export function leafScopeBucket({
   scope,
   limitKey,
@@ -145,7 +144,6 @@ export function countAttemptStart(context: ApplyContext, buckets: readonly strin
   }
 }
 
-/** Releases a slot in each bucket. */
 export function returnSlots(tables: Tables, buckets: readonly string[]): void {
   for (const bucket of buckets) {
     const row = tables.buckets.edit(bucket);

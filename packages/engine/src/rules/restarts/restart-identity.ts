@@ -155,7 +155,6 @@ export function inFlightRestart(tables: Tables, row: Readonly<Invocation>): Read
   return successor;
 }
 
-/** Returns the id of this invocation's latest restart. */
 export function latestRestartId({ events }: Readonly<Invocation>): string | undefined {
   return events.findLast(({ kind }) => kind === "restarted")?.code;
 }

@@ -3,7 +3,7 @@
 import { documentedPath } from "../../base/index.ts";
 import { ARROW_STREAM_TYPE } from "../../sql/index.ts";
 import { INVOCATION_CHANGES } from "./invocation-changes.ts";
-import { ERROR_REF, jsonContent, OPENAPI_SCHEMAS, type Schema, type SchemaName } from "./openapi-schemas.ts";
+import { ERROR_REF, jsonContent, OPENAPI_SCHEMAS, type Schema } from "./openapi-schemas.ts";
 import type { ApiVersion } from "./request-context.ts";
 
 /** The parameters and responses of a route. All errors have the same form. */
@@ -12,12 +12,11 @@ export type RouteDescription = {
   readonly id: string;
   readonly summary: string;
   readonly query?: ReadonlyArray<keyof typeof QUERY_PARAMETERS>;
-  readonly body?: SchemaName | "bytes";
+  /** A name in `OPENAPI_SCHEMAS`, or "bytes". */
+  readonly body?: string;
   /** The response schema by status, or null for an empty response. If there are no entries, the route rejects every request. */
-  readonly responses: Readonly<Record<number, ResponseKind>>;
+  readonly responses: Readonly<Record<number, string | null>>;
 };
-
-type ResponseKind = SchemaName | "document" | "bytes" | "table" | null;
 
 export type DescribedRoute = {
   readonly method: string;
@@ -94,7 +93,9 @@ export function adminOpenApi(byTag: RoutesByTag, options: OpenApiOptions): objec
 }
 
 function operationOf(pattern: string, { summary, query = [], body, responses }: RouteDescription): object {
-  const parameters = [...pathParameters(pattern), ...query.map(queryParameter)];
+  const inQuery = query.map((name) => ({ name, in: "query", required: false, ...QUERY_PARAMETERS[name] }));
+  const parameters = [...pathParameters(pattern), ...inQuery];
+  const content = body === "bytes" ? { "*/*": {} } : body && jsonContent(body);
   const isOffered = Object.keys(responses).length > 0;
   const rejections = isOffered
     ? { "4XX": ERROR_REF, "5XX": ERROR_REF }
@@ -102,7 +103,7 @@ function operationOf(pattern: string, { summary, query = [], body, responses }: 
   return {
     summary,
     ...(parameters.length === 0 ? {} : { parameters }),
-    ...(body === undefined ? {} : { requestBody: requestBody(body) }),
+    ...(content && { requestBody: { required: true, content } }),
     responses: { ...responsesOf(responses), ...rejections },
   };
 }
@@ -116,14 +117,6 @@ function pathParameters(pattern: string): object[] {
     schema: { type: "string" },
     ...PATH_PARAMETERS[name],
   }));
-}
-
-function queryParameter(name: keyof typeof QUERY_PARAMETERS): object {
-  return { name, in: "query", required: false, ...QUERY_PARAMETERS[name] };
-}
-
-function requestBody(body: SchemaName | "bytes"): object {
-  return { required: true, content: body === "bytes" ? { "*/*": {} } : jsonContent(body) };
 }
 
 function responsesOf(responses: RouteDescription["responses"]): Record<string, object> {
@@ -140,7 +133,7 @@ function responsesOf(responses: RouteDescription["responses"]): Record<string, o
   return Object.fromEntries(entries);
 }
 
-function contentOf(response: ResponseKind): { content?: object } {
+function contentOf(response: string | null): { content?: object } {
   switch (response) {
     case null:
       return {};

@@ -4,53 +4,50 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { type DeploymentRow, findDeploymentByUrl, IN_PROCESS_SCHEME, type Tables } from "@holdfast/engine";
 import {
-  type EndpointManifest,
   HoldfastError,
+  type EndpointManifest,
   isRestateEndpoint,
   parseDeploymentId,
   type ServiceManifest,
 } from "@holdfast/protocol";
 
 import {
-  anyValue,
   boolean,
+  readFields,
+  required,
+  text,
+  anyValue,
   invalidRequest,
   knownFields,
   list,
   normalizeHeaders,
   record,
-  required,
-  text,
 } from "../../base/index.ts";
 import { rejectionError } from "../../ingress/index.ts";
-import type { EngineAccess } from "../../runtime/index.ts";
 import { allDeployments, requireDeployment } from "../operations/deployments/deployment-lookup.ts";
 import {
-  type DeploymentUsage,
+  deploymentUsage,
   proposeRemoval,
   usageBeforeRemoval,
 } from "../operations/deployments/deployment-usage.ts";
-import { readUrl, requireHeaders } from "../operations/deployments/registration.ts";
-import { protocolVersionRange, restateDeployment } from "../operations/restate-views/deployment-view.ts";
+import { deploymentInfo, readUrl, requireHeaders } from "../operations/deployments/registration.ts";
 import {
+  protocolVersionRange,
+  restateDeployment,
   restateService,
   restateServiceType,
   type ServiceRevision,
 } from "../operations/restate-views/service-view.ts";
-import { type AdminExchange, jsonBody, param } from "../routes/request-context.ts";
-import { queryFlag, readRequest, type RestateExchange, type RestateResponse } from "./request-context.ts";
-import { messageWithHint, RestateRefusal, unsupportedError } from "./restate-errors.ts";
-
-export type RestateRegistration = {
-  readonly url: string;
-  readonly headers: Readonly<Record<string, string>> | undefined;
-  readonly metadata: Readonly<Record<string, string>> | undefined;
-  readonly http11Only: boolean;
-  readonly isLambda: boolean;
-  readonly force: boolean;
-  readonly breaking: boolean;
-  readonly dryRun: boolean;
-};
+import { registerDeployment } from "../routes/deployments/deployments.ts";
+import { jsonBody, param, type AdminRoute, type AdminExchange } from "../routes/request-context.ts";
+import {
+  asAdminRoute,
+  queryFlag,
+  readRequest,
+  type RestateExchange,
+  type RestateResponse,
+} from "./request-context.ts";
+import { RestateRefusal, messageWithHint, unsupportedError } from "./restate-errors.ts";
 
 export function listRestateDeployments({ engine }: RestateExchange): RestateResponse {
   return { body: { deployments: allDeployments(engine.tables).map(restateDeployment) } };
@@ -70,7 +67,11 @@ export async function registerRestateDeployment(exchange: RestateExchange): Prom
   const { manifest, outcome } = await exchange.deployments.change(
     () => findDeploymentByUrl(tables, input.url),
     async (known) => {
-      if (known !== undefined && !input.force && apiVersion === 2) throw alreadyRegistered(known);
+      if (known !== undefined && !input.force && apiVersion === 2)
+        throw new RestateRefusal(
+          409,
+          `${known.url} is already registered as ${known.id}. Set "force" to replace it`,
+        );
       const headers = input.headers ?? known?.headers ?? {};
       const found = await engine.discover(input.url, headers, { http11Only, isLambda });
       return async () => {
@@ -115,7 +116,7 @@ export async function removeRestateDeployment(exchange: RestateExchange): Promis
   return { status: 202 };
 }
 
-function readRegistration(exchange: RestateExchange): RestateRegistration {
+function readRegistration(exchange: RestateExchange) {
   const shape = {
     uri: text,
     arn: text,
@@ -151,10 +152,6 @@ export function readHeaders(input: ReadonlyMap<string, string>): Readonly<Record
   return normalizeHeaders(input);
 }
 
-function alreadyRegistered({ url, id }: Readonly<DeploymentRow>): RestateRefusal {
-  return new RestateRefusal(409, `${url} is already registered as ${id}. Set "force" to replace it`);
-}
-
 export function rejectChangedTypes(tables: Tables, manifest: EndpointManifest): void {
   for (const { name, kind } of manifest.services) {
     const known = tables.service(name)?.manifest.kind;
@@ -183,7 +180,6 @@ function revisionOf(
   return { manifest, deployment: row.id, revision: row.revisions[manifest.name] ?? 0, usesRestateSdk };
 }
 
-/** Returns the services that a dry run would register. */
 function dryRunServices(tables: Tables, manifest: EndpointManifest, deployment: string): unknown[] {
   const usesRestateSdk = isRestateEndpoint(manifest);
   return manifest.services.map((service) => {
@@ -223,27 +219,21 @@ export async function removeDeployments(exchange: RestateExchange): Promise<Rest
   const use = await usageBeforeRemoval(engine, force);
   for (let at = 0; at < unique.length; at += SLICE) {
     const slice = unique.slice(at, at + SLICE);
-    const results = await Promise.all(slice.map((id) => removeOne(engine, use, id, force)));
-    failed.push(...results.filter((result) => result !== undefined));
+    const outcomes = await Promise.all(slice.map((id) => proposeRemoval(engine, use, id, force)));
+    for (const [index, outcome] of outcomes.entries()) {
+      if (outcome.ok) continue;
+      const id = slice[index] ?? "";
+      const reason = outcome.code === "deployment-not-found" ? "not_found" : "in_use";
+      failed.push({
+        deployment_id: id,
+        reason,
+        error: messageWithHint(rejectionError(outcome, { deploymentId: id })),
+      });
+    }
     await nextTurn();
   }
   const kept = new Set(failed.map((failure) => failure.deployment_id));
   return { body: { succeeded: unique.filter((id) => !kept.has(id)), failed } };
-}
-
-async function removeOne(
-  engine: EngineAccess,
-  use: DeploymentUsage,
-  id: string,
-  force: boolean,
-): Promise<Failed | undefined> {
-  const outcome = await proposeRemoval(engine, use, id, force);
-  if (outcome.ok) return undefined;
-  return {
-    deployment_id: id,
-    reason: outcome.code === "deployment-not-found" ? "not_found" : "in_use",
-    error: messageWithHint(rejectionError(outcome, { deploymentId: id })),
-  };
 }
 
 // `PATCH /deployments/{id}`: changes the address and headers of a deployment. It is meant for pinned invocations that cannot
@@ -261,8 +251,16 @@ const UPDATE_FIELDS = {
 export async function updateDeployment(exchange: RestateExchange): Promise<RestateResponse> {
   const { tables } = exchange.engine;
   const { id } = requireMovable(tables, param(exchange, "id"));
-  const shown = await changeDeployment(exchange, id, readUpdate(exchange));
-  return { body: { ...restateDeployment(shown), services: deploymentServices(tables, shown) } };
+  const update = readRequest(exchange, UPDATE_FIELDS, ({ uri, additional_headers: headers, ...input }) => ({
+    url: uri === undefined ? undefined : readUrl(uri, "uri", true),
+    headers: headers === undefined ? undefined : readHeaders(headers),
+    http11Only: input.use_http_11,
+    isLambda: input.use_lambda,
+    isOverwriting: input.overwrite,
+    isDryRun: input.dry_run,
+  }));
+  const row = await changeDeployment(exchange, id, update);
+  return { body: { ...restateDeployment(row), services: deploymentServices(tables, row) } };
 }
 
 /** Updates the deployment and returns the new row. A dry run returns the row without storing it. */
@@ -276,9 +274,9 @@ export async function changeDeployment(
   return deployments.change(
     () => requireMovable(tables, id),
     async (row) => {
-      const { url = row.url, headers = row.headers, isOverwriting } = input;
+      const { url = row.url, headers = row.headers, isOverwriting = false, http11Only = false } = input;
       const found = await engine.discover(url, headers, {
-        http11Only: input.http11Only,
+        http11Only,
         isLambda: input.isLambda ?? row.manifest.restate?.lambda !== undefined,
       });
       rejectOtherProtocol(row, found);
@@ -287,7 +285,7 @@ export async function changeDeployment(
       const manifest = isOverwriting ? found : { ...found, services: row.manifest.services };
       return async () => {
         if (isOverwriting) rejectChangedTypes(tables, found);
-        if (input.isDryRun) return { ...row, url, headers, manifest };
+        if (input.isDryRun === true) return { ...row, url, headers, manifest };
         const outcome = await engine.propose({ kind: "update-deployment", id, url, headers, manifest });
         if (!outcome.ok) throw rejectionError(outcome, { deploymentId: id, url });
         return requireDeployment(tables, id);
@@ -296,26 +294,11 @@ export async function changeDeployment(
   );
 }
 
-export type DeploymentUpdate = {
-  /** In this and the following fields, undefined means unchanged. */
+/** An absent `url`, `headers` or `isLambda` keeps its value. */
+type DeploymentUpdate = {
   readonly url: string | undefined;
-  readonly headers: Readonly<Record<string, string>> | undefined;
-  readonly http11Only: boolean;
-  readonly isLambda: boolean | undefined;
-  readonly isOverwriting: boolean;
-  readonly isDryRun: boolean;
-};
-
-function readUpdate(exchange: RestateExchange): DeploymentUpdate {
-  return readRequest(exchange, UPDATE_FIELDS, ({ uri, additional_headers: headers, ...input }) => ({
-    url: uri === undefined ? undefined : readUrl(uri, "uri", true),
-    headers: headers === undefined ? undefined : readHeaders(headers),
-    http11Only: input.use_http_11 ?? false,
-    isLambda: input.use_lambda,
-    isOverwriting: input.overwrite ?? false,
-    isDryRun: input.dry_run ?? false,
-  }));
-}
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+} & { readonly [Flag in "http11Only" | "isLambda" | "isOverwriting" | "isDryRun"]?: boolean | undefined };
 
 function requireMovable(tables: Tables, id: string): Readonly<DeploymentRow> {
   const row = requireDeployment(tables, id);
@@ -353,3 +336,37 @@ function rejectLostHandlers({ id, manifest }: Readonly<DeploymentRow>, found: En
     );
   }
 }
+
+// Without a version in the path, the body determines whether Holdfast's or Restate's API applies.
+
+const registerViaRestate = asAdminRoute(registerRestateDeployment);
+const updateViaRestate = asAdminRoute(updateDeployment);
+
+/** Holdfast requests have "url". Restate requests have "uri" or "arn". */
+export const registerInEitherApi: AdminRoute = (exchange) => {
+  const input = jsonBody(exchange);
+  const isRestates =
+    typeof input === "object" && input !== null && !("url" in input) && ("uri" in input || "arn" in input);
+  return isRestates ? registerViaRestate(exchange) : registerDeployment(exchange);
+};
+
+/**
+ * Updates a deployment through either API. A Holdfast request has "url" and changes the deployment's address, which lets
+ * invocations resume if they cannot continue at the old address.
+ */
+export const updateInEitherApi: AdminRoute = async (exchange) => {
+  const body = jsonBody(exchange);
+  if (typeof body !== "object" || body === null || !("url" in body)) return updateViaRestate(exchange);
+  const input = readFields(body, { url: text, dryRun: boolean });
+  const url = readUrl(required(input.url, "url"));
+  const { dryRun = false } = input;
+  const use = await deploymentUsage(exchange.engine);
+  if (dryRun) use.requireComplete();
+  try {
+    const row = await changeDeployment(exchange, param(exchange, "id"), { url, isDryRun: dryRun });
+    return { body: { ...deploymentInfo(use, row), ...(dryRun ? { dryRun } : {}) } };
+  } catch (error) {
+    if (!(error instanceof RestateRefusal)) throw error;
+    throw new HoldfastError("deployment-incompatible", { url, reason: error.message });
+  }
+};

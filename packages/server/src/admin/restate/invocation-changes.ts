@@ -50,10 +50,6 @@ export const CHANGE_ACTIONS: Readonly<Record<InvocationChange, InvocationAction>
   "restart-as-new": "restart",
 };
 
-export function isInvocationChange(name: string): name is InvocationChange {
-  return INVOCATION_CHANGES.some((change) => change === name);
-}
-
 /** Finds an invocation by its full id. Unlike Holdfast's API, this API does not accept a prefix. */
 export function invocationById(engine: EngineAccess, id: string): Readonly<Invocation> {
   const invocationId = id.slice(0, 100);
@@ -92,20 +88,11 @@ function requestOf(
   { deployment }: ChangeOptions,
   fromCommand: number,
 ): ActionRequest {
+  const action = CHANGE_ACTIONS[change];
+  if (action === "purge") return { action, journalOnly: change === "purge-journal" };
   const on = deployment === undefined ? {} : { deployment: SPELLED_OTHERWISE.get(deployment) ?? deployment };
-  switch (change) {
-    case "cancel":
-    case "kill":
-    case "pause":
-      return { action: change };
-    case "purge":
-    case "purge-journal":
-      return { action: "purge", journalOnly: change === "purge-journal" };
-    case "resume":
-      return { action: "resume", ...on };
-    case "restart-as-new":
-      return { action: "restart", fromCommand, ...on };
-  }
+  if (action === "restart") return { action, fromCommand, ...on };
+  return action === "resume" ? { action, ...on } : { action };
 }
 
 /**
@@ -128,9 +115,9 @@ function* toCommandIndex(engine: EngineAccess, id: string, from: number): Pausab
 /** Converts errors that have a different status in Restate. */
 function toRestateError(change: InvocationChange, error: unknown): unknown {
   if (!(error instanceof HoldfastError)) return error;
-  const isUnfit = error.code === "handler-not-found" || error.code === "deployment-id-invalid";
+  const isIneligible = error.code === "handler-not-found" || error.code === "deployment-id-invalid";
   if (error.code === "invocation-not-started" && change === "pause")
     return new RestateRefusal(409, messageWithHint(error));
-  if (isUnfit) return new RestateRefusal(400, messageWithHint(error));
+  if (isIneligible) return new RestateRefusal(400, messageWithHint(error));
   return error;
 }

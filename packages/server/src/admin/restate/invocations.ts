@@ -15,7 +15,8 @@ import {
   SHORT_TIMEOUT,
 } from "../../runtime/index.ts";
 import type { Operator } from "../operations/access/operator-auth.ts";
-import { loadPlanGraph, planBulk } from "../operations/bulk/bulk-plan.ts";
+import { planBulk } from "../operations/bulk/bulk-plan.ts";
+import { loadCallGraph } from "../operations/bulk/call-graph.ts";
 import { param, queryCount, queryText } from "../routes/request-context.ts";
 import {
   CHANGE_ACTIONS,
@@ -23,7 +24,7 @@ import {
   type ChangeOptions,
   invocationById,
   type InvocationChange,
-  isInvocationChange,
+  INVOCATION_CHANGES,
 } from "./invocation-changes.ts";
 import {
   readRequest,
@@ -31,7 +32,7 @@ import {
   type RestateResponse,
   type RestateRoute,
 } from "./request-context.ts";
-import { messageWithHint } from "./restate-errors.ts";
+import { messageWithHint, RestateRefusal } from "./restate-errors.ts";
 
 /** The maximum number of invocations in one request. */
 const BATCH_MAX = 1_000;
@@ -81,8 +82,9 @@ export function patchInvocationRoute(change: InvocationChange): RestateRoute {
  * callee if the change propagates to it from its caller, or if its restarted caller will call it again.
  */
 export async function changeInvocations(exchange: RestateExchange): Promise<RestateResponse> {
-  const change = param(exchange, "change");
-  if (!isInvocationChange(change)) throw pathNotFound(["internal", "invocations_batch_operations", change]);
+  const name = param(exchange, "change");
+  const change = INVOCATION_CHANGES.find((each) => each === name);
+  if (change === undefined) throw pathNotFound(["internal", "invocations_batch_operations", name]);
   const { ids, options } = readRequest(
     exchange,
     { invocation_ids: list(text), deployment: text },
@@ -108,10 +110,14 @@ type ChangeRequest = {
   readonly operator: Operator;
 };
 
-/** Runs `changeTogether` in the partition of the invocations. */
 export const CHANGE_INVOCATIONS: Procedure<ChangeRequest, ReadonlyMap<string, Changed>> = {
   name: "admin.change",
-  run: changeTogether,
+  /** Proposes the changes in order and in one tick, so that stopping a key's holder does not start the next invocation. */
+  async run(engine, { ids, change, options }) {
+    return new Map(
+      await Promise.all(ids.map(async (id) => [id, await changeOne(engine, id, change, options)] as const)),
+    );
+  },
 };
 
 async function changeAll(
@@ -129,7 +135,7 @@ async function changeAll(
     includeCancelled: true,
     keepsSends: false,
   };
-  const graph = await loadPlanGraph(new Set(ids), rules, true);
+  const graph = await loadCallGraph(new Set(ids), rules, true);
   const createdAt = (id: string): number => graph.node(id)?.createdAt ?? 0;
   const changeAtOwner = async (own: readonly string[]): Promise<void> => {
     const [first = ""] = own;
@@ -170,16 +176,6 @@ async function changeAll(
   return results;
 }
 
-/** Proposes the changes in order and in one tick, so that stopping a key's holder does not start the next invocation. */
-async function changeTogether(
-  engine: EngineAccess,
-  { ids, change, options }: ChangeRequest,
-): Promise<ReadonlyMap<string, Changed>> {
-  return new Map(
-    await Promise.all(ids.map(async (id) => [id, await changeOne(engine, id, change, options)] as const)),
-  );
-}
-
 async function changeOne(
   engine: EngineAccess,
   id: string,
@@ -202,6 +198,6 @@ async function changeOne(
 function reasonOf(error: unknown): string {
   if (error instanceof HoldfastError && error.status < 500 && error.code !== "overloaded")
     return messageWithHint(error);
-  if (error instanceof Error && error.name === "RestateRefusal") return error.message;
+  if (error instanceof RestateRefusal) return error.message;
   throw error;
 }

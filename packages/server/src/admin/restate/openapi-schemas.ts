@@ -3,23 +3,23 @@
 export type Schema = Readonly<Record<string, unknown>>;
 type Properties = Readonly<Record<string, Schema>>;
 
-const text: Schema = { type: "string" };
+export const text: Schema = { type: "string" };
 const flag: Schema = { type: "boolean" };
 const count: Schema = { type: "integer", minimum: 0 };
 const anything: Schema = {};
-const headers: Schema = { type: "object", additionalProperties: text };
-const instant: Schema = { type: "string", format: "date-time" };
+export const stringMap: Schema = { type: "object", additionalProperties: text };
+export const instant: Schema = { type: "string", format: "date-time" };
 const duration: Schema = { type: "string", description: "A duration, such as 1d, 90s, 1h 30m or PT1H30M." };
 
 function listOf(items: Schema): Schema {
   return { type: "array", items };
 }
 
-function oneOf(...values: readonly string[]): Schema {
+export function oneOf(...values: readonly string[]): Schema {
   return { type: "string", enum: values };
 }
 
-function object(required: Properties, optional: Properties = {}): Schema {
+export function object(required: Properties, optional: Properties = {}): Schema {
   const names = Object.keys(required);
   return {
     type: "object",
@@ -28,14 +28,14 @@ function object(required: Properties, optional: Properties = {}): Schema {
   };
 }
 
-function ref(name: SchemaName): Schema {
+export function ref(name: string): Schema {
   return { $ref: `#/components/schemas/${name}` };
 }
 
 export const ERROR_REF: Schema = { $ref: "#/components/responses/error" };
 
 export function jsonContent(schema: string): object {
-  return { "application/json": { schema: { $ref: `#/components/schemas/${schema}` } } };
+  return { "application/json": { schema: ref(schema) } };
 }
 
 const deployment: Properties = {
@@ -51,8 +51,8 @@ const deployment: Properties = {
 };
 
 const deploymentOptions: Properties = {
-  additional_headers: { ...headers, description: "Header values are redacted." },
-  metadata: headers,
+  additional_headers: { ...stringMap, description: "Header values are redacted." },
+  metadata: stringMap,
 };
 
 const options: Properties = {
@@ -70,7 +70,7 @@ const options: Properties = {
 
 const describedOptions: Properties = {
   documentation: text,
-  metadata: headers,
+  metadata: stringMap,
   workflow_completion_retention: duration,
 };
 
@@ -90,7 +90,7 @@ const subscription = object(
     id: text,
     source: text,
     sink: text,
-    options: headers,
+    options: stringMap,
     status: oneOf("starting", "consuming", "throttled", "failing"),
     failureCount: count,
     warnings: listOf(text),
@@ -103,49 +103,11 @@ const subscription = object(
   },
 );
 const kafkaCluster = object(
-  { name: text, properties: headers, created_at: instant, info: listOf(object({ message: text })) },
+  { name: text, properties: stringMap, created_at: instant, info: listOf(object({ message: text })) },
   { subscriptions: listOf(subscription) },
 );
 
-const NAMES = [
-  "Error",
-  "Version",
-  "ClusterHealth",
-  "Deployment",
-  "DeploymentList",
-  "DetailedDeployment",
-  "Registration",
-  "Registered",
-  "DeploymentUpdate",
-  "DeploymentRemovals",
-  "DeploymentsRemoved",
-  "RetryPolicy",
-  "Handler",
-  "HandlerList",
-  "Service",
-  "ServiceList",
-  "ServiceUpdate",
-  "StateUpdate",
-  "NewInvocation",
-  "Batch",
-  "BatchResult",
-  "RuleChanges",
-  "Rules",
-  "RuleRemovals",
-  "RulePatterns",
-  "SubscriptionList",
-  "Subscription",
-  "NewSubscription",
-  "KafkaCluster",
-  "NewKafkaCluster",
-  "KafkaClusterUpdate",
-  "KafkaClusterList",
-  "Query",
-  "Rows",
-] as const;
-export type SchemaName = (typeof NAMES)[number];
-
-export const OPENAPI_SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
+export const OPENAPI_SCHEMAS: Properties = {
   Error: object(
     { message: text },
     {
@@ -175,8 +137,8 @@ export const OPENAPI_SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
   Registration: object(
     { uri: text },
     {
-      additional_headers: headers,
-      metadata: headers,
+      additional_headers: stringMap,
+      metadata: stringMap,
       use_http_11: flag,
       use_lambda: flag,
       force: {
@@ -198,7 +160,7 @@ export const OPENAPI_SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
     {},
     {
       uri: text,
-      additional_headers: headers,
+      additional_headers: stringMap,
       use_http_11: flag,
       use_lambda: flag,
       overwrite: {
@@ -326,11 +288,11 @@ export const OPENAPI_SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
   RulePatterns: listOf(text),
   SubscriptionList: object({ subscriptions: listOf(subscription) }),
   Subscription: subscription,
-  NewSubscription: object({ source: text, sink: text }, { options: headers }),
+  NewSubscription: object({ source: text, sink: text }, { options: stringMap }),
   KafkaClusterList: object({ clusters: listOf(kafkaCluster) }),
   KafkaCluster: kafkaCluster,
-  NewKafkaCluster: object({ name: text, properties: headers }),
-  KafkaClusterUpdate: object({ properties: headers }),
+  NewKafkaCluster: object({ name: text, properties: stringMap }),
+  KafkaClusterUpdate: object({ properties: stringMap }),
   Query: object({ query: text }, { parameters: listOf({ type: ["string", "number", "null"] }) }),
   Rows: object({ rows: listOf({ type: "object" }) }),
 };

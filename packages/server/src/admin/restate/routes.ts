@@ -3,10 +3,19 @@
  * with Holdfast unchanged.
  */
 
-import type { Role } from "@holdfast/protocol";
+import { HoldfastError, type Role } from "@holdfast/protocol";
 
 import { Router } from "../../base/index.ts";
-import type { PartitionRouting, RouteOptions, RouteDeclaration } from "../routes/request-context.ts";
+import { CLUSTER_NAME } from "../../runtime/index.ts";
+import type { AdminSettings } from "../routes/admin-settings.ts";
+import {
+  type AdminExchange,
+  type AdminResponse,
+  readQuery,
+  type RouteOptions,
+  type RouteDeclaration,
+  routingOf,
+} from "../routes/request-context.ts";
 import * as kafkaRoutes from "../routes/triggers/kafka-routes.ts";
 import { adminOpenApi, type DescribedRoute, type RouteDescription } from "./admin-openapi.ts";
 import {
@@ -21,15 +30,15 @@ import type { InvocationChange } from "./invocation-changes.ts";
 import { changeInvocations, deleteInvocation, patchInvocationRoute } from "./invocations.ts";
 import { deleteRules, upsertRules } from "./limit-rules.ts";
 import {
-  asUnprocessable,
-  type RestateExchange,
+  API_VERSIONS,
   type RestateResponse,
+  type RestateExchange,
+  asUnprocessable,
   type RestateRoute,
 } from "./request-context.ts";
 import { unsupportedError } from "./restate-errors.ts";
-import { handleSerdeRequest } from "./serdes.ts";
-import { getClusterHealth, getRestateHealth, getRestateVersion } from "./server-info.ts";
 import {
+  handleSerdeRequest,
   getHandler,
   getOpenApi,
   getRestateService,
@@ -45,9 +54,8 @@ function row(
   method: string,
   pattern: string,
   role: Role,
-  routing: PartitionRouting,
   handler: RestateRoute,
-  { roleIfForced = role, ...about }: RouteDescription & Pick<RouteOptions, "roleIfForced">,
+  { roleIfForced = role, routing = routingOf(pattern), ...about }: RouteDescription & RouteOptions,
 ): Row {
   return { method, pattern, role, roleIfForced, routing, handler, about };
 }
@@ -60,19 +68,12 @@ function change(
   more: Partial<Pick<RouteDescription, "query" | "responses">> = {},
 ): Row {
   const about = { id, summary, responses: { 200: null }, ...more };
-  return row(
-    "PATCH",
-    `/invocations/:id/${name}`,
-    "operator",
-    "invocation",
-    patchInvocationRoute(name),
-    about,
-  );
+  return row("PATCH", `/invocations/:id/${name}`, "operator", patchInvocationRoute(name), about);
 }
 
 /** Defines a route that this server does not support. */
 function unsupportedRow(method: string, pattern: string, id: string, what: string): Row {
-  return row(method, pattern, "operator", "coordinator", () => Promise.reject(unsupportedError(what)), {
+  return row(method, pattern, "operator", () => Promise.reject(unsupportedError(what)), {
     id,
     summary: `Not supported: ${what}`,
     responses: {},
@@ -83,22 +84,22 @@ const QUEUES = "vqueues";
 const LATER = { responses: { 200: null, 202: null } };
 
 const server: readonly Row[] = [
-  row("GET", "/health", "viewer", "merged", getRestateHealth, {
+  row("GET", "/health", "viewer", getRestateHealth, {
     id: "health",
     summary: "Check the server's health",
     responses: { 200: null },
   }),
-  row("GET", "/version", "viewer", "coordinator", getRestateVersion, {
+  row("GET", "/version", "viewer", getRestateVersion, {
     id: "version",
     summary: "Get the server and API versions",
     responses: { 200: "Version" },
   }),
-  row("GET", "/cluster-health", "viewer", "coordinator", getClusterHealth, {
+  row("GET", "/cluster-health", "viewer", getClusterHealth, {
     id: "cluster_health",
     summary: "Get the cluster's name and members",
     responses: { 200: "ClusterHealth" },
   }),
-  row("GET", "/openapi", "viewer", "coordinator", getAdminOpenApi, {
+  row("GET", "/openapi", "viewer", getAdminOpenApi, {
     id: "openapi_spec",
     summary: "Get this OpenAPI document",
     responses: { 200: "document" },
@@ -106,29 +107,29 @@ const server: readonly Row[] = [
 ];
 
 const deployments: readonly Row[] = [
-  row("GET", "/deployments", "viewer", "merged", listRestateDeployments, {
+  row("GET", "/deployments", "viewer", listRestateDeployments, {
     id: "list_deployments",
     summary: "List deployments",
     responses: { 200: "DeploymentList" },
   }),
-  row("POST", "/deployments", "operator", "merged", registerRestateDeployment, {
+  row("POST", "/deployments", "operator", registerRestateDeployment, {
     id: "create_deployment",
     summary: "Register a deployment",
     body: "Registration",
     responses: { 200: "Registered", 201: "Registered" },
   }),
-  row("GET", "/deployments/:id", "viewer", "merged", getRestateDeployment, {
+  row("GET", "/deployments/:id", "viewer", getRestateDeployment, {
     id: "get_deployment",
     summary: "Get a deployment and its services",
     responses: { 200: "DetailedDeployment" },
   }),
-  row("PATCH", "/deployments/:id", "operator", "merged", updateDeployment, {
+  row("PATCH", "/deployments/:id", "operator", updateDeployment, {
     id: "update_deployment",
     summary: "Update the address or services of a deployment",
     body: "DeploymentUpdate",
     responses: { 200: "DetailedDeployment" },
   }),
-  row("DELETE", "/deployments/:id", "operator", "merged", removeRestateDeployment, {
+  row("DELETE", "/deployments/:id", "operator", removeRestateDeployment, {
     id: "delete_deployment",
     summary: "Remove a deployment",
     roleIfForced: "admin",
@@ -136,7 +137,7 @@ const deployments: readonly Row[] = [
     responses: { 202: null },
   }),
   // This route takes `force` in the body, which the role check cannot see, so it always needs the admin role.
-  row("POST", "/deployments/bulk-delete", "admin", "merged", removeDeployments, {
+  row("POST", "/deployments/bulk-delete", "admin", removeDeployments, {
     id: "bulk_delete_deployments",
     summary: "Remove multiple deployments independently",
     body: "DeploymentRemovals",
@@ -145,68 +146,62 @@ const deployments: readonly Row[] = [
 ];
 
 const services: readonly Row[] = [
-  row("GET", "/services", "viewer", "merged", listRestateServices, {
+  row("GET", "/services", "viewer", listRestateServices, {
     id: "list_services",
     summary: "List services",
     responses: { 200: "ServiceList" },
   }),
-  row("GET", "/services/:service", "viewer", "merged", getRestateService, {
+  row("GET", "/services/:service", "viewer", getRestateService, {
     id: "get_service",
     summary: "Get a service and its effective options",
     responses: { 200: "Service" },
   }),
   // This route sets retention periods, and whether a service is public.
-  row("PATCH", "/services/:service", "admin", "coordinator", patchService, {
+  row("PATCH", "/services/:service", "admin", patchService, {
     id: "modify_service",
     summary: "Update the options of a service's latest revision",
     body: "ServiceUpdate",
     responses: { 200: "Service" },
   }),
-  row("GET", "/services/:service/openapi", "viewer", "coordinator", getOpenApi, {
+  row("GET", "/services/:service/openapi", "viewer", getOpenApi, {
     id: "get_service_openapi",
     summary: "Get the OpenAPI document of a service",
     responses: { 200: "document" },
   }),
-  row("GET", "/services/:service/handlers", "viewer", "coordinator", listHandlers, {
+  row("GET", "/services/:service/handlers", "viewer", listHandlers, {
     id: "list_service_handlers",
     summary: "List the handlers of a service",
     responses: { 200: "HandlerList" },
   }),
-  row("GET", "/services/:service/handlers/:handler", "viewer", "coordinator", getHandler, {
+  row("GET", "/services/:service/handlers/:handler", "viewer", getHandler, {
     id: "get_service_handler",
     summary: "Get a handler and its effective options",
     responses: { 200: "Handler" },
   }),
-  row("POST", "/services/:service/state", "operator", "key-in-body", modifyState, {
+  row("POST", "/services/:service/state", "operator", modifyState, {
     id: "modify_service_state",
+    routing: "key-in-body",
     summary: "Replace the state of an object or workflow",
     body: "StateUpdate",
     responses: { 202: null },
   }),
-  row(
-    "POST",
-    "/internal/services/:service/serdes/:direction/*serde",
-    "operator",
-    "coordinator",
-    handleSerdeRequest,
-    {
-      id: "convert_value",
-      summary: "Convert between JSON and bytes with the service's SDK",
-      query: ["serving"],
-      body: "bytes",
-      responses: { 200: "bytes" },
-    },
-  ),
+  row("POST", "/internal/services/:service/serdes/:direction/*serde", "operator", handleSerdeRequest, {
+    id: "convert_value",
+    summary: "Convert between JSON and bytes with the service's SDK",
+    query: ["serving"],
+    body: "bytes",
+    responses: { 200: "bytes" },
+  }),
 ];
 
 const invocations: readonly Row[] = [
-  row("DELETE", "/invocations/:id", "operator", "invocation", deleteInvocation, {
+  row("DELETE", "/invocations/:id", "operator", deleteInvocation, {
     id: "delete_invocation",
     summary: "Cancel, kill or purge an invocation",
     query: ["mode"],
     responses: { 202: null },
   }),
-  row("POST", "/internal/invocations_batch_operations/:change", "operator", "merged", changeInvocations, {
+  row("POST", "/internal/invocations_batch_operations/:change", "operator", changeInvocations, {
     id: "change_invocations",
     summary: "Apply an action to multiple invocations independently",
     body: "Batch",
@@ -230,13 +225,13 @@ const invocations: readonly Row[] = [
 ];
 
 const limits: readonly Row[] = [
-  row("PUT", "/limits/rules", "operator", "coordinator", upsertRules, {
+  row("PUT", "/limits/rules", "operator", upsertRules, {
     id: "upsert_rules",
     summary: "Create or update concurrency rules for scopes atomically",
     body: "RuleChanges",
     responses: { 200: "Rules" },
   }),
-  row("POST", "/limits/rules/bulk-delete", "operator", "coordinator", deleteRules, {
+  row("POST", "/limits/rules/bulk-delete", "operator", deleteRules, {
     id: "delete_rules",
     summary: "Remove rules and return the patterns that existed",
     body: "RuleRemovals",
@@ -267,52 +262,52 @@ const deleteSubscription = withoutBody(kafkaRoutes.deleteSubscription);
 const deleteKafkaCluster = withoutBody(kafkaRoutes.deleteKafkaCluster);
 
 const kafka: readonly Row[] = [
-  row("GET", "/subscriptions", "viewer", "coordinator", kafkaRoutes.listSubscriptions, {
+  row("GET", "/subscriptions", "viewer", kafkaRoutes.listSubscriptions, {
     id: "list_subscriptions",
     summary: "List subscriptions",
     query: ["source", "sink"],
     responses: { 200: "SubscriptionList" },
   }),
-  row("POST", "/subscriptions", "operator", "coordinator", readingBody(kafkaRoutes.createSubscription), {
+  row("POST", "/subscriptions", "operator", readingBody(kafkaRoutes.createSubscription), {
     id: "create_subscription",
     summary: "Subscribe a handler to a Kafka topic",
     body: "NewSubscription",
     responses: { 201: "Subscription" },
   }),
-  row("GET", "/subscriptions/:id", "viewer", "coordinator", kafkaRoutes.getSubscription, {
+  row("GET", "/subscriptions/:id", "viewer", kafkaRoutes.getSubscription, {
     id: "get_subscription",
     summary: "Get a subscription",
     responses: { 200: "Subscription" },
   }),
-  row("DELETE", "/subscriptions/:id", "operator", "coordinator", deleteSubscription, {
+  row("DELETE", "/subscriptions/:id", "operator", deleteSubscription, {
     id: "delete_subscription",
     summary: "Delete a subscription",
     responses: { 202: null },
   }),
-  row("GET", "/kafka-clusters", "viewer", "coordinator", kafkaRoutes.listKafkaClusters, {
+  row("GET", "/kafka-clusters", "viewer", kafkaRoutes.listKafkaClusters, {
     id: "list_kafka_clusters",
     summary: "List Kafka clusters",
     responses: { 200: "KafkaClusterList" },
   }),
-  row("POST", "/kafka-clusters", "admin", "coordinator", readingBody(kafkaRoutes.createKafkaCluster), {
+  row("POST", "/kafka-clusters", "admin", readingBody(kafkaRoutes.createKafkaCluster), {
     id: "create_kafka_cluster",
     summary: "Create a Kafka cluster",
     body: "NewKafkaCluster",
     responses: { 201: "KafkaCluster" },
   }),
-  row("GET", "/kafka-clusters/:name", "viewer", "coordinator", kafkaRoutes.getKafkaCluster, {
+  row("GET", "/kafka-clusters/:name", "viewer", kafkaRoutes.getKafkaCluster, {
     id: "get_kafka_cluster",
     summary: "Get a Kafka cluster",
     query: ["include_subscriptions"],
     responses: { 200: "KafkaCluster" },
   }),
-  row("PATCH", "/kafka-clusters/:name", "admin", "coordinator", readingBody(kafkaRoutes.updateKafkaCluster), {
+  row("PATCH", "/kafka-clusters/:name", "admin", readingBody(kafkaRoutes.updateKafkaCluster), {
     id: "update_kafka_cluster",
     summary: "Replace the properties of a Kafka cluster",
     body: "KafkaClusterUpdate",
     responses: { 200: "KafkaCluster" },
   }),
-  row("DELETE", "/kafka-clusters/:name", "admin", "coordinator", deleteKafkaCluster, {
+  row("DELETE", "/kafka-clusters/:name", "admin", deleteKafkaCluster, {
     id: "delete_kafka_cluster",
     summary: "Delete a Kafka cluster",
     query: ["force"],
@@ -352,4 +347,40 @@ function getAdminOpenApi({ settings, apiVersion }: RestateExchange): RestateResp
   const needsToken = token !== undefined || tokens.length > 0;
   const options = { version: version.version, apiVersion, needsToken };
   return { body: adminOpenApi({ ...TABLE, introspection: [QUERY] }, options) };
+}
+
+// The `/health`, `/version` and `/cluster-health` routes of Restate's admin API.
+
+const NODE = 1;
+
+function getRestateHealth({ engine }: RestateExchange): RestateResponse {
+  const { status, reason = "no reason given" } = engine.health();
+  if (status === "failed")
+    throw new HoldfastError("shutting-down", {}, { message: `The server has failed: ${reason}` });
+  return {};
+}
+
+/** Returns the fields that Restate's clients read. Two of them determine which admin API version the clients use. */
+export function restateVersion({ version }: AdminSettings): Readonly<Record<string, unknown>> {
+  return {
+    version: version.version,
+    min_admin_api_version: Math.min(...API_VERSIONS),
+    max_admin_api_version: Math.max(...API_VERSIONS),
+    ingress_endpoint: `${version.ingressUrl}/`,
+    features: {},
+  };
+}
+
+function getRestateVersion({ settings }: RestateExchange): RestateResponse {
+  return { body: restateVersion(settings) };
+}
+
+function getClusterHealth(): RestateResponse {
+  return { body: { cluster_name: CLUSTER_NAME, metadata_cluster_health: { members: [NODE] } } };
+}
+
+/** `GET /version` without a version in the path has the fields of both APIs. */
+export function getVersion(exchange: AdminExchange): AdminResponse {
+  readQuery(exchange);
+  return { body: { ...restateVersion(exchange.settings), ...exchange.settings.version } };
 }

@@ -6,13 +6,12 @@
 import type { HandlerManifest } from "@holdfast/protocol";
 
 import type { ServiceRevision } from "../operations/restate-views/service-view.ts";
-import { ERROR_REF, jsonContent } from "./openapi-schemas.ts";
+import { ERROR_REF, instant, jsonContent, object, oneOf, ref, stringMap, text } from "./openapi-schemas.ts";
 
 // The paths that every service's OpenAPI document has for fetching invocation results, by id or by target.
 const UNFINISHED = { $ref: "#/components/responses/unfinished" };
 const RESULT = { description: "The handler's result." };
 
-const text = { type: "string" };
 const ID = { name: "invocationId", in: "path", required: true, schema: text };
 
 /** The operations, keyed by the path segment after `/restate`. */
@@ -55,26 +54,14 @@ const RESULT_SCHEMAS = {
       target("idempotentInvocation", ["service", "handler", "idempotencyKey"], ["key", "scope"]),
     ],
   },
-  InvocationStatus: {
-    type: "object",
-    required: ["stage"],
-    properties: {
-      stage: { type: "string", enum: ["created", "started", "completed"] },
-      error: { $ref: "#/components/schemas/Error" },
-    },
-  },
+  InvocationStatus: object({ stage: oneOf("created", "started", "completed") }, { error: ref("Error") }),
 };
 
 function target(name: string, required: readonly string[], optional: readonly string[] = []): object {
-  const fields = [...required, ...optional].map((field) => [field, text] as const);
-  return {
-    type: "object",
-    required: ["target", ...required],
-    properties: { target: { type: "string", enum: [name] }, ...Object.fromEntries(fields) },
-  };
+  const strings = (names: readonly string[]) => Object.fromEntries(names.map((field) => [field, text]));
+  return object({ target: oneOf(name), ...strings(required) }, strings(optional));
 }
 
-type Schema = unknown;
 type Operation = {
   readonly operationId: string;
   readonly summary: string;
@@ -180,7 +167,7 @@ function resultOf(row: ServiceRevision, handler: HandlerManifest, mode: "Attach"
     ],
     responses: {
       "200": outputOf(row, handler),
-      ...(mode === "Output" ? { "470": { $ref: "#/components/responses/unfinished" } } : {}),
+      ...(mode === "Output" ? { "470": UNFINISHED } : {}),
       default: ERROR_REF,
     },
   };
@@ -215,17 +202,16 @@ function requestOf({ usesRestateSdk }: ServiceRevision, handler: HandlerManifest
 
 function outputOf({ usesRestateSdk }: ServiceRevision, { outputRule, outputSchema }: HandlerManifest) {
   const contentType = usesRestateSdk ? outputRule?.contentType : JSON_TYPE;
-  const description = "The handler's result.";
-  if (contentType === undefined) return { description };
+  if (contentType === undefined) return RESULT;
   const content = { [contentType]: { schema: schemaOf(outputSchema ?? outputRule?.jsonSchema) } };
-  return { description, content };
+  return { ...RESULT, content };
 }
 
 /**
  * Returns the schema unchanged, without converting its JSON Schema dialect. A value that is not a schema becomes the empty
  * schema.
  */
-function schemaOf(schema: Schema): Schema {
+function schemaOf(schema: unknown): unknown {
   return typeof schema === "object" && schema !== null ? schema : {};
 }
 
@@ -235,12 +221,12 @@ const ERROR_RESPONSE = {
 };
 
 function parameter(name: string, location: "path" | "header" | "query", description: string): object {
-  return { name, in: location, required: location === "path", description, schema: { type: "string" } };
+  return { name, in: location, required: location === "path", description, schema: text };
 }
 
 const COMPONENTS = {
   parameters: {
-    key: { name: "key", in: "path", required: true, schema: { type: "string" } },
+    key: { name: "key", in: "path", required: true, schema: text },
     idempotencyKey: parameter(
       "idempotency-key",
       "header",
@@ -261,23 +247,10 @@ const COMPONENTS = {
   },
   schemas: {
     ...RESULT_SCHEMAS,
-    Error: {
-      type: "object",
-      required: ["code", "message"],
-      properties: {
-        code: { type: "integer" },
-        message: { type: "string" },
-        metadata: { type: "object", additionalProperties: { type: "string" } },
-      },
-    },
-    Sent: {
-      type: "object",
-      required: ["invocationId", "status"],
-      properties: {
-        invocationId: { type: "string" },
-        status: { type: "string", enum: ["Accepted", "PreviouslyAccepted"] },
-        executionTime: { type: "string", format: "date-time" },
-      },
-    },
+    Error: object({ code: { type: "integer" }, message: text }, { metadata: stringMap }),
+    Sent: object(
+      { invocationId: text, status: oneOf("Accepted", "PreviouslyAccepted") },
+      { executionTime: instant },
+    ),
   },
 };

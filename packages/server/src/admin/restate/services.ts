@@ -1,19 +1,21 @@
 /** The `/services` routes of Restate's admin API, which list services and change their options and state. */
 
 import type { ServiceOverrides, ServiceRow } from "@holdfast/engine";
+import { HoldfastError, isRestateEndpoint } from "@holdfast/protocol";
 
 import { boolean, invalidRequest, type ParsedFields, type RestateStateChange } from "../../base/index.ts";
 import { findHandler, findService, rejectionError, requireKey, requireScope } from "../../ingress/index.ts";
 import { restateHandler, restateService } from "../operations/restate-views/service-view.ts";
-import { param } from "../routes/request-context.ts";
+import { param, queryText } from "../routes/request-context.ts";
 import { editedEntries, requireStateful } from "../routes/state/state.ts";
 import {
+  type RestateResponse,
+  type RestateExchange,
   asUnprocessable,
   durationField,
   readRequest,
-  type RestateExchange,
-  type RestateResponse,
 } from "./request-context.ts";
+import { RestateRefusal, unsupportedError } from "./restate-errors.ts";
 import { serviceOpenApi } from "./service-openapi.ts";
 
 const SERVICE_FIELDS = {
@@ -106,6 +108,14 @@ export async function modifyState(exchange: RestateExchange): Promise<RestateRes
   return { status: 202 };
 }
 
+async function readChange({ engine, body, req }: RestateExchange): Promise<RestateStateChange> {
+  try {
+    return await engine.bodies.runOrReject("readRestateState", body, req.headers["content-type"]);
+  } catch (error) {
+    throw asUnprocessable(error);
+  }
+}
+
 /**
  * Parses a Holdfast state version. Restate's clients compute a version from the state's contents. Such versions are
  * rejected, so that they cannot match a Holdfast version by accident.
@@ -121,10 +131,62 @@ function versionOf(input: string): number {
   return version;
 }
 
-async function readChange({ engine, body, req }: RestateExchange): Promise<RestateStateChange> {
-  try {
-    return await engine.bodies.runOrReject("readRestateState", body, req.headers["content-type"]);
-  } catch (error) {
-    throw asUnprocessable(error);
-  }
+// `POST /internal/services/{service}/serdes/{encode|decode}/{serde}`: asks the service's SDK to convert JSON to the bytes that
+// its handlers use, or bytes to JSON for display.
+
+const JSON_TYPE = "application/json";
+const BYTES_TYPE = "application/octet-stream";
+/** The status that an SDK returns for data that its serde does not accept. */
+const UNPROCESSABLE = 422;
+
+export async function handleSerdeRequest(exchange: RestateExchange): Promise<RestateResponse> {
+  const { engine, body } = exchange;
+  const direction = param(exchange, "direction");
+  if (direction !== "encode" && direction !== "decode")
+    throw new RestateRefusal(400, `The direction must be encode or decode, not "${direction}"`);
+  const service = param(exchange, "service");
+  const serde = readSerde(param(exchange, "serde"));
+  const deployment = deploymentOf(exchange, service);
+  const path = `/serdes/${service}/${direction}/${serde.map(encodeURIComponent).join("/")}`;
+  const response = await engine.postToDeployment(deployment, path, body);
+  if (response.status !== 200)
+    throw sdkRejection(response.status, `${service}/${serde.join("/")}`, direction);
+  // Respond only as JSON or plain bytes, regardless of the endpoint's content type, so that a browser never executes the
+  // response.
+  const isJson = direction === "decode" || response.headers["content-type"] === JSON_TYPE;
+  return { bytes: response.body, contentType: isJson ? JSON_TYPE : BYTES_TYPE };
+}
+
+/** Splits the name into path segments. */
+function readSerde(name: string): string[] {
+  const parts = name.split("/");
+  if (parts.some((part) => part === "" || part === "." || part === ".."))
+    throw new RestateRefusal(400, `"${name.slice(0, 100)}" is not a valid serde name`);
+  return parts;
+}
+
+/** Returns the requested deployment, or the service's newest deployment. */
+function deploymentOf(exchange: RestateExchange, service: string): string {
+  const { tables } = exchange.engine;
+  const known = tables.service(service);
+  const id = queryText(exchange, "deployment") ?? known?.deployment;
+  const row = id === undefined ? undefined : tables.deployments.get(id);
+  if (id !== undefined && row === undefined)
+    throw new HoldfastError("deployment-not-found", { deploymentId: id });
+  if (row?.manifest.services.some(({ name }) => name === service) !== true)
+    throw new HoldfastError("service-not-found", { service });
+  if (!isRestateEndpoint(row.manifest))
+    throw unsupportedError("serdes for services that do not use a Restate SDK");
+  return row.id;
+}
+
+function sdkRejection(status: number, serde: string, direction: string): RestateRefusal {
+  if (status === UNPROCESSABLE)
+    return new RestateRefusal(UNPROCESSABLE, `The serde "${serde}" cannot ${direction} this value`);
+  return new RestateRefusal(
+    500,
+    status === 404
+      ? `The deployment has no serde "${serde}" that supports previews`
+      : `The deployment responded with status ${status} to a request to ${direction} with the serde "${serde}"`,
+  );
 }

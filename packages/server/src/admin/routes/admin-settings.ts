@@ -39,7 +39,6 @@ export interface ClusterAccess {
   measure(): readonly MetricSample[];
 }
 
-/** The settings of the admin API. */
 export type AdminSettings = {
   /** The token for the "admin" role. If it is undefined and there are no `tokens`, requests need no token. */
   readonly token: string | undefined;

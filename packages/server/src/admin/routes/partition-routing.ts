@@ -65,7 +65,6 @@ async function ownerOf(routing: PartitionRouting, exchange: AdminExchange): Prom
     case "key-in-body":
       return ownerOfKey(await keyInBody(exchange));
     case "coordinator":
-    case "merged":
       return undefined;
   }
 }

@@ -153,12 +153,18 @@ export type PartitionRouting =
   /** Forwarded to the owner of the object or workflow key in the path, or in the body. */
   | "key"
   | "key-in-body"
-  /** Served by partition 0, which has all of the data. */
-  | "coordinator"
-  /** Served by partition 0, and the route itself involves the other partitions. */
-  | "merged";
+  /** Served by partition 0, which queries the other partitions if necessary. */
+  | "coordinator";
+
+export function routingOf(pattern: string): PartitionRouting {
+  if (pattern.startsWith("/invocations/:id")) return "invocation";
+  if (pattern.startsWith("/awakeables/:id")) return "awakeable";
+  return pattern.includes("/:key") ? "key" : "coordinator";
+}
 
 export type RouteOptions = {
+  /** Default: the owner of the invocation, awakeable or key in the path. */
+  readonly routing?: PartitionRouting;
   /** The role that is required if the query parameter `force` is set. */
   readonly roleIfForced?: Role;
   /** True if the route runs its own body task, and therefore needs no inspection. */
@@ -172,7 +178,6 @@ export type RouteDeclaration<Handler = AdminRoute> = RouteOptions & {
   readonly handler: Handler;
 };
 
-/** Returns the role that a request requires. `query` is the request's query string. */
 export function requiredRole({ role, roleIfForced = role }: RouteDeclaration, query: string): Role {
   return new URLSearchParams(query).getAll("force").some((value) => value !== "false") ? roleIfForced : role;
 }

@@ -7,9 +7,6 @@ import { pageSizeOf } from "./request-context.ts";
 
 const SCANNED_ROWS_MAX = 10_000;
 
-/** Sorts after the rest of every key. */
-export const LAST_KEY = "\uffff\uffff";
-
 export type ScanRange = { readonly from: string; readonly to: string; readonly limit: number };
 
 export function cursorOf(key: string): string {

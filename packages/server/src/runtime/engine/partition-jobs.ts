@@ -124,7 +124,11 @@ export async function* streamJob<Input, Output>(
   isStopped?: IsStopped,
 ): Outputs<Output> {
   const { partitions } = engine;
-  if (partitions === undefined) return yield* runLocally(engine, job, input, () => isStopped?.() === true);
+  if (partitions === undefined) {
+    if (engine.tables.partitions.others.includes(partition))
+      throw new HoldfastError("partition-unavailable", { partition });
+    return yield* runLocally(engine, job, input, () => isStopped?.() === true);
+  }
   const id = randomUUID();
   const poll = (request: Poll<Input>) =>
     partitions.call(partition, procedureOf(job), request, { timeoutMs: POLL_MS });

@@ -39,11 +39,6 @@ export function redactDetail(operator: Identity, detail: InvocationDetail): Invo
   return { ...rest, journal: detail.journal.map((entry) => redactPayloads(operator, entry)) };
 }
 
-/** Returns the JSON placeholder for a hidden state value. */
-export function hiddenValue(value: Uint8Array): unknown {
-  return { $hidden: value.length };
-}
-
 function withoutMetadata({ metadata: _metadata, ...failure }: FailureInfo): FailureInfo {
   return failure;
 }

@@ -4,19 +4,23 @@
  */
 
 import {
-  runToCompletion,
-  deriveRandomSeed,
+  checkAcceptsOutcomes,
   type ActionRecords,
   type Invocation,
-  type JournalEntry,
   type Tables,
+  type PausableWork,
+  runToCompletion,
+  deriveRandomSeed,
+  type JournalEntry,
 } from "@holdfast/engine";
-import { HoldfastError, MessageType, type RunCommand } from "@holdfast/protocol";
+import { HoldfastError, MessageType, type Result, type RunCommand } from "@holdfast/protocol";
 
-import { invalidRequest, toEncodedValue } from "../../../base/index.ts";
+import { required, toEncodedValue, truncateForList, invalidRequest } from "../../../base/index.ts";
+import { rejectionError } from "../../../ingress/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import { readCommandHistory } from "../journal/command-history.ts";
-import { stepLabel, type Step } from "../journal/journal-step.ts";
+import { recordableOutcomes } from "../journal/journal-outcomes.ts";
+import { type Step, stepLabel } from "../journal/journal-step.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 
 /** The default maximum message size of the SDKs, minus room for the other message fields. */
@@ -82,8 +86,8 @@ function stepOf(
   if (step !== undefined) return step;
 
   const last = named.findLast((each) => each.command.type === MessageType.Run) ?? named.at(-1);
-  const asked = name === undefined ? `command ${command}` : `step \`${name}\``;
-  let reason = `There is no ${asked} in the journal`;
+  const requestedStep = name === undefined ? `command ${command}` : `step \`${name}\``;
+  let reason = `There is no ${requestedStep} in the journal`;
   if (name === undefined && command === undefined)
     reason = all.some(isOpenStep)
       ? "A step named `now` may belong to ctx.date.now. If it is your own step, specify it by name"
@@ -159,4 +163,86 @@ export function requireEncrypted(
       'or set "unencrypted" if the codec has acceptPlain: ["step"]',
     { field: "value", place },
   );
+}
+
+// Finds the step for which an operator records an outcome, and checks that the step can have that outcome.
+
+/** The limit on all recorded results of one invocation. They are part of its row, which is decoded as a whole. */
+const VALUES_BYTES_MAX = 1024 * 1024;
+
+export function* prepareRecordOutcome(
+  tables: Tables,
+  id: string,
+  request: ActionRequest,
+): PausableWork<{ readonly record: ActionRecords["record-outcome"]; readonly reason: string }> {
+  const outcome = required(request.outcome, "outcome");
+  const known = tables.invocations.get(id);
+  if (known === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
+  const rejection = checkAcceptsOutcomes(tables, known);
+  if (rejection !== undefined) throw rejectionError(rejection, { invocationId: id });
+
+  const { row, steps } = yield* readCommandHistory(tables, known);
+  const step = findStep(steps, required(request.step, "step"));
+  const allowed = recordableOutcomes(step);
+  if (allowed.length === 0)
+    throw notRecordable(`command ${step.index} is not a call, a send or a step of the handler`);
+  if (!allowed.includes(outcome))
+    throw notRecordable(`${formatStepNames([step])} can only be recorded as ${allowed.join(" or ")}`);
+  const result = resultOf(tables, row, steps, step, request);
+  return {
+    record: { kind: "record-outcome", id, command: step.index, outcome, result },
+    reason: `the outcome of ${formatStepNames([step])} is ${outcome}`,
+  };
+}
+
+function findStep(steps: readonly Step[], requested: string | number): Step {
+  if (typeof requested === "number") {
+    const step = steps[requested];
+    if (step === undefined) throw notRecordable(`command ${requested} is not a step of the journal`);
+    return step;
+  }
+  const named = steps.filter((step) => hasName(step, requested));
+  // A transaction whose ticket was used up did not run, and is followed by another step with the same name.
+  const candidates = named.filter(
+    (step) => recordableOutcomes(step).length > 0 && step.failure?.isTicketUsed !== true,
+  );
+  if (candidates.length > 1)
+    throw notRecordable(
+      `the name is ambiguous, so specify the command number of ${formatStepNames(candidates)}`,
+    );
+  const step = candidates[0] ?? named[0];
+  if (step === undefined) throw notRecordable(`the journal has no step \`${truncateForList(requested)}\``);
+  return step;
+}
+
+function hasName({ command }: Step, name: string): boolean {
+  if (command.name === name) return true;
+  if (command.type !== MessageType.Call && command.type !== MessageType.OneWayCall) return false;
+  const { service, key, handler } = command;
+  return name === `${service}/${handler}` || name === `${service}/${key}/${handler}`;
+}
+
+function resultOf(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  steps: readonly Step[],
+  step: Step,
+  request: ActionRequest,
+): Result {
+  if (request.value === undefined) return { kind: "void" };
+  if (request.outcome !== "done") throw notRecordable("only a step that is done can have a value");
+  if (step.command.type !== MessageType.Run || step.role === "undo")
+    throw notRecordable(`${formatStepNames([step])} has no result, so it cannot have a value`);
+  const { json: value, oversized } = toEncodedValue(request.value);
+  checkLargeNumbers(tables, row.target.service, oversized);
+  let limit = VALUES_BYTES_MAX;
+  for (const other of steps) if (other !== step) limit -= other.recordedValue?.length ?? 0;
+  if (value.length > limit)
+    throw notRecordable(`the value has ${value.length} bytes, and the limit is ${Math.max(0, limit)} bytes`);
+  if (request.unencrypted !== true) requireEncrypted(row, steps, step.command, value);
+  return { kind: "value", value };
+}
+
+function notRecordable(reason: string): HoldfastError {
+  return new HoldfastError("outcome-not-recordable", { reason });
 }

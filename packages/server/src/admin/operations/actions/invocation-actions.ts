@@ -24,9 +24,8 @@ import { resolveDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import { withPauses } from "../journal/cooperative-work.ts";
 import { performRestart, previewRestart } from "../restart/perform-restart.ts";
-import { prepareCompleteStep } from "./complete-step.ts";
+import { prepareCompleteStep, prepareRecordOutcome } from "./complete-step.ts";
 import { unchangedMoveTarget, noopMoveResponse, prepareMove } from "./move-to-deployment.ts";
-import { prepareRecordOutcome } from "./record-outcome.ts";
 
 type Prepared = {
   readonly record: ActionRecord | MoveRecord;
@@ -96,8 +95,8 @@ export async function performAction(
     action === "record-outcome"
       ? await withPauses(engine, () => prepareRecordOutcome(engine.tables, row.id, request))
       : PREPARE[action](engine, row, request);
-  const place = unchangedMoveTarget(engine, row, request) === undefined ? {} : { onlyResumed: true };
-  return { ...toResponse(row, request, await engine.propose(record, documents), reason), ...place };
+  const moveFields = unchangedMoveTarget(engine, row, request) === undefined ? {} : { onlyResumed: true };
+  return { ...toResponse(row, request, await engine.propose(record, documents), reason), ...moveFields };
 }
 
 /** Returns the expected result without changing anything. Throws if the state machine would reject the action. */

@@ -22,16 +22,16 @@ export async function addMoveVerdicts(
   verdicts: ReplayVerdicts,
 ): Promise<void> {
   const { tables } = engine;
-  const wanted: Array<{ readonly id: string; readonly deployment: string; readonly service: string }> = [];
+  const unchecked: Array<{ readonly id: string; readonly deployment: string; readonly service: string }> = [];
   for (const id of ids) {
     await engine.pause();
     const row = tables.invocations.get(id);
     if (row === undefined || tables.service(row.target.service) === undefined) continue;
     const deployment = resolveMoveTarget(engine, row, request);
     if (deployment !== row.deployment && cachedMoveVerdict(engine, row, deployment, verdicts) === undefined)
-      wanted.push({ id, deployment, service: row.target.service });
+      unchecked.push({ id, deployment, service: row.target.service });
   }
-  for (const [deployment, some] of Map.groupBy(wanted, (each) => each.deployment)) {
+  for (const [deployment, some] of Map.groupBy(unchecked, (each) => each.deployment)) {
     for (let at = 0; at < some.length; at += IDS_MAX) {
       const code = requireDeployment(tables, deployment);
       const services = new Map(some.slice(at, at + IDS_MAX).map(({ id, service }) => [id, service]));

@@ -4,7 +4,7 @@
  * the server's log.
  */
 
-import { PARTITIONS_MAX } from "@holdfast/engine";
+import { PARTITIONS_MAX, type DocumentChange, scanInPages } from "@holdfast/engine";
 import { truncateText, type AuditEntry, type Page } from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
@@ -118,60 +118,48 @@ export class AuditLog {
   async #listOwn({ filter, links, limit, cursor }: AuditQuery): Promise<Page<AuditEntry>> {
     const oldest = Math.max(1, this.#engine.now() - this.#limits.keptMs, filter.after ?? 0);
     const end = auditKeyForTime(oldest - 1);
-    let from =
+    const from =
       cursor !== undefined
-        ? keyAfter(cursor)
+        ? `${cursor}\u0000`
         : filter.before === undefined
           ? ""
           : auditKeyForTime(Math.max(0, filter.before));
     const items: AuditEntry[] = [];
     const isLinked = linkedEntryFilter(links);
-    for (;;) {
-      const page = this.#read(from, end);
-      for (const { id, text } of page) {
-        const entry = decodeAuditEntry(AUDIT_KEY_PREFIX + id, text);
-        if (!matchesFilter(filter, entry, isLinked)) continue;
-        if (items.length === limit) return { items, nextCursor: items.at(-1)?.id ?? "" };
-        items.push(entry);
-      }
-      const last = page.at(-1);
-      if (last === undefined || page.length < ROWS_PER_TICK) return { items };
-      from = keyAfter(last.id);
+    for (const [key, { text }] of this.#scan(from, end)) {
+      const entry = decodeAuditEntry(key, text);
       await this.#engine.pause();
+      if (!matchesFilter(filter, entry, isLinked)) continue;
+      if (items.length === limit) return { items, nextCursor: items.at(-1)?.id ?? "" };
+      items.push(entry);
     }
+    return { items };
   }
 
   /** Removes expired entries, and the oldest entries beyond the limit. Retention also applies to unreadable entries. */
   async sweep(isRunning?: (entryId: string) => boolean): Promise<void> {
     const { keptMs, entriesMax } = this.#limits;
     const tooOld = auditKeyForTime(Math.max(0, this.#engine.now() - keptMs));
-    let from = "";
+    const removals: DocumentChange[] = [];
+    const remove = () => this.#engine.propose({ kind: "keep-documents" }, removals.splice(0));
     let seen = 0;
-    for (;;) {
-      const page = this.#read(from, END);
-      const removed = page.filter(({ id }, index) => id > tooOld || seen + index >= entriesMax);
-      seen += page.length;
-      if (removed.length > 0)
-        await this.#engine.propose(
-          { kind: "keep-documents" },
-          removed.map(({ id }) => auditRemoval(id)),
-        );
-      const last = page.at(-1);
-      if (last === undefined || page.length < ROWS_PER_TICK) return sweepAuditLinks(this.#engine, isRunning);
-      from = keyAfter(last.id);
-      await this.#engine.pause();
+    for (const [key] of this.#scan("", END)) {
+      const id = key.slice(AUDIT_KEY_PREFIX.length);
+      if (++seen > entriesMax || id > tooOld) removals.push(auditRemoval(id));
+      await (removals.length === ROWS_PER_TICK ? remove() : this.#engine.pause());
     }
+    if (removals.length > 0) await remove();
+    await sweepAuditLinks(this.#engine, isRunning);
   }
 
-  #read(from: string, to: string): ReadonlyArray<{ readonly id: string; readonly text: string }> {
-    const { documents } = this.#engine.tables;
-    const rows = documents.scan(AUDIT_KEY_PREFIX + from, AUDIT_KEY_PREFIX + to, ROWS_PER_TICK);
-    return rows.map(([key, { text }]) => ({ id: key.slice(AUDIT_KEY_PREFIX.length), text }));
+  #scan(from: string, to: string): Iterable<readonly [key: string, row: { readonly text: string }]> {
+    return scanInPages(
+      this.#engine.tables.documents,
+      AUDIT_KEY_PREFIX + from,
+      AUDIT_KEY_PREFIX + to,
+      ROWS_PER_TICK,
+    );
   }
-}
-
-function keyAfter(id: string): string {
-  return `${id}\u0000`;
 }
 
 function matchesFilter(
@@ -184,7 +172,7 @@ function matchesFilter(
   if (name !== undefined && entry.name !== name) return false;
   if (action !== undefined && entry.action !== action) return false;
   if (contains === undefined || isLinked(entry)) return true;
-  const wanted = contains.toLowerCase();
+  const needle = contains.toLowerCase();
   const { target, detail = "", invocationId = "", jobId = "", reason = "" } = entry;
-  return [target, detail, invocationId, jobId, reason].some((text) => text.toLowerCase().includes(wanted));
+  return [target, detail, invocationId, jobId, reason].some((text) => text.toLowerCase().includes(needle));
 }

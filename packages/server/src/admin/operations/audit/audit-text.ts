@@ -106,7 +106,6 @@ export function auditEntryText(tables: Tables, body: RecordBody): AuditEntryText
   }
 }
 
-/** Describes the options of a bulk action. */
 export function describeBulkOptions({
   action: _action,
   at,
@@ -130,7 +129,7 @@ function invocationEntry(tables: Tables, action: string, id: string): AuditEntry
 function actionEntry(tables: Tables, body: ActionRecord): AuditEntryText {
   const { id } = body;
   const fields = actionRecordFields(body);
-  const words: {
+  const formatters: {
     readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type], name: string) => Part;
   } = {
     text: (value, name) => `${name} ${value}`,
@@ -147,7 +146,7 @@ function actionEntry(tables: Tables, body: ActionRecord): AuditEntryText {
   const result = fields.find(({ type }) => type === "result")?.value as Result | undefined;
   return {
     ...invocationEntry(tables, ACTION_RECORDS[body.kind].action, id),
-    ...detail(...fields.map(({ type, name, value }) => words[type](value as never, name))),
+    ...detail(...fields.map(({ type, name, value }) => formatters[type](value as never, name))),
     ...(result?.kind === "value" ? { value: valuePrefix(result.value) } : {}),
   };
 }

@@ -130,7 +130,10 @@ test("a dry run predicts what the action then does, for any history", async () =
 
 /** Returns the actions applied to invocations, independent of their order. */
 function actsIn(records: readonly LogRecord[]): readonly string[] {
-  return records.flatMap(({ body }) => ("id" in body ? [`${body.kind} ${body.id}`] : [])).toSorted();
+  const bodies = records.flatMap((record) =>
+    record.body.kind === "restart-slice" ? restartsIn(record) : record.body,
+  );
+  return bodies.flatMap((body) => ("id" in body ? [`${body.kind} ${body.id}`] : [])).toSorted();
 }
 
 /** Returns a prefix of a history, because every invocation has completed by the end of a full one. */

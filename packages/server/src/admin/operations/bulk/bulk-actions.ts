@@ -13,6 +13,7 @@ import { bulkLogEntry, changeLogEntry, type OperatorAction } from "../access/ope
 import type { Operator } from "../access/operator-auth.ts";
 import type { AuditLog } from "../audit/audit-log.ts";
 import { describeBulkOptions } from "../audit/audit-text.ts";
+import { isShutdown } from "../restart/sliced-restart.ts";
 import {
   filterText,
   bulkJobRemoval,
@@ -29,7 +30,7 @@ import {
   type BulkJob,
   type BulkTargets,
 } from "./bulk-job.ts";
-import { loadPlanGraph, planBulk, newestRestart } from "./bulk-plan.ts";
+import { planBulk } from "./bulk-plan.ts";
 import {
   topReasons,
   tallyBulkPreview,
@@ -38,7 +39,8 @@ import {
   BULK_RESULTS_MAX,
   RestartStepTally,
 } from "./bulk-progress.ts";
-import { namedSteps, requireKnownSteps, SHUTDOWN_CODES, type BulkSliceOptions } from "./bulk-steps.ts";
+import { newestRestart, namedSteps, requireKnownSteps, type BulkSliceOptions } from "./bulk-steps.ts";
+import { loadCallGraph } from "./call-graph.ts";
 import { PartitionedBulkJob } from "./partitioned-job.ts";
 
 /** The number of records proposed at a time. */
@@ -197,7 +199,7 @@ export class BulkActions {
       else await this.#follow(job, executor, steps);
     } catch (error) {
       // The next server process resumes the job.
-      if (error instanceof HoldfastError && SHUTDOWN_CODES.has(error.code)) return;
+      if (isShutdown(error)) return;
       progress.stopped = error instanceof HoldfastError ? error.message : "internal server error";
       if (!(error instanceof HoldfastError)) this.#deps.onInternalError(error);
       else if (error.code === "document-unreadable") this.#setAside(progress.id, error);
@@ -245,7 +247,7 @@ export class BulkActions {
       includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
       keepsSends: typeof order.request.fromCommand === "string",
     };
-    const graph = await executor.retrying(() => loadPlanGraph(ids, options));
+    const graph = await executor.retrying(() => loadCallGraph(ids, options));
     const plan = await planBulk(ids, graph, {
       ...options,
       isRefused: async (id) => {

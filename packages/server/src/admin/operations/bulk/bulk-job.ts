@@ -26,6 +26,7 @@ import { AUDIT_ENTRY_SHAPE, documentText, listDocuments } from "../../../runtime
 import type { Operator } from "../access/operator-auth.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import type { Mutable } from "../journal/journal-view.ts";
 import type { BulkPlan } from "./bulk-plan.ts";
 
 export type BulkJobSpec = {
@@ -40,7 +41,6 @@ export type BulkJobSpec = {
   readonly operator: Operator;
 };
 
-type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 export type JobProgress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "reasons"> & {
   reasons?: Array<{ readonly reason: string; count: number }>;
   failed: Array<BulkProgress["failed"][number]>;
@@ -201,8 +201,8 @@ export function cursorDocument(progress: JobProgress, next: number): DocumentCha
 export function* bulkPlanDocuments(id: string, { alone, through }: BulkTargets): Generator<DocumentChange> {
   yield* inParts(`${PLANS}${id}/alone/`, ALONE, alone);
   if (through.length === 0) return;
-  const places = new Map(alone.map((each, index) => [each, index]));
-  const pairs = through.map((each) => [each.id, places.get(each.top) ?? -1] as const);
+  const indexes = new Map(alone.map((each, index) => [each, index]));
+  const pairs = through.map((each) => [each.id, indexes.get(each.top) ?? -1] as const);
   yield* inParts(`${PLANS}${id}/through/`, THROUGH, pairs);
 }
 

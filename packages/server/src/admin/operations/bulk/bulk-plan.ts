@@ -7,13 +7,11 @@
  * attaches to the newest run, so the workflow must be restarted before the caller.
  */
 
-import { latestRestartId, ROW_READ_COST, type Tables, type PausableWork } from "@holdfast/engine";
-import type { InvocationAction } from "@holdfast/protocol";
+import { ROW_READ_COST, type PausableWork } from "@holdfast/engine";
 
-import type { EngineAccess } from "../../../runtime/index.ts";
 import { withPauses } from "../journal/cooperative-work.ts";
 import { lostEditReason } from "../restart/outdated-restart.ts";
-import { loadCallGraph, type CallGraph, type CallNode } from "./call-graph.ts";
+import type { CallGraph, CallNode, CallGraphOptions } from "./call-graph.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
@@ -22,35 +20,14 @@ export type BulkPlan = {
   readonly leftOut: Array<{ readonly id: string; readonly reason: string }>;
 };
 
-export type BulkPlanOptions = {
-  readonly engine: EngineAccess;
-  readonly action: InvocationAction;
+export type BulkPlanOptions = CallGraphOptions & {
   /** For "restart": restarts an invocation even if that would repeat work. */
   readonly repeat: boolean;
-  /** For "restart": also restarts cancelled or killed invocations. */
-  readonly includeCancelled: boolean;
-  /** For "restart": a restarted invocation does not repeat its earlier sends. */
-  readonly keepsSends: boolean;
   /** Returns true if the action would be rejected, and records the reason. */
   readonly isRefused: (id: string) => Promise<boolean>;
   /** Called after each invocation, to let other work run. */
   readonly pause: () => Promise<void> | undefined;
 };
-
-/** Copies the graph that `planBulk` needs. With `needsNodes`, it has the nodes of `ids` for every action. */
-export async function loadPlanGraph(
-  ids: ReadonlySet<string>,
-  { engine, action, includeCancelled, keepsSends }: Omit<BulkPlanOptions, "isRefused" | "pause">,
-  needsNodes = false,
-): Promise<CallGraph> {
-  const isRestart = action === "restart";
-  const callers = needsNodes || isRestart || action === "cancel" || action === "kill";
-  return await loadCallGraph(engine, ids, {
-    callers,
-    sends: isRestart && keepsSends,
-    calledOff: isRestart && !includeCancelled,
-  });
-}
 
 /** `ids` must be ordered oldest first. */
 export async function planBulk(
@@ -151,12 +128,6 @@ function* findCaller(
 function isJoined(graph: CallGraph, ids: ReadonlySet<string>, id: string): boolean {
   const above: FindCallers = ({ firstSource }) => (firstSource === undefined ? [] : [firstSource]);
   return graph.node(id)?.isRun === true && search(graph, id, above, (each) => ids.has(each)) !== undefined;
-}
-
-/** Returns the newest invocation that replaced this one in a restart. */
-export function newestRestart(tables: Tables, id: string): string | undefined {
-  const row = tables.invocations.get(id);
-  return row === undefined ? undefined : latestRestartId(row);
 }
 
 // -- cancelling and killing ------------------------------------------------------------------------------------------

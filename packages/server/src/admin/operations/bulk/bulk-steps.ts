@@ -5,7 +5,7 @@
  * can repeat a slice after a crash or a lost response. The text of a link is the step's `skipped`, if any.
  */
 
-import type { Invocation } from "@holdfast/engine";
+import { type Invocation, type Tables, latestRestartId } from "@holdfast/engine";
 import {
   HoldfastError,
   readRestartQuestions,
@@ -13,6 +13,7 @@ import {
   type RestartPlan,
   type RestartQuestion,
 } from "@holdfast/protocol";
+import { compareInvocations } from "@holdfast/storage";
 
 import { truncateForList } from "../../../base/index.ts";
 import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
@@ -21,12 +22,7 @@ import { unchangedMoveTarget, moveAlsoResumes } from "../actions/move-to-deploym
 import { addMoveVerdicts } from "../actions/move-verdicts.ts";
 import { auditLink, readAuditLink } from "../audit/audit-links.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
-import {
-  eachMatch,
-  newestMatchFirst,
-  type InvocationMatch,
-  type ParsedFilter,
-} from "../invocations/invocation-search.ts";
+import { eachMatch, type InvocationMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
 import type { RestartJob } from "../restart/bulk-exclusions.ts";
 import {
   previewRestart,
@@ -34,10 +30,7 @@ import {
   checkRestart,
   type RestartOptions,
 } from "../restart/perform-restart.ts";
-import { newestRestart } from "./bulk-plan.ts";
-
-/** The error codes of a server that is shutting down or has lost leadership. */
-export const SHUTDOWN_CODES: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
+import { SHUTDOWN_CODES } from "../restart/sliced-restart.ts";
 
 /** Returns true if a partition has stopped or does not respond. Partition 0 then repeats the slice. */
 export function isPartitionOutage({ code }: HoldfastError): boolean {
@@ -65,7 +58,7 @@ export async function findBulkMatches(
     progress.matched = Math.max(progress.matched, Math.min(found.length, limit));
     if (progress.stopped !== undefined) break;
   }
-  const newest = found.toSorted(newestMatchFirst).slice(0, limit);
+  const newest = found.toSorted((a, b) => compareInvocations("newest", a, b)).slice(0, limit);
   return newest.map(({ id, columns: { status, createdAt } }) => ({ id, status, createdAt }));
 }
 
@@ -280,4 +273,9 @@ export function requireKnownSteps([name]: ReadonlySet<string | number>): void {
       message: `Nothing was restarted, because a choice names ${truncateForList(JSON.stringify(name))}, but no invocation that is ready to restart has such a step or question. To repeat a successful step, use --repeat-step`,
     },
   );
+}
+
+export function newestRestart(tables: Tables, id: string): string | undefined {
+  const row = tables.invocations.get(id);
+  return row === undefined ? undefined : latestRestartId(row);
 }

@@ -7,6 +7,7 @@ import {
   type Tables,
   usesRestateSdk,
 } from "@holdfast/engine";
+import type { InvocationAction } from "@holdfast/protocol";
 
 import { callOwner, callOwners, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
 import { newestSuccessor } from "../journal/command-history.ts";
@@ -40,8 +41,15 @@ export type CallGraph = {
   cancelledReason(id: string): string | undefined;
 };
 
-/** The facts that a plan needs besides the nodes. */
-type Needs = { readonly callers: boolean; readonly sends: boolean; readonly calledOff: boolean };
+export type CallGraphOptions = {
+  readonly engine: EngineAccess;
+  readonly action: InvocationAction;
+  /** For "restart": also restarts cancelled or killed invocations. */
+  readonly includeCancelled: boolean;
+  /** For "restart": a restarted invocation does not repeat its earlier sends. */
+  readonly keepsSends: boolean;
+};
+
 type Ids = { readonly ids: readonly string[] };
 
 /** The number of invocations that are read with one request. */
@@ -106,22 +114,23 @@ export const FIND_CANCELLED: Procedure<{ readonly id: string; readonly from: str
   },
 };
 
-/** Copies the invocations and all of their upstream callers from their partitions. */
+/** Copies the invocations and their upstream callers from their partitions, if the action or `needsNodes` requires them. */
 export async function loadCallGraph(
-  engine: EngineAccess,
   ids: ReadonlySet<string>,
-  needs: Needs,
+  { engine, action, includeCancelled, keepsSends }: CallGraphOptions,
+  needsNodes = false,
 ): Promise<CallGraph> {
+  const isRestart = action === "restart";
   const nodes = new Map<string, CallNode | undefined>();
   const senders = new Set<string>();
-  const wanted = new Set(needs.callers ? ids : []);
-  await inBatches(wanted, async (batch) => {
+  const queue = new Set(needsNodes || isRestart || action === "cancel" || action === "kill" ? ids : []);
+  await inBatches(queue, async (batch) => {
     for (const [id, node] of await callOwners(engine, batch, READ_CALL_NODES, {})) {
       nodes.set(id, node);
       if (node === undefined) continue;
       for (const above of [...node.callers, node.source, node.firstSource])
-        if (above !== undefined) wanted.add(above);
-      if (needs.sends && node.firstSource !== undefined) senders.add(node.firstSource);
+        if (above !== undefined) queue.add(above);
+      if (isRestart && keepsSends && node.firstSource !== undefined) senders.add(node.firstSource);
     }
   });
   const sent = new Map<string, ReadonlySet<string>>();
@@ -129,7 +138,7 @@ export async function loadCallGraph(
     for (const [id, sends] of await callOwners(engine, batch, READ_SENDS, {})) sent.set(id, sends);
   });
   const reasons = new Map<string, string>();
-  for (const id of needs.calledOff ? ids : []) {
+  for (const id of isRestart && !includeCancelled ? ids : []) {
     await engine.pause("urgent");
     const seen = new Set([id]);
     for (const from of seen) {

@@ -12,6 +12,7 @@ import {
   SHORT_TIMEOUT,
 } from "../../../runtime/index.ts";
 import { compareStrings } from "../pagination/merge-pages.ts";
+import { SHUTDOWN_CODES } from "../restart/sliced-restart.ts";
 import type { BulkJob } from "./bulk-job.ts";
 import {
   type BulkSlice,
@@ -21,7 +22,6 @@ import {
   isPartitionOutage,
   RUN_BULK_STEPS,
   runBulkSteps,
-  SHUTDOWN_CODES,
   type BulkSliceOptions,
 } from "./bulk-steps.ts";
 

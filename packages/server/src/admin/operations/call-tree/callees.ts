@@ -1,13 +1,15 @@
 /** Reads the callees of invocations from their journals, within a budget for one request. */
 
-import type { JournalEntry } from "@holdfast/engine";
+import { observedFailure, type Invocation, type JournalEntry } from "@holdfast/engine";
 import { MessageType, readCancelReason, tryDecodeEntry } from "@holdfast/protocol";
 
-import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
+import { callOwners, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
 
 /** The limits for one request. A journal is read in chunks, so the last chunk can exceed them. */
-const ENTRIES_MAX = 20_000;
-const BYTES_MAX = 32 * 1024 * 1024;
+export const CALLEE_READ_BUDGET: Readonly<CalleeReadBudget> = {
+  entriesLeft: 20_000,
+  bytesLeft: 32 * 1024 * 1024,
+};
 /** The share of the remaining budget that one journal may use. */
 const JOURNAL_SHARE = 1 / 4;
 /** A call needs the input, the command, and the completion with the callee's id. */
@@ -35,9 +37,6 @@ export type Callees = {
 
 /** What remains of the limits of a request. */
 export type CalleeReadBudget = { entriesLeft: number; bytesLeft: number };
-export function newCalleeBudget(): CalleeReadBudget {
-  return { entriesLeft: ENTRIES_MAX, bytesLeft: BYTES_MAX };
-}
 
 type CalleeRequest = { readonly id: string; readonly openMax: number; readonly budget: CalleeReadBudget };
 
@@ -46,26 +45,25 @@ export const READ_CALLEES: Procedure<
   { readonly callees: Callees; readonly budget: CalleeReadBudget }
 > = {
   name: "admin.callees",
-  run: async (engine, request) => ({ callees: await readCallees(engine, request), budget: request.budget }),
+  /** Returns the callees in the first part of the journal, and up to `openMax` calls that are still open. */
+  async run(engine, { id, openMax, budget }) {
+    const calls = new JournalCalls();
+    const isComplete = await readJournal(engine, budget, id, calls);
+    const { byId } = calls;
+    const open = engine.tables.invocations.get(id)?.open ?? new Map<never, never>();
+    let seen = 0;
+    for (const [order, { kind, detail }] of open) {
+      if (kind !== "call") continue;
+      if (seen++ >= openMax) continue;
+      const known = byId.get(detail);
+      if (known === undefined)
+        byId.set(detail, { id: detail, order, via: "call", priority: CALLEE_PRIORITY.inFlight });
+      else known.priority = CALLEE_PRIORITY.inFlight;
+    }
+    const count = isComplete ? byId.size : Math.max(byId.size, seen);
+    return { callees: { byId, count, isComplete }, budget };
+  },
 };
-
-/** Returns the callees in the first part of the journal, and up to `openMax` calls that are still open. */
-async function readCallees(engine: EngineAccess, { id, openMax, budget }: CalleeRequest): Promise<Callees> {
-  const calls = new JournalCalls();
-  const isComplete = await readJournal(engine, budget, id, calls);
-  const { byId } = calls;
-  const open = engine.tables.invocations.get(id)?.open ?? new Map<never, never>();
-  let seen = 0;
-  for (const [order, { kind, detail }] of open) {
-    if (kind !== "call") continue;
-    if (seen++ >= openMax) continue;
-    const known = byId.get(detail);
-    if (known === undefined)
-      byId.set(detail, { id: detail, order, via: "call", priority: CALLEE_PRIORITY.inFlight });
-    else known.priority = CALLEE_PRIORITY.inFlight;
-  }
-  return { byId, count: isComplete ? byId.size : Math.max(byId.size, seen), isComplete };
-}
 
 /** Returns true if it has reached the end of the journal. */
 async function readJournal(
@@ -136,3 +134,71 @@ const CALL_TYPES: ReadonlySet<number> = new Set([
   MessageType.CallCompletion,
   MessageType.CallInvocationIdCompletion,
 ]);
+
+// Reads the few fields of an invocation that determine its place in a call tree, from any partition.
+
+export type TreeRow = Pick<Invocation, "id" | "createdAt" | "modifiedAt" | "journalLength"> & {
+  readonly service: string;
+  readonly handler: string;
+  readonly caller: string | undefined;
+  readonly priority: number;
+};
+
+export const READ_TREE_ROWS: Procedure<
+  { readonly ids: readonly string[] },
+  ReadonlyMap<string, TreeRow | undefined>
+> = {
+  name: "admin.tree-rows",
+  async run(engine, { ids }) {
+    const rows = new Map<string, TreeRow | undefined>();
+    for (const id of ids) rows.set(id, await readRow(engine, id));
+    return rows;
+  },
+};
+
+export class TreeRows {
+  readonly #engine: EngineAccess;
+  readonly #remote = new Map<string, TreeRow | undefined>();
+
+  constructor(engine: EngineAccess) {
+    this.#engine = engine;
+  }
+
+  async get(id: string): Promise<TreeRow | undefined> {
+    if (!this.#isRemote(id)) return readRow(this.#engine, id);
+    await this.prefetch([id]);
+    return this.#remote.get(id);
+  }
+
+  /** Reads the rows of other partitions with one request for each partition. */
+  async prefetch(ids: Iterable<string>): Promise<void> {
+    const missing = [...ids].filter((id) => this.#isRemote(id) && !this.#remote.has(id));
+    for (const [id, row] of await callOwners(this.#engine, missing, READ_TREE_ROWS, {}))
+      this.#remote.set(id, row);
+  }
+
+  #isRemote(id: string): boolean {
+    return this.#engine.tables.partitions.remoteOwnerOf(id) !== undefined;
+  }
+}
+
+async function readRow(engine: EngineAccess, id: string): Promise<TreeRow | undefined> {
+  await engine.pause();
+  const row = engine.tables.invocations.get(id);
+  if (row === undefined) return undefined;
+  const { createdAt, modifiedAt, journalLength, source } = row;
+  const { service, handler } = row.target;
+  const caller = source.kind === "invocation" ? source.id : undefined;
+  return { id, createdAt, modifiedAt, journalLength, service, handler, caller, priority: priorityOf(row) };
+}
+
+/** Returns the message of the invocation's failure, or undefined if it is not failing. */
+export function failureMessage(row: Readonly<Invocation>): string | undefined {
+  // The journal only tells where an invocation failed, which the tree does not show.
+  return observedFailure(row, () => [])?.message;
+}
+
+function priorityOf(row: Readonly<Invocation>): number {
+  if (row.status === "paused" || failureMessage(row) !== undefined) return CALLEE_PRIORITY.failed;
+  return row.status === "completed" ? CALLEE_PRIORITY.other : CALLEE_PRIORITY.inFlight;
+}

@@ -26,8 +26,6 @@ import {
   scheduleReplayCases,
 } from "./replay-cases.ts";
 
-export { checkedInvocation } from "./replay-cases.ts";
-
 /**
  * The maximum number of replay checks in flight. It is high because the SDK waits briefly before some verdicts.
  * `REPLAY_BYTES_MAX` limits the size of their journals.

@@ -30,7 +30,27 @@ export const EXPORT_JOURNALS_JOB: PartitionJob<
   string
 > = {
   job: "journals",
-  run: (engine, { filter, options }) => exportChunks(engine, filter, options),
+  async *run(engine, { filter, options }) {
+    const baselines = options.baselines === true ? new ReplayBaselines(engine) : undefined;
+    /** The lines that are still waiting for their baseline, oldest first. */
+    const pending: Array<Promise<JournalExportLine>> = [];
+    let chunk = "";
+    try {
+      for await (const replayCase of casesOf(engine, filter, options)) {
+        pending.push(lineOf(replayCase, baselines, options.events?.[replayCase.invocation.id]));
+        await baselines?.whenReady();
+        if (baselines !== undefined && pending.length < HTTP_REPLAYS_MAX) continue;
+        chunk += `${JSON.stringify(await pending.shift())}\n`;
+        if (chunk.length < CHUNK_LENGTH) continue;
+        yield chunk;
+        chunk = "";
+      }
+      for (const line of await Promise.all(pending)) chunk += `${JSON.stringify(line)}\n`;
+    } finally {
+      baselines?.close();
+    }
+    if (chunk !== "") yield chunk;
+  },
 };
 
 /** The last line is sent only after all partitions have sent all of their lines. */
@@ -42,32 +62,6 @@ export async function* journalExportBody(
   for (const each of partitionNumbers(engine))
     yield* streamJob(engine, each, EXPORT_JOURNALS_JOB, { filter, options });
   yield `${JOURNAL_EXPORT_END}\n`;
-}
-
-async function* exportChunks(
-  engine: EngineAccess,
-  filter: ParsedFilter,
-  options: JournalExportOptions,
-): AsyncGenerator<string, void, void> {
-  const baselines = options.baselines === true ? new ReplayBaselines(engine) : undefined;
-  /** The lines that are still waiting for their baseline, oldest first. */
-  const pending: Array<Promise<JournalExportLine>> = [];
-  let chunk = "";
-  try {
-    for await (const replayCase of casesOf(engine, filter, options)) {
-      pending.push(lineOf(replayCase, baselines, options.events?.[replayCase.invocation.id]));
-      await baselines?.whenReady();
-      if (baselines !== undefined && pending.length < HTTP_REPLAYS_MAX) continue;
-      chunk += `${JSON.stringify(await pending.shift())}\n`;
-      if (chunk.length < CHUNK_LENGTH) continue;
-      yield chunk;
-      chunk = "";
-    }
-    for (const line of await Promise.all(pending)) chunk += `${JSON.stringify(line)}\n`;
-  } finally {
-    baselines?.close();
-  }
-  if (chunk !== "") yield chunk;
 }
 
 async function* casesOf(

@@ -7,7 +7,7 @@ import type { DeploymentRow } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 /** The maximum number of attempts if concurrent changes keep winning. */
-const TRIES_MAX = 4;
+const ATTEMPTS_MAX = 4;
 
 type Row = Readonly<DeploymentRow>;
 
@@ -23,7 +23,7 @@ export class DeploymentChanges {
     prepare: (row: Of) => Promise<() => Promise<T>>,
   ): Promise<T> {
     let url = "";
-    for (let tries = 0; tries < TRIES_MAX; tries++) {
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       const row = read();
       url = row?.url ?? url;
       const propose = await prepare(row);
@@ -45,9 +45,7 @@ export class DeploymentChanges {
 
 /** Returns true if the rows agree on the fields that a partial change may copy from the old row. */
 function isSame(before: Row | undefined, now: Row | undefined): boolean {
+  const textOf = (row?: Row) =>
+    row && JSON.stringify([row.id, row.url, row.headers, row.metadata, row.manifest]);
   return before === now || textOf(before) === textOf(now);
-}
-
-function textOf(row: Row | undefined): string {
-  return row === undefined ? "" : JSON.stringify([row.id, row.url, row.headers, row.metadata, row.manifest]);
 }

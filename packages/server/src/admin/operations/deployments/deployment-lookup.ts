@@ -1,9 +1,16 @@
-/** Finds deployments: all of them, or one by its id or a prefix of it. */
+/** Finds deployments by id or prefix, and queries them for their current manifests. */
 
-import type { DeploymentRow, Invocation, Tables, ApplyOutcome } from "@holdfast/engine";
-import { HoldfastError, type ServiceManifest } from "@holdfast/protocol";
+import {
+  type DeploymentRow,
+  IN_PROCESS_SCHEME,
+  type Invocation,
+  type Tables,
+  type ApplyOutcome,
+} from "@holdfast/engine";
+import { type EndpointManifest, HoldfastError, type ServiceManifest } from "@holdfast/protocol";
 
 import { findService, rejectionError } from "../../../ingress/index.ts";
+import type { EngineAccess } from "../../../runtime/index.ts";
 import { releasesOf, type ReleaseSource, type ServiceReleases } from "../history/releases.ts";
 
 const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
@@ -78,4 +85,31 @@ export function activationError(
   if (outcome.code !== "breaking-change") return rejectionError(outcome, details);
   const hint = "Nothing was changed. To accept these changes, repeat the command with --breaking.";
   return new HoldfastError(outcome.code, details, { message: outcome.message, hint });
+}
+
+export function servesHandler(
+  tables: Tables,
+  deployment: string | undefined,
+  { service, handler }: { readonly service: string; readonly handler: string },
+): boolean {
+  const served = tables.deployments
+    .get(deployment ?? "")
+    ?.manifest.services.find(({ name }) => name === service);
+  return served?.handlers.some(({ name }) => name === handler) === true;
+}
+
+export function rediscover(
+  engine: EngineAccess,
+  { url, headers, manifest }: Readonly<DeploymentRow>,
+): Promise<EndpointManifest> {
+  return engine.discover(url, headers, { isLambda: manifest.restate?.lambda !== undefined });
+}
+
+/** Returns true if the deployment does not respond. */
+export async function isUnresponsive(engine: EngineAccess, row: Readonly<DeploymentRow>): Promise<boolean> {
+  if (row.url.startsWith(IN_PROCESS_SCHEME)) return engine.hasOwnCode !== true;
+  return await rediscover(engine, row).then(
+    () => false,
+    () => true,
+  );
 }

@@ -41,9 +41,9 @@ export async function localDeploymentUsage(
 export class DeploymentUsage implements ReleaseSource {
   readonly tables: ReleaseSource["tables"];
   readonly store: ReleaseSource["store"];
+  readonly health: EngineAccess["health"];
   /** The partitions that did not respond. */
   readonly unavailable: readonly number[];
-  readonly #engine: EngineAccess;
   readonly #others: readonly PartitionUsage[];
 
   /** `responses` has an element for each other partition. */
@@ -54,7 +54,7 @@ export class DeploymentUsage implements ReleaseSource {
       countInvocations: () => [...engine.store.countInvocations(), ...others.flatMap(({ groups }) => groups)],
     };
     this.unavailable = engine.tables.partitions.others.filter((_, index) => responses[index] === undefined);
-    this.#engine = engine;
+    this.health = () => engine.health();
     this.#others = others;
   }
 
@@ -71,12 +71,8 @@ export class DeploymentUsage implements ReleaseSource {
     return this.#others.flatMap(({ releases }) => releases.get(service) ?? []);
   }
 
-  health(): ReturnType<EngineAccess["health"]> {
-    return this.#engine.health();
-  }
-
   /** Throws unless all partitions have responded. */
-  whole(): this {
+  requireComplete(): this {
     const [partition] = this.unavailable;
     if (partition === undefined) return this;
     const hint = "Nothing was changed. Run holdfast health to find the cause, and then retry.";
@@ -85,7 +81,7 @@ export class DeploymentUsage implements ReleaseSource {
 }
 
 export async function deploymentUsage(engine: EngineAccess, withReleases = false): Promise<DeploymentUsage> {
-  const others = engine.partitions === undefined ? [] : engine.tables.partitions.others;
+  const { others } = engine.tables.partitions;
   const responses = others.map((each) => tryJob(engine, each, READ_DEPLOYMENT_USAGE, withReleases));
   return new DeploymentUsage(engine, await Promise.all(responses));
 }
@@ -96,7 +92,7 @@ export async function usageBeforeRemoval(engine: EngineAccess, force: boolean): 
     const { configVersion } = engine.tables.partitions;
     const usage = await deploymentUsage(engine);
     if (force) return usage;
-    usage.whole();
+    usage.requireComplete();
     // A deployment that was replaced in the meantime may have received calls after it was counted.
     if (engine.tables.partitions.configVersion === configVersion) return usage;
   }

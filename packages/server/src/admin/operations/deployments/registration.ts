@@ -55,7 +55,7 @@ export async function registerEndpoint(
   const { force = false, breaking = false, dryRun = false, release } = input;
   const usage = await deploymentUsage(engine, true);
   // A real registration proceeds without a partition, and its response then reports that partition.
-  if (dryRun) usage.whole();
+  if (dryRun) usage.requireComplete();
   const { outcome, changes, triggers, before } = await deployments.change(
     () => findDeploymentByUrl(engine.tables, url),
     async (known) => {
@@ -119,7 +119,6 @@ function releaseOf(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): S
   return deployedRelease(releaseHistory(tables, manifest.services[0]?.name ?? ""), id);
 }
 
-/** `unreachable` is the set of unreachable deployments. */
 export function deploymentInfo(
   usage: DeploymentUsage,
   row: Readonly<DeploymentRow>,
@@ -223,6 +222,7 @@ function changeOf(
   deployment: string | undefined,
 ): ServiceChange {
   const known = engine.tables.service(service.name);
+  const { kind } = known?.manifest ?? service;
   const names = service.handlers.map(({ name }) => name);
   const knownNames = known === undefined ? [] : [...known.handlers.keys()];
   const handlersAdded = names.filter((name) => !knownNames.includes(name));
@@ -239,7 +239,10 @@ function changeOf(
     handlersRemoved,
     ...(autoUpgradeHandlers(service).length === 0 ? {} : { takingOver: autoUpgradeHandlers(service) }),
     warnings: [
-      ...warningsOf(known?.manifest, service, handlersRemoved),
+      ...handlersRemoved.map((name) => `calls to ${service.name}/${name} would fail`),
+      ...(kind === service.kind
+        ? []
+        : [`the kind of "${service.name}" would change from ${kind} to ${service.kind}`]),
       ...(handlersRemoved.length === 0 ? [] : callsWithoutHandler(engine, service)),
       ...renameWarnings(engine, service, handlersAdded),
       ...renamedRuleWarnings(engine.tables, declaredRenames(service)),
@@ -275,18 +278,6 @@ function renameWarnings(
 function scheduleWarningsOf(service: ServiceManifest): Pick<ServiceChange, "scheduleWarnings"> {
   const scheduleWarnings = lintDeclaredSchedules([service]);
   return scheduleWarnings.length === 0 ? {} : { scheduleWarnings };
-}
-
-function warningsOf(
-  known: ServiceManifest | undefined,
-  service: ServiceManifest,
-  handlersRemoved: readonly string[],
-): readonly string[] {
-  const warnings = handlersRemoved.map((name) => `calls to ${service.name}/${name} would fail`);
-  if (known !== undefined && known.kind !== service.kind) {
-    warnings.push(`the kind of "${service.name}" would change from ${known.kind} to ${service.kind}`);
-  }
-  return warnings;
 }
 
 /**

@@ -49,8 +49,8 @@ export async function* findEvents(
       const row = tables.events.events.get(eventKey(topic, offset));
       if (row === undefined || row.position > last) break;
       [after, next] = [row.position, eventKey(topic, offset + 1)];
-      const isWanted = (query.id ?? row.id) === row.id && (query.missed !== true || row.isMissed === true);
-      if (isWanted && row.isDeleted !== true) yield { pointer: [key, after], topic: splitTopicKey(key), row };
+      const isMatch = (query.id ?? row.id) === row.id && (query.missed !== true || row.isMissed === true);
+      if (isMatch && row.isDeleted !== true) yield { pointer: [key, after], topic: splitTopicKey(key), row };
     }
   }
 }

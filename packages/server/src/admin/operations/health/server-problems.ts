@@ -1,20 +1,21 @@
 /** Detects problems with a running server, for `/health` and for the log. */
 
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
-import { formatDuration } from "@holdfast/protocol";
+import { countNoun, HOUR, MINUTE, formatDuration } from "@holdfast/protocol";
 
 import {
   type MetricSample,
-  type ReloadingCertificate,
   sample,
   type ServerProblem,
   toIso,
+  type ReloadingCertificate,
 } from "../../../base/index.ts";
+import type { WebhookQueueEntry, WebhookQueue } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 
 /** The minimum clock offset that is reported, in milliseconds. Users are unlikely to notice a smaller offset. */
 const CLOCK_AHEAD_MS_MIN = 60_000;
-const SERVICES_SHOWN = 5;
+const SERVICES_MAX = 5;
 const CERTIFICATE_ENDS_MS_MAX = 14 * 86_400_000;
 /**
  * Short-lived certificates are renewed with a third of their lifetime left. With less than this fraction left, the renewal
@@ -90,8 +91,8 @@ function unreachable(
   rejection: string | undefined,
 ): ServerProblem {
   const names = manifest.services.map(({ name }) => name);
-  const shown = names.slice(0, SERVICES_SHOWN).join(", ");
-  const services = names.length > SERVICES_SHOWN ? `${shown}, …` : shown;
+  const listed = names.slice(0, SERVICES_MAX).join(", ");
+  const services = names.length > SERVICES_MAX ? `${listed}, …` : listed;
   const [where, advice] = url.startsWith(IN_PROCESS_SCHEME)
     ? ["that ran in the engine's process", "Resume the invocations on another deployment"]
     : [`at ${url}`, "Start their process, or change the deployment's address"];
@@ -127,4 +128,68 @@ function clockAhead(aheadMs: number): ServerProblem {
       `The engine's clock is ${formatDuration(aheadMs, 1)} ahead of the system clock, because the system clock was set back ` +
       "and the engine's clock never moves backward. Timers keep their full duration, but displayed times are ahead by that amount",
   };
+}
+
+// Reports the problems and the size of a webhook queue.
+
+/** A deployment normally takes less time. */
+const STUCK_AFTER_MS = 5 * MINUTE;
+/** How long the loss of a delivery is reported. */
+const OVERFLOW_REPORTED_MS = HOUR;
+
+export function webhookQueueProblems(queue: WebhookQueue, now: number): ServerProblem[] {
+  const stuck = queue
+    .select({ status: "waiting" })
+    .filter(({ receivedAt }) => now - receivedAt >= STUCK_AFTER_MS);
+  const problems = [
+    ...perHandler(
+      stuck,
+      "webhook-queue-stuck",
+      (deliveries, { receivedAt, attempts }) =>
+        `${deliveries} cannot be started. The oldest arrived at ${toIso(receivedAt)}. Last error: ${attempts.lastError ?? "none"}`,
+    ),
+    ...perHandler(
+      queue.select({ status: "rejected" }),
+      "webhook-queue-rejected",
+      (deliveries, { rejection }) =>
+        `${deliveries} will not run without a retry. First error: ${rejection?.message}`,
+    ),
+    ...queue.unreadable.slice(0, 1).map(({ message }) => ({ code: "webhook-queue-unreadable", message })),
+  ];
+  const { overflowedAt = -Infinity } = queue;
+  if (now - overflowedAt < OVERFLOW_REPORTED_MS) {
+    const message = `The webhook queue was full at ${toIso(overflowedAt)}, so it did not accept a new delivery, or deleted a rejected one. Start the handlers or raise ingress.webhookQueueBytesMax, and ask the provider to redeliver`;
+    problems.push({ code: "webhook-queue-full", message });
+  }
+  return problems;
+}
+
+function perHandler(
+  entries: readonly WebhookQueueEntry[],
+  code: string,
+  messageOf: (deliveries: string, oldest: WebhookQueueEntry) => string,
+): ServerProblem[] {
+  return [...Map.groupBy(entries, ({ service, handler }) => `${service}/${handler}`)].flatMap(([name, own]) =>
+    own.slice(0, 1).map((oldest) => ({
+      code,
+      message: messageOf(
+        `${countNoun(own.length, "queued delivery", "queued deliveries")} to ${name}`,
+        oldest,
+      ),
+      webhook: { service: oldest.service, handler: oldest.handler },
+    })),
+  );
+}
+
+export function measureWebhookQueue(queue: WebhookQueue): MetricSample[] {
+  const entries = queue.select();
+  const rejected = entries.filter(({ rejection }) => rejection !== undefined).length;
+  return [
+    sample("holdfast_webhook_queue_deliveries", entries.length - rejected, "waiting"),
+    sample("holdfast_webhook_queue_deliveries", rejected, "rejected"),
+    sample(
+      "holdfast_webhook_queue_bytes",
+      entries.reduce((sum, { bytes }) => sum + bytes, 0),
+    ),
+  ];
 }

@@ -9,7 +9,7 @@ import {
 } from "@holdfast/protocol";
 
 import { type MetricSample, sample, type ServerProblem } from "../../../base/index.ts";
-import { type PartitionCalls, type Procedure, SHORT_TIMEOUT } from "../../../runtime/index.ts";
+import { type Procedure, SHORT_TIMEOUT, type EngineAccess } from "../../../runtime/index.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 
 /** The health report of one partition, and the IDs of the deployments that it cannot reach. */
@@ -24,7 +24,8 @@ const LINK_PROBLEMS = new Set(["partition-link-diverged", "partition-outbox-stuc
 const NO_POSITIONS = { appliedPosition: 0, durablePosition: 0, checkpointPosition: 0 };
 
 /** `own` is the report of partition 0, which has the fields that concern the whole server. */
-export async function gatherHealth(partitions: PartitionCalls, own: HealthInfo): Promise<HealthInfo> {
+export async function gatherHealth({ partitions }: EngineAccess, own: HealthInfo): Promise<HealthInfo> {
+  if (partitions === undefined) return own;
   const results = await partitions.callAll(READ_HEALTH, undefined, SHORT_TIMEOUT);
   const reports = results.map((result) => (result.status === "fulfilled" ? result.value : undefined));
   const infos = reports.flatMap((report) => report?.info ?? []);
@@ -94,7 +95,11 @@ function mergeProblems(byPartition: ReadonlyArray<readonly ServerProblem[]>): Se
   });
 }
 
-export async function gatherMetrics(partitions: PartitionCalls): Promise<readonly MetricSample[]> {
+export async function gatherMetrics(
+  { partitions }: EngineAccess,
+  own: () => Promise<readonly MetricSample[]>,
+): Promise<readonly MetricSample[]> {
+  if (partitions === undefined) return await own();
   const results = await partitions.callAll(READ_METRICS, undefined, SHORT_TIMEOUT);
   return results.flatMap((result, partition) => {
     const samples =

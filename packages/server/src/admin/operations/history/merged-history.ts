@@ -94,7 +94,6 @@ export async function readMergedHistory(
   };
 }
 
-/** Merges the intervals of each partition. */
 export async function mergeIntervals(
   engine: Pick<Engine, "pause">,
   { stepMs }: Pick<TimeGrid, "stepMs">,

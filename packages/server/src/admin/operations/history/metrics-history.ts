@@ -69,7 +69,7 @@ const SLOW_KINDS: ReadonlySet<MetricSeriesKind> = new Set(["queue", "disk-free",
 export type HistorySources = {
   readonly clock: Pick<Clock, "after">;
   readonly disk: () => Pick<DiskUsage, "freeBytes" | "usedBytes"> | undefined;
-  readonly longestQueues: (most: number) => Promise<readonly ObjectInfo[]>;
+  readonly longestQueues: (limit: number) => Promise<readonly ObjectInfo[]>;
   readonly onUnreadable?: (error: Error) => void;
 };
 
@@ -125,15 +125,15 @@ export class MetricsHistory {
       "lastMs" in query ? { from: this.#engine.now() - query.lastMs } : { from: query.from, to: query.to };
     const storedOnly = key !== undefined || (kinds?.every((kind) => SLOW_KINDS.has(kind)) ?? false);
     const select = seriesSelector(query);
-    const wanted = { ...period, points, storedOnly };
+    const requested = { ...period, points, storedOnly };
     const isMerged = scope === "all" && this.#engine.partitions !== undefined;
     const {
       series: found,
       backlogs: merged,
       ...range
     } = isMerged
-      ? await readMergedHistory(this.#engine, wanted, query)
-      : { ...(await this.#history.read(wanted, select)), backlogs: undefined };
+      ? await readMergedHistory(this.#engine, requested, query)
+      : { ...(await this.#history.read(requested, select)), backlogs: undefined };
     const backlogs = range.to < range.now ? undefined : (merged ?? this.#currentBacklogs(select));
     // A backlog that formed after the last sample has no points yet.
     const sampled = new Set(found.map(({ name }) => JSON.stringify(name)));

@@ -203,7 +203,7 @@ function healthOf(
   const evidence =
     failing === undefined
       ? evidenceOf(release, handlers)
-      : `${failuresText(failing.outcomes)} in handler ${failing.outcomes.handler}`;
+      : `${formatNumber(failing.outcomes.failed + failing.outcomes.stalled)} of ${countNoun(totalOutcomes(failing.outcomes), "call")} failed in handler ${failing.outcomes.handler}`;
   if (isRolledBack) return { health: "rolled-back", healthReason: `it was rolled back; ${evidence}` };
   if (failing !== undefined) return { health: "failing", healthReason: evidence };
   if (mayBeRolledBack)
@@ -213,10 +213,6 @@ function healthOf(
     };
   const isHealthy = handlers.some(({ verdict }) => verdict === "healthy") && !handlers.some(isInconclusive);
   return { health: isHealthy ? "healthy" : "unproven", healthReason: evidence };
-}
-
-function failuresText(counts: ReleaseOutcomeCounts): string {
-  return `${formatNumber(counts.failed + counts.stalled)} of ${countNoun(totalOutcomes(counts), "call")} failed`;
 }
 
 function evidenceOf({ reconstructed }: StoredRelease, handlers: readonly HandlerHealth[]): string {

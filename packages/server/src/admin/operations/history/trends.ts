@@ -37,14 +37,14 @@ export function findSlowdownRelease(
   const periods =
     releases.length === 0
       ? []
-      : bounds.slice(0, -1).flatMap((since, place) => {
+      : bounds.slice(0, -1).flatMap((since, index) => {
           const mean = meanOf(
-            points.filter(([at]) => at >= since && at + stepMs <= (bounds[place + 1] ?? 0)),
+            points.filter(([at]) => at >= since && at + stepMs <= (bounds[index + 1] ?? 0)),
           );
           return mean === undefined ? [] : [{ since, mean }];
         });
-  for (const [place, { mean: beforeMs }] of periods.entries()) {
-    const later = periods.slice(place + 1);
+  for (const [index, { mean: beforeMs }] of periods.entries()) {
+    const later = periods.slice(index + 1);
     const [next] = later;
     const limit = Math.max(beforeMs * SLOWER_FACTOR, beforeMs + SLOWER_MS);
     if (next !== undefined && later.every(({ mean }) => mean >= limit))
@@ -62,8 +62,8 @@ export function forecastDepletion(points: readonly MetricPoint[]): number | unde
   const [first, last] = [levels[0], levels.at(-1)];
   if (first === undefined || last === undefined || last.at - first.at < SEEN_MS_MIN) return undefined;
   const apart = Math.ceil(levels.length / 4);
-  const slopes = levels.slice(apart).map(({ at, level }, place) => {
-    const earlier = levels[place] ?? first;
+  const slopes = levels.slice(apart).map(({ at, level }, index) => {
+    const earlier = levels[index] ?? first;
     return (level - earlier.level) / (at - earlier.at);
   });
   const slope = slopes.toSorted((a, b) => a - b)[Math.floor(slopes.length / 2)] ?? 0;

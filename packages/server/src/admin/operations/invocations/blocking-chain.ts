@@ -3,10 +3,11 @@
  * several others, the chain leads to the cause that most needs attention.
  */
 
-import type { Invocation } from "@holdfast/engine";
-import type { BlockedBy, Blocker, WaitReasonInfo, InvocationSummary, WaitInfo } from "@holdfast/protocol";
+import { estimateQueueWait, heldSlotBuckets, type Invocation } from "@holdfast/engine";
+import type { InvocationSummary, BlockedBy, Blocker, WaitReasonInfo, WaitInfo } from "@holdfast/protocol";
 
-import { callOwner, type EngineAccess, type Procedure, waitingFor } from "../../../runtime/index.ts";
+import { type EngineAccess, callOwner, type Procedure, waitingFor } from "../../../runtime/index.ts";
+import { eachMatch } from "./invocation-search.ts";
 import { invocationSummary, waitContextOf } from "./invocation-view.ts";
 
 /** The maximum number of invocations examined for one response. Some invocations wait for ten thousand others. */
@@ -58,10 +59,36 @@ async function chainFrom(
   first: readonly Next[],
   isLocal = false,
 ): Promise<BlockedBy | undefined> {
-  const search = new ChainSearch(engine, isLocal);
-  await search.follow(first, []);
-  if (search.found === undefined) return undefined;
-  const { urgency: _urgency, ...found } = search.found;
+  const seen = new Set<string>();
+  let best = undefined as Chain | undefined;
+  /** On a tie the first chain wins, because waits are ordered by likelihood. */
+  const consider = (chain: Chain): void => {
+    if (best === undefined || chain.urgency > best.urgency) best = chain;
+  };
+  const visit = async ({ id, via }: Next, path: readonly Blocker[]): Promise<boolean> => {
+    if (isLocal && engine.tables.partitions.remoteOwnerOf(id) !== undefined) return false;
+    if (seen.has(id) || seen.size >= SEEN_MAX) return true;
+    seen.add(id);
+    const link = await callOwner(engine, id, READ_BLOCKER, id);
+    if (link === undefined) return false;
+    const chain = [...path, { via, invocation: link.invocation }];
+    if (!(await follow(link.next, chain))) consider({ chain, urgency: link.urgency });
+    return true;
+  };
+  /** Searches depth first, which is needed to find every cycle. Returns false if all of the invocations have completed. */
+  const follow = async (all: readonly Next[], path: readonly Blocker[]): Promise<boolean> => {
+    let isBlocked = false;
+    for (const next of all) {
+      if (best?.urgency === DEADLOCK) return true;
+      const position = path.findIndex(({ invocation }) => invocation.id === next.id);
+      if (position >= 0) consider({ chain: path, circleFrom: position, urgency: DEADLOCK });
+      if (position >= 0 || (await visit(next, path))) isBlocked = true;
+    }
+    return isBlocked;
+  };
+  await follow(first, []);
+  if (best === undefined) return undefined;
+  const { urgency: _urgency, ...found } = best;
   return { text: describeChain(found), ...found };
 }
 
@@ -84,46 +111,6 @@ export const READ_BLOCKER: Procedure<string, Link | undefined> = {
     return { invocation: invocationSummary(context, row), next: nextOf(engine, waits), urgency };
   },
 };
-
-class ChainSearch {
-  found: Chain | undefined;
-  readonly #engine: EngineAccess;
-  readonly #isLocal: boolean;
-  readonly #seen = new Set<string>();
-
-  constructor(engine: EngineAccess, isLocal: boolean) {
-    this.#isLocal = isLocal;
-    this.#engine = engine;
-  }
-
-  /** Searches depth first, which is needed to find every cycle. Returns false if all of the invocations have completed. */
-  async follow(next: readonly Next[], path: readonly Blocker[]): Promise<boolean> {
-    let isBlocked = false;
-    for (const { id, via } of next) {
-      if (this.found?.urgency === DEADLOCK) return true;
-      const position = path.findIndex(({ invocation }) => invocation.id === id);
-      if (position >= 0) this.#consider({ chain: path, circleFrom: position, urgency: DEADLOCK });
-      if (position >= 0 || (await this.#visit(id, via, path))) isBlocked = true;
-    }
-    return isBlocked;
-  }
-
-  async #visit(id: string, via: Blocker["via"], path: readonly Blocker[]): Promise<boolean> {
-    if (this.#isLocal && this.#engine.tables.partitions.remoteOwnerOf(id) !== undefined) return false;
-    if (this.#seen.has(id) || this.#seen.size >= SEEN_MAX) return true;
-    this.#seen.add(id);
-    const link = await callOwner(this.#engine, id, READ_BLOCKER, id);
-    if (link === undefined) return false;
-    const chain = [...path, { via, invocation: link.invocation }];
-    if (!(await this.follow(link.next, chain))) this.#consider({ chain, urgency: link.urgency });
-    return true;
-  }
-
-  /** On a tie the first chain wins, because waits are ordered by likelihood. */
-  #consider(chain: Chain): void {
-    if (this.found === undefined || chain.urgency > this.found.urgency) this.found = chain;
-  }
-}
 
 /** Returns the invocations to follow, or none if the most likely reason is not another invocation. */
 function nextOf({ tables }: EngineAccess, waits: readonly WaitInfo[]): readonly Next[] {
@@ -176,4 +163,39 @@ function causeOf(reason: WaitReasonInfo | undefined): string {
   if (kind === "retry" || kind === "no-process") return `: ${text}`;
   if (kind === "scheduled") return `, which ${text}`;
   return `, which ${kind === "paused" ? "was" : "is"} ${text}`;
+}
+
+// Finds the invocations that hold a limit's concurrency slots. The tables store only a count, so this searches the
+// invocations that are running or backing off.
+
+const HOLDERS_MAX = 10;
+const ROWS_SEEN_MAX = 1_000;
+
+/**
+ * Returns the holders, earliest start first. The list is empty unless the invocation is waiting because all slots of a rule
+ * are in use.
+ */
+export async function slotHolders(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+): Promise<readonly InvocationSummary[]> {
+  const { tables } = engine;
+  const wait = row.status === "ready" ? estimateQueueWait(tables, row, engine.now()) : undefined;
+  if (wait?.isFull !== true || wait.rule.concurrency === 0) return [];
+  const { service, scope = "" } = row.target;
+  const among = wait.scope === undefined ? { service } : { scope };
+  const holders: Array<Readonly<Invocation>> = [];
+  let left = ROWS_SEEN_MAX;
+  for await (const matches of eachMatch(engine, { ...among, status: ["running", "backing-off"] })) {
+    for (const { id } of matches.slice(0, left)) {
+      await engine.pause();
+      const other = tables.invocations.get(id);
+      if (other !== undefined && heldSlotBuckets(other).includes(wait.bucket)) holders.push(other);
+    }
+    left -= matches.length;
+    if (left <= 0) break;
+  }
+  const first = holders.toSorted((a, b) => a.startedAt - b.startedAt).slice(0, HOLDERS_MAX);
+  const context = await waitContextOf(engine, first);
+  return first.map((holder) => invocationSummary(context, holder));
 }

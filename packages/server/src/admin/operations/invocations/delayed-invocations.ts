@@ -7,7 +7,7 @@ import type { Invocation } from "@holdfast/engine";
 import type { InvocationSummary } from "@holdfast/protocol";
 
 import { invalidRequest } from "../../../base/index.ts";
-import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
+import type { Procedure } from "../../../runtime/index.ts";
 import type { PartitionPage } from "../pagination/merge-pages.ts";
 import { matchingRow, withWaitReasons, type PageRequest } from "./invocation-search.ts";
 import { invocationSummary, waitContextOf } from "./invocation-view.ts";
@@ -28,44 +28,39 @@ export const LIST_NEXT_STARTS: Procedure<
   PartitionPage<string, InvocationSummary>
 > = {
   name: "admin.next-starts",
-  run: findNextStarts,
-};
-
-async function findNextStarts(
-  engine: EngineAccess,
-  { filter, limit, cursor }: Omit<PageRequest, "order">,
-): Promise<PartitionPage<string, InvocationSummary>> {
-  if (cursor !== undefined && !CURSOR.test(cursor))
-    throw invalidRequest('"cursor" does not match the requested sort order', { field: "cursor" });
-  const wanted = await withWaitReasons(engine, filter);
-  const found: Array<{ readonly key: string; readonly row: Readonly<Invocation> }> = [];
-  const partition = engine.tables.partitions.placement?.partition;
-  const suffix = partition === undefined ? "" : `/${partition}`;
-  const page = async (end?: string): Promise<PartitionPage<string, InvocationSummary>> => {
-    const context = await waitContextOf(engine, []);
-    const rows = found.map(({ key, row }) => ({
-      place: key + suffix,
-      items: [invocationSummary(context, row)],
-    }));
-    return { rows, end: end === undefined ? undefined : end + suffix };
-  };
-  let [last = ""] = (cursor ?? "").split("/");
-  let from = last + suffix > (cursor ?? "") ? last : `${last}\u0000`;
-  let rowsSeen = 0;
-  for (let seen = 0; seen < TIMERS_SEEN_MAX && rowsSeen < ROWS_SEEN_MAX; seen += TIMERS_PER_TICK) {
-    await engine.pause();
-    const timers = engine.tables.timers.scan(from, END, TIMERS_PER_TICK);
-    for (const [key, { kind, id }] of timers) {
-      last = key;
-      if (kind !== "start") continue;
-      rowsSeen += 1;
-      const row = await matchingRow(engine, wanted, id);
-      if (row?.status !== "scheduled") continue;
-      if (found.length === limit) return page(found.at(-1)?.key);
-      found.push({ key, row });
+  async run(engine, { filter, limit, cursor }) {
+    if (cursor !== undefined && !CURSOR.test(cursor))
+      throw invalidRequest('"cursor" does not match the requested sort order', { field: "cursor" });
+    const searchFilter = await withWaitReasons(engine, filter);
+    const found: Array<{ readonly key: string; readonly row: Readonly<Invocation> }> = [];
+    const partition = engine.tables.partitions.placement?.partition;
+    const suffix = partition === undefined ? "" : `/${partition}`;
+    const page = async (end?: string): Promise<PartitionPage<string, InvocationSummary>> => {
+      const context = await waitContextOf(engine, []);
+      const rows = found.map(({ key, row }) => ({
+        place: key + suffix,
+        items: [invocationSummary(context, row)],
+      }));
+      return { rows, end: end === undefined ? undefined : end + suffix };
+    };
+    let [last = ""] = (cursor ?? "").split("/");
+    let from = last + suffix > (cursor ?? "") ? last : `${last}\u0000`;
+    let rowsSeen = 0;
+    for (let seen = 0; seen < TIMERS_SEEN_MAX && rowsSeen < ROWS_SEEN_MAX; seen += TIMERS_PER_TICK) {
+      await engine.pause();
+      const timers = engine.tables.timers.scan(from, END, TIMERS_PER_TICK);
+      for (const [key, { kind, id }] of timers) {
+        last = key;
+        if (kind !== "start") continue;
+        rowsSeen += 1;
+        const row = await matchingRow(engine, searchFilter, id);
+        if (row?.status !== "scheduled") continue;
+        if (found.length === limit) return page(found.at(-1)?.key);
+        found.push({ key, row });
+      }
+      if (timers.length < TIMERS_PER_TICK) return page();
+      from = `${last}\u0000`;
     }
-    if (timers.length < TIMERS_PER_TICK) return page();
-    from = `${last}\u0000`;
-  }
-  return page(last);
-}
+    return page(last);
+  },
+};

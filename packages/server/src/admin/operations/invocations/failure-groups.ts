@@ -1,12 +1,7 @@
 /** Groups the failures of a period, and finds the release that introduced each group. */
 
 import { releaseHistory, deployedRelease, type StoredRelease, type Tables } from "@holdfast/engine";
-import {
-  maskMessageValues,
-  type EndpointManifest,
-  type FailureGroupInfo,
-  type FailureReport,
-} from "@holdfast/protocol";
+import { maskMessageValues, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 import {
   mergeFailureGroups,
   type FailureGroup,
@@ -17,6 +12,7 @@ import {
 
 import { toIso } from "../../../base/index.ts";
 import { callAllPartitions, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { servesHandler } from "../deployments/deployment-lookup.ts";
 import { refreshStore } from "./invocation-counts.ts";
 
 const PARTS = 24;
@@ -55,7 +51,7 @@ export async function failureReport(
   const [own, other] = all;
   const found =
     own !== undefined && other === undefined ? own.found : mergeFailureGroups(all.map((each) => each.found));
-  const origins = new FailureOrigins(
+  const originOf = originFinder(
     engine.tables,
     found,
     all.flatMap(({ counts }) => counts),
@@ -67,7 +63,7 @@ export async function failureReport(
     // Do not attribute a failure to a release when filtering by tag. A subset, such as one customer's failures, does not
     // show when the failure began.
     items: found.groups.map((group) =>
-      groupInfo(group, query.tags === undefined ? origins.of(group) : undefined),
+      groupInfo(group, query.tags === undefined ? originOf(group) : undefined),
     ),
     ...(last === undefined ? {} : { lastDeployment: { id: last.deployment, at: toIso(last.registeredAt) } }),
     ...(found.completeFrom > after ? { completeSince: toIso(found.completeFrom) } : {}),
@@ -101,34 +97,30 @@ function groupInfo(group: FailureGroup, began: StoredRelease | undefined): Failu
   };
 }
 
+function messageOf({ service, handler, message }: FailureGroup): string {
+  return JSON.stringify([service, handler, maskMessageValues(message)]);
+}
+
 /**
  * Finds the release that introduced a failure. Reports none unless the handler is known to have run without that failure
  * before.
  */
-class FailureOrigins {
-  readonly #tables: Tables;
-  readonly #completeFrom: number;
-  /** Has `service/handler/deployment` for the completed invocations that are still retained. */
-  readonly #ran = new Set<string>();
-  /**
-   * Failure groups by handler and message. The command is ignored, because it is no longer known once the journal has been
-   * removed.
-   */
-  readonly #alike: ReadonlyMap<string, readonly FailureGroup[]>;
-
-  constructor(tables: Tables, { groups, completeFrom }: FoundFailures, counts: readonly InvocationCount[]) {
-    this.#tables = tables;
-    this.#completeFrom = completeFrom;
-    for (const { service, handler, status, deployment } of counts)
-      if (status === "completed") this.#ran.add(`${service}/${handler}/${deployment}`);
-    this.#alike = Map.groupBy(groups, messageOf);
-  }
-
-  of(group: FailureGroup): StoredRelease | undefined {
+function originFinder(
+  tables: Tables,
+  { groups, completeFrom }: FoundFailures,
+  counts: readonly InvocationCount[],
+): (group: FailureGroup) => StoredRelease | undefined {
+  const completed = counts.filter(({ status }) => status === "completed");
+  const ran = new Set(
+    completed.map(({ service, handler, deployment }) => `${service}/${handler}/${deployment}`),
+  );
+  // The command is ignored, because it is no longer known once the journal has been removed.
+  const alike = Map.groupBy(groups, messageOf);
+  return (group) => {
     const { service, handler, first, byRequest } = group;
-    const history = releaseHistory(this.#tables, service);
+    const history = releaseHistory(tables, service);
     if (byRequest === true || history === undefined) return undefined;
-    const seenOn = (this.#alike.get(messageOf(group)) ?? [])
+    const seenOn = (alike.get(messageOf(group)) ?? [])
       .flatMap(({ deployments }) => deployments.filter(({ id }) => id !== ""))
       .map((seen) =>
         history.releases.findLastIndex(
@@ -138,34 +130,24 @@ class FailureOrigins {
     // This is -1 if the failure also occurred on a release that is not in the history.
     const index = Math.min(...seenOn);
     const began = history.releases[index];
-    if (began === undefined || first < began.registeredAt || this.#completeFrom > began.registeredAt)
+    if (began === undefined || first < began.registeredAt || completeFrom > began.registeredAt)
       return undefined;
     const before = history.releases.slice(0, index);
-    const hasRun = (deployment: string): boolean => this.#ran.has(`${service}/${handler}/${deployment}`);
+    const hasRun = (deployment: string): boolean => ran.has(`${service}/${handler}/${deployment}`);
     const wasCalled = ({ handlers }: StoredRelease): boolean =>
       handlers.some((own) => own.handler === handler);
     const hasWorked = before.some(
       (release) => hasRun(release.deployment) && (release.reconstructed === true || wasCalled(release)),
     );
-    const manifests = before.flatMap((release) =>
-      deployedRelease(history, release.deployment) === release
-        ? (this.#tables.deployments.get(release.deployment)?.manifest ?? [])
-        : [],
+    const registered = before.filter(
+      (release) =>
+        deployedRelease(history, release.deployment) === release &&
+        tables.deployments.get(release.deployment) !== undefined,
     );
     const isNewHandler =
-      manifests.length > 0 &&
+      registered.length > 0 &&
       !before.some(wasCalled) &&
-      manifests.every((manifest) => !hasHandler(manifest, service, handler));
+      !registered.some(({ deployment }) => servesHandler(tables, deployment, group));
     return isNewHandler || hasWorked ? began : undefined;
-  }
-}
-
-function messageOf({ service, handler, message }: FailureGroup): string {
-  return JSON.stringify([service, handler, maskMessageValues(message)]);
-}
-
-function hasHandler({ services }: EndpointManifest, service: string, handler: string): boolean {
-  return services.some(
-    ({ name, handlers }) => name === service && handlers.some((own) => own.name === handler),
-  );
+  };
 }

@@ -10,6 +10,7 @@ import {
   getTag,
   type InvocationCount,
   type InvocationCounts,
+  type InvocationStatus,
 } from "@holdfast/protocol";
 import {
   meetsConditions,
@@ -66,7 +67,7 @@ export async function countAllBy(
       ...groupOf(by, name),
       count,
       oldest: toIso(oldest),
-      ...(by === "reason" ? { services: mostFirst(services) } : {}),
+      ...(by === "reason" ? { services: topServices(services) } : {}),
     })),
   };
 }
@@ -78,8 +79,12 @@ export const COUNT_GROUPS: Procedure<
   name: "admin.groups",
   async run(engine, { filter, by }) {
     const groups = new Map<string, Group>();
-    const wanted = await withWaitReasons(engine, filter, by === "reason" || filter.reason !== undefined);
-    await countInvocations(engine, wanted, (columns, count, oldest) => {
+    const searchFilter = await withWaitReasons(
+      engine,
+      filter,
+      by === "reason" || filter.reason !== undefined,
+    );
+    await countInvocations(engine, searchFilter, (columns, count, oldest) => {
       const name = by === "handler" ? `${columns.service}/${columns.handler}` : columns[by];
       addTo(groups, name, columns.service, count, oldest);
     });
@@ -154,7 +159,7 @@ export async function countByTag(
   return tally.counts(options.valuesMax);
 }
 
-function mostFirst(services: ReadonlyMap<string, number>): readonly string[] {
+function topServices(services: ReadonlyMap<string, number>): readonly string[] {
   const found = [...services].filter(([, count]) => count > 0).toSorted(([, a], [, b]) => b - a);
   return found.slice(0, SERVICES_MAX).map(([name]) => name);
 }
@@ -209,4 +214,15 @@ function groupOf(by: CountedBy, group: string): Omit<InvocationCount, "count" | 
   if (by !== "handler") return group === "" ? {} : { [by]: group };
   const [service = "", handler = ""] = group.split("/");
   return { service, handler };
+}
+
+export async function countByStatus(
+  engine: EngineAccess,
+): Promise<Partial<Record<InvocationStatus, number>>> {
+  const counts: Partial<Record<string, number>> = {};
+  for (const [status, { count }] of (
+    await callAllPartitions(engine, COUNT_GROUPS, { filter: {}, by: "status" })
+  ).flat())
+    counts[status] = (counts[status] ?? 0) + count;
+  return counts;
 }

@@ -15,7 +15,7 @@ import { expandDeploymentId } from "../deployments/deployment-lookup.ts";
 import type { ParsedFilter } from "./invocation-search.ts";
 
 const ID_LENGTH = 38;
-const CANDIDATES_SHOWN = 5;
+const CANDIDATES_MAX = 5;
 const PREFIX = /^inv_1[0-9A-Za-z]*$/;
 
 /** Throws `invocation-id-invalid`, `invocation-not-found` or `invocation-id-ambiguous`. */
@@ -51,7 +51,7 @@ export const USED_DEPLOYMENTS: Procedure<undefined, readonly string[]> = {
  */
 function candidatesOf({ tables }: EngineAccess, prefix: string): readonly Candidate[] {
   return tables.invocations
-    .scan(prefix, `${prefix}\uffff`, CANDIDATES_SHOWN + 1)
+    .scan(prefix, `${prefix}\uffff`, CANDIDATES_MAX + 1)
     .map(([, { id, target, status }]) => ({ id, target: targetText(target), status }));
 }
 
@@ -61,7 +61,7 @@ function onlyCandidate(prefix: string, candidates: readonly Candidate[]): string
   if (other === undefined) return first.id;
   throw new HoldfastError("invocation-id-ambiguous", {
     prefix,
-    candidates: candidates.slice(0, CANDIDATES_SHOWN),
+    candidates: candidates.slice(0, CANDIDATES_MAX),
   });
 }
 

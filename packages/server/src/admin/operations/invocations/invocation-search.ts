@@ -34,7 +34,6 @@ import {
   TAG_NAME_RULE,
 } from "@holdfast/protocol";
 import {
-  compareInvocations,
   compareSortCursors,
   type InvocationConditions,
   type InvocationCursor,
@@ -71,10 +70,7 @@ type ReadAsNumber = "createdAfter" | "createdBefore" | "longerThan" | "shorterTh
 /** A filter, plus the context needed to compute reasons if the filter uses them. */
 export type SearchFilter = ParsedFilter & Partial<WaitReasonContext>;
 
-/** Converts an invocation to its page items. The items must not reference the row, which may be megabytes in size. */
-export type ToPageItems<Item> = (context: WaitContext, row: Readonly<Invocation>) => readonly Item[];
-
-const IDS_MAX = 1_000;
+export const FILTER_IDS_MAX = 1_000;
 /**
  * The maximum number of stored rows to read for one page. Many rows may have changed since the checkpoint and no longer
  * match.
@@ -95,7 +91,7 @@ const READERS: Readonly<Record<FilterKind, FieldParser<unknown>>> = {
     // operator tags.
     if (tags.length === 0 || tags.length > 2 * TAGS_MAX)
       throw invalidRequest(`"${path}" must have between 1 and ${2 * TAGS_MAX} tags`, { field: path });
-    return Object.fromEntries(tags.map(([name, wanted]) => [requireTagName(name, path), wanted]));
+    return Object.fromEntries(tags.map(([name, requested]) => [requireTagName(name, path), requested]));
   },
   statuses: list(oneOf(...INVOCATION_STATUSES)),
   reasons: list(oneOf(...WAIT_REASONS)),
@@ -134,11 +130,11 @@ export function readQueryTags(input: string | undefined): { readonly tags?: Tags
 
 export function readFilter(value: unknown, path: string): ParsedFilter {
   const filter = readFields(value, FILTER_FIELDS, path) as ParsedFilter;
-  if ((filter.ids?.length ?? 0) > IDS_MAX) {
+  if ((filter.ids?.length ?? 0) > FILTER_IDS_MAX) {
     throw new HoldfastError("limit-exceeded", {
       what: `"${path === "" ? "ids" : `${path}.ids`}"`,
       name: "ids per filter",
-      limit: IDS_MAX,
+      limit: FILTER_IDS_MAX,
     });
   }
   return filter;
@@ -178,7 +174,8 @@ export function mergeInvocationPage<Item>(
     runs,
     limit,
     (a, b) => compareSortCursors(order, a, b),
-    (position) => encodeCursor(order, position),
+    ({ sortValue, createdAt, id }) =>
+      Buffer.from(JSON.stringify([order, sortValue, createdAt, id])).toString("base64url"),
   );
 }
 
@@ -194,7 +191,8 @@ export function mergeInvocationPage<Item>(
 export async function findPartitionPage<Item>(
   engine: EngineAccess,
   request: PageRequest,
-  show: ToPageItems<Item>,
+  // The items must not reference the row, which may be megabytes in size.
+  toItems: (context: WaitContext, row: Readonly<Invocation>) => readonly Item[],
 ): Promise<PartitionPage<InvocationCursor, Item>> {
   const { limit, cursor, order = "newest" } = request;
   const isByReason = request.filter.reason !== undefined || order.startsWith("reason ");
@@ -211,20 +209,20 @@ export async function findPartitionPage<Item>(
   const [end] = found.flatMap((each) => each.end ?? []).toSorted((a, b) => compareSortCursors(order, a, b));
   const complete =
     end === undefined ? merged : merged.filter(({ place }) => compareSortCursors(order, place, end) <= 0);
-  const shown = complete.slice(0, limit);
+  const pageRows = complete.slice(0, limit);
   const context = await waitContextOf(
     engine,
-    shown.map(({ place: { id }, status }) => ({ id, status })),
+    pageRows.map(({ place: { id }, status }) => ({ id, status })),
   );
   const listed: Array<{ readonly place: InvocationCursor; readonly items: readonly Item[] }> = [];
-  let next = complete.length > limit ? shown.at(-1)?.place : end;
+  let next = complete.length > limit ? pageRows.at(-1)?.place : end;
   let bytes = 0;
-  for (const [index, { place }] of shown.entries()) {
+  for (const [index, { place }] of pageRows.entries()) {
     const row = await matchingRow(engine, filter, place.id);
-    const items = row === undefined ? [] : show(context, row);
+    const items = row === undefined ? [] : toItems(context, row);
     listed.push({ place, items });
     for (const item of items) bytes += JSON.stringify(item).length;
-    if (bytes < PAGE_BYTES_MAX || index === shown.length - 1) continue;
+    if (bytes < PAGE_BYTES_MAX || index === pageRows.length - 1) continue;
     next = place;
     break;
   }
@@ -244,44 +242,39 @@ export async function* eachMatch(
 ): AsyncGenerator<readonly InvocationMatch[], void, void> {
   const { invocations } = engine.tables;
   const createdBefore = Math.min(engine.now() + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
-  const wanted = await withWaitReasons(engine, { ...filter, createdBefore });
+  const requested = await withWaitReasons(engine, { ...filter, createdBefore });
   if (filter.ids !== undefined) {
-    yield await matchesAmong(engine, wanted, filter.ids);
+    yield await matchesAmong(engine, requested, filter.ids);
     return;
   }
   const seen = new Set<string>();
   const found: InvocationMatch[] = [];
-  await scanMemory(engine, wanted, {
+  await scanMemory(engine, requested, {
     see: (id) => seen.add(id),
     add: (id, columns) => found.push({ id, columns }),
   });
   yield found;
   let after: InvocationCursor | undefined;
   for (let isLast = false; !isLast;) {
-    const hits = await engine.store.searchInvocations(storeQuery(wanted, "newest", after, MATCHES_PAGE));
+    const hits = await engine.store.searchInvocations(storeQuery(requested, "newest", after, MATCHES_PAGE));
     isLast = hits.length < MATCHES_PAGE;
     const last = hits.at(-1);
     if (last !== undefined) after = sortPosition("newest", last.id, last.columns);
     const matching: InvocationMatch[] = [];
     for (const [index, { id, columns }] of hits.entries()) {
-      if (index % STEP_ROWS === 0 || filterNeedsRow(wanted)) await engine.pause();
+      if (index % STEP_ROWS === 0 || filterNeedsRow(requested)) await engine.pause();
       if (seen.has(id)) continue;
       // If the invocation has changed since the checkpoint, the newer row is in memory.
-      const row = filterNeedsRow(wanted) ? invocations.get(id) : invocations.peek(id);
+      const row = filterNeedsRow(requested) ? invocations.get(id) : invocations.peek(id);
       if (
         row === undefined
-          ? !filterNeedsRow(wanted) && matchesColumns(wanted, id, columns)
-          : matches(engine.tables, wanted, row)
+          ? !filterNeedsRow(requested) && matchesColumns(requested, id, columns)
+          : matches(engine.tables, requested, row)
       )
-        matching.push({ id, columns: row === undefined ? columns : currentColumns(wanted, row) });
+        matching.push({ id, columns: row === undefined ? columns : currentColumns(requested, row) });
     }
     yield matching;
   }
-}
-
-/** A comparator for the default list order, newest first. */
-export function newestMatchFirst(a: InvocationMatch, b: InvocationMatch): number {
-  return compareInvocations("newest", a, b);
 }
 
 type SortedRow = { readonly place: InvocationCursor; readonly status: string };
@@ -322,12 +315,12 @@ async function scanMemory(
 }
 
 async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
-  const byPlace = (a: InvocationCursor, b: InvocationCursor): number => compareSortCursors(order, a, b);
+  const byPosition = (a: InvocationCursor, b: InvocationCursor): number => compareSortCursors(order, a, b);
   let found: SortedRow[] = [];
   let isCut = false;
   const keep = limit + 1;
   const cut = (): void => {
-    found = found.toSorted((a, b) => byPlace(a.place, b.place));
+    found = found.toSorted((a, b) => byPosition(a.place, b.place));
     if (found.length <= keep) return;
     found = found.slice(0, keep);
     isCut = true;
@@ -335,7 +328,7 @@ async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after 
   await scanMemory(engine, filter, {
     add: (id, columns) => {
       const position = sortPosition(order, id, columns);
-      if (position === undefined || (after !== undefined && byPlace(position, after) <= 0)) return;
+      if (position === undefined || (after !== undefined && byPosition(position, after) <= 0)) return;
       found.push({ place: position, status: columns.status });
       if (found.length >= 4 * keep + 1_000) cut();
     },
@@ -440,7 +433,7 @@ function storeQuery(
 }
 
 type Condition<Name extends FilterName> = (
-  wanted: NonNullable<ParsedFilter[Name]>,
+  requested: NonNullable<ParsedFilter[Name]>,
   row: Readonly<Invocation>,
   tables: Tables,
 ) => boolean;
@@ -455,8 +448,8 @@ const ON_ROW: {
   scope: (scope, { target }) => scope === target.scope,
   tags: (tags, { extras }) => hasTags(extras?.tags, tags),
   idempotencyKey: (key, { idempotencyKey }) => key === idempotencyKey,
-  failureContains: (wanted, row) =>
-    invocationColumns(row).result !== "success" && failureText(row).includes(wanted),
+  failureContains: (requested, row) =>
+    invocationColumns(row).result !== "success" && failureText(row).includes(requested),
   failureGroup: (id, row, tables) => {
     const seen = observedFailure(row, () => tables.journalFromEnd(row));
     return seen !== undefined && failureGroupId(row, seen) === id;
@@ -467,8 +460,8 @@ const ON_ROW: {
 function matches(tables: Tables, filter: SearchFilter, row: Readonly<Invocation>): boolean {
   if (!matchesColumns(filter, row.id, currentColumns(filter, row))) return false;
   return Object.entries(ON_ROW).every(([name, holds]) => {
-    const wanted = filter[name as FilterName];
-    return wanted === undefined || (holds as Condition<FilterName>)(wanted as never, row, tables);
+    const requested = filter[name as FilterName];
+    return requested === undefined || (holds as Condition<FilterName>)(requested as never, row, tables);
   });
 }
 
@@ -487,15 +480,6 @@ function failureText(row: Readonly<Invocation>): string {
   return result?.kind === "failure" ? result.failure.message : (newestFailure(row)?.message ?? "");
 }
 
-/** The sort value is a string when sorting by a string field, and a number otherwise. */
-function readSortValue(value: unknown): number | string {
-  return typeof value === "string" ? value : count(value, "cursor");
-}
-
-function encodeCursor(order: InvocationOrder, { sortValue, createdAt, id }: InvocationCursor): string {
-  return Buffer.from(JSON.stringify([order, sortValue, createdAt, id])).toString("base64url");
-}
-
 function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor {
   let parts: unknown;
   try {
@@ -507,7 +491,7 @@ function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor 
   if (input !== order)
     throw invalidRequest('"cursor" does not match the requested sort order', { field: "cursor" });
   return {
-    sortValue: readSortValue(sortValue),
+    sortValue: typeof sortValue === "string" ? sortValue : count(sortValue, "cursor"),
     createdAt: count(createdAt, "cursor"),
     id: text(id, "cursor"),
   };

@@ -1,6 +1,7 @@
 /** Converts invocations to their admin API representation. */
 
 import {
+  type JournalEntry,
   newestFailure,
   nextRetryTime,
   splitStreamKey,
@@ -11,11 +12,16 @@ import {
   endedByRequest,
   neverReachedHandler,
   type Tables,
+  latestRestartId,
 } from "@holdfast/engine";
 import {
+  type FailureInfo,
+  type InvocationDetail,
+  isCommandType,
+  MessageType,
+  tryDecodeEntry,
   pickFlowControl,
   queueingToOptions,
-  type InvocationDetail,
   type InvocationEvent,
   type InvocationSummary,
   type InvokedBy,
@@ -25,10 +31,11 @@ import {
 
 import {
   DETAILED_LENGTH_MAX,
+  truncatePairs,
+  truncateForList,
   LISTED_LENGTH_MAX,
   toIso,
   truncateForDetail,
-  truncateForList,
 } from "../../../base/index.ts";
 import {
   attemptFailure,
@@ -40,13 +47,15 @@ import {
   waitingFor,
   waitReason,
 } from "../../../runtime/index.ts";
-import { JournalDetailCollector } from "../journal/journal-detail-collector.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "../journal/journal-page.ts";
+import { calleeText } from "../journal/journal-step.ts";
 import { previewValue } from "../values/value-preview.ts";
 
 /** The maximum length of each string, and the maximum number of waits shown. */
 type DisplayLimits = { readonly lengthMax: number; readonly waitsMax: number };
 const LISTED: DisplayLimits = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 100 };
+/** For summaries that a response embeds many times. */
+export const BRIEF_SUMMARY: DisplayLimits = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 5 };
 const DETAILED: DisplayLimits = { lengthMax: DETAILED_LENGTH_MAX, waitsMax: 1_000 };
 
 /** Builds the wait context, which includes asking running handlers what they are waiting for. */
@@ -129,17 +138,17 @@ export async function invocationDetail(
     ...timeField("retentionUntil", Math.max(row.keptUntil, row.extras?.restartableUntil ?? 0)),
   };
   const { lastFailure } = summary;
-  const facts = new JournalDetailCollector([lastFailure, ...events.map(({ failure }) => failure)]);
-  const journal = await journalPage(engine, row, { from: 0, limit: PAGE_ENTRIES_MAX, see: facts.see });
+  const details = new JournalDetailCollector([lastFailure, ...events.map(({ failure }) => failure)]);
+  const journal = await journalPage(engine, row, { from: 0, limit: PAGE_ENTRIES_MAX, see: details.see });
   return {
     ...summary,
-    ...(lastFailure === undefined ? {} : { lastFailure: facts.placed(lastFailure) }),
+    ...(lastFailure === undefined ? {} : { lastFailure: details.withEntryIndex(lastFailure) }),
     journal: withCalleeEndings(engine.tables, journal),
     events: events.map((event) =>
-      event.failure === undefined ? event : { ...event, failure: facts.placed(event.failure) },
+      event.failure === undefined ? event : { ...event, failure: details.withEntryIndex(event.failure) },
     ),
     ...rest,
-    ...facts.found,
+    ...details.found,
   };
 }
 
@@ -152,9 +161,9 @@ function outcomeOf(
   return { result: "failure", failure: failureInfo(result.failure, lengthMax) };
 }
 
-export function restartedAs({ events }: Readonly<Invocation>): Pick<InvocationSummary, "restartedAs"> {
-  const restart = events.findLast(({ kind }) => kind === "restarted");
-  return restart === undefined ? {} : { restartedAs: restart.code };
+export function restartedAs(row: Readonly<Invocation>): Pick<InvocationSummary, "restartedAs"> {
+  const restart = latestRestartId(row);
+  return restart === undefined ? {} : { restartedAs: restart };
 }
 
 function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
@@ -219,4 +228,72 @@ function withCalleeEndings(
     const callee = tables.invocations.get(invocationId);
     return callee === undefined ? entry : { ...entry, ...endedBy(callee) };
   });
+}
+
+// Collects facts about an invocation's whole journal for the detail view, which shows only the first entries.
+
+const CALLEES_MAX = 10_000;
+
+type Callee = InvocationDetail["callees"][number];
+
+class JournalDetailCollector {
+  /** Journal positions by command index, for the commands that a failure refers to. */
+  readonly #related = new Map<number, number | undefined>();
+  /** Calls, keyed by the id of the completion that carries the callee's id. */
+  readonly #calls = new Map<number, Omit<Callee, "id">>();
+  readonly #callees: Callee[] = [];
+  #headers: InvocationDetail["headers"];
+  #callCount = 0;
+  #commands = 0;
+  #length = 0;
+
+  /** `failures` are the failures that will be passed to `withEntryIndex`. */
+  constructor(failures: ReadonlyArray<FailureInfo | undefined>) {
+    for (const failure of failures)
+      if (failure?.relatedEntry !== undefined) this.#related.set(failure.relatedEntry.index, undefined);
+  }
+
+  readonly see = (entry: JournalEntry, index: number): void => {
+    const { type } = entry;
+    this.#length = index + 1;
+    if (isCommandType(type)) {
+      if (this.#related.has(this.#commands)) this.#related.set(this.#commands, index);
+      this.#commands += 1;
+    }
+    const isCall = type === MessageType.Call || type === MessageType.OneWayCall;
+    if (isCall) this.#callCount += 1;
+    const isCallee = type === MessageType.CallInvocationIdCompletion && this.#calls.size > 0;
+    if (!isCallee && !(isCall && this.#callCount <= CALLEES_MAX) && type !== MessageType.Input) return;
+    const message = tryDecodeEntry(entry);
+    if (message === undefined) return;
+    if (message.type === MessageType.Input)
+      this.#headers = truncatePairs(message.headers, DETAILED_LENGTH_MAX).pairs;
+    else if ("invocationIdCompletionId" in message) {
+      const target = truncateForList(message.name ?? calleeText(message));
+      this.#calls.set(message.invocationIdCompletionId, { target, entryIndex: index });
+    } else if (
+      message.type === MessageType.CallInvocationIdCompletion &&
+      message.result.kind === "invocation-id"
+    ) {
+      const call = this.#calls.get(message.completionId);
+      if (call !== undefined) this.#callees.push({ id: message.result.id, ...call });
+      this.#calls.delete(message.completionId);
+    }
+  };
+
+  get found(): Pick<InvocationDetail, "callees" | "calleeCount" | "headers"> {
+    return {
+      callees: this.#callees,
+      ...(this.#callCount > CALLEES_MAX ? { calleeCount: this.#callCount } : {}),
+      ...(this.#headers === undefined ? {} : { headers: this.#headers }),
+    };
+  }
+
+  /** Adds the journal position of the related entry to a failure. */
+  withEntryIndex(failure: FailureInfo): FailureInfo {
+    const { relatedEntry } = failure;
+    if (relatedEntry === undefined || this.#length === 0) return failure;
+    const entryIndex = this.#related.get(relatedEntry.index) ?? this.#length;
+    return { ...failure, relatedEntry: { ...relatedEntry, entryIndex } };
+  }
 }

@@ -7,13 +7,10 @@ import type { Invocation, Tables } from "@holdfast/engine";
 import type { DecisionInfo, InvocationDetail, OpenDecision } from "@holdfast/protocol";
 import type { InvocationCursor } from "@holdfast/storage";
 
-import { LISTED_LENGTH_MAX } from "../../../base/index.ts";
 import { type Procedure, type WaitContext, waitingFor } from "../../../runtime/index.ts";
 import type { PartitionPage } from "../pagination/merge-pages.ts";
 import { findPartitionPage, type PageRequest } from "./invocation-search.ts";
-import { invocationSummary } from "./invocation-view.ts";
-
-const WAITS_MAX = 5;
+import { invocationSummary, BRIEF_SUMMARY } from "./invocation-view.ts";
 
 export const LIST_DECISIONS: Procedure<PageRequest, PartitionPage<InvocationCursor, OpenDecision>> = {
   name: "admin.decisions",
@@ -22,10 +19,7 @@ export const LIST_DECISIONS: Procedure<PageRequest, PartitionPage<InvocationCurs
       const decisions = decisionsOf(context, row);
       // Limit the number of waits in the summary. Every decision embeds the summary, so the response would otherwise grow
       // quadratically.
-      const invocation = invocationSummary(context, row, {
-        lengthMax: LISTED_LENGTH_MAX,
-        waitsMax: WAITS_MAX,
-      });
+      const invocation = invocationSummary(context, row, BRIEF_SUMMARY);
       return decisions.map((decision) => ({ ...decision, invocation }));
     }),
 };

@@ -31,8 +31,6 @@ import { journalScanCost, readJournal } from "./cooperative-work.ts";
 import type { Step, StepFailure } from "./journal-step.ts";
 import { setStepOutcomes } from "./step-outcomes.ts";
 
-export type { Step };
-
 export type CommandHistory = {
   /** A shallow copy whose status matches `journal`. An invocation that is in flight can complete while planning is paused. */
   readonly row: Readonly<Invocation>;

@@ -112,3 +112,8 @@ export function* findWithPauses<Item>(
   }
   return undefined;
 }
+
+/** Resolves with `value` once the tables that it was read from are durable. */
+export function whenDurable<Value>(engine: Pick<EngineAccess, "whenDurable">, value: Value): Promise<Value> {
+  return new Promise((resolve, reject) => engine.whenDurable(() => resolve(value), reject));
+}

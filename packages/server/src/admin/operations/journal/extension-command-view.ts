@@ -21,9 +21,17 @@ export function describeExtension(command: ExtensionCommand): EntryFields {
   const { key } = command;
   switch (command.type) {
     case MessageType.WriteStream:
-      return { name: key, detail: `write to stream "${key}"`, value: previewOfItems(command.items) };
+      return {
+        name: key,
+        detail: `write to stream "${key}"`,
+        value: previewValue(joinedItems(command.items)),
+      };
     case MessageType.AppendList:
-      return { name: key, detail: `append to list "${key}"`, value: previewOfItems(command.items) };
+      return {
+        name: key,
+        detail: `append to list "${key}"`,
+        value: previewValue(joinedItems(command.items)),
+      };
     case MessageType.ReadList:
       return { name: key, detail: `read ${command.limit === 0 ? "the length of " : ""}list "${key}"` };
     default: {
@@ -60,8 +68,4 @@ export function extensionPayload(message: JournalMessage): Uint8Array | undefine
 
 function joinedItems(items: readonly Uint8Array[]): Uint8Array {
   return items.length > 1 ? joinEventBatch(items) : (items[0] ?? new Uint8Array(0));
-}
-
-function previewOfItems(items: readonly Uint8Array[]): ValuePreview {
-  return previewValue(joinedItems(items));
 }

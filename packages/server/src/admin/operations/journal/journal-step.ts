@@ -137,7 +137,7 @@ export function stepLabel({ command, index }: Step): string {
       return command.name === undefined ? "an unnamed step" : `step \`${command.name}\``;
     case MessageType.Call:
     case MessageType.OneWayCall:
-      return `the call to ${[command.service, ...(command.key === "" ? [] : [command.key]), command.handler].join("/")}`;
+      return `the call to ${calleeText(command)}`;
     case MessageType.GetPromise:
       return `promise \`${command.key}\``;
     case MessageType.EmitEvent:
@@ -181,4 +181,13 @@ function fullChoiceNameOf(step: Step): string | undefined {
     default:
       return undefined;
   }
+}
+
+export function calleeText(callee: {
+  readonly service: string;
+  readonly key: string;
+  readonly handler: string;
+}): string {
+  const { service, key, handler } = callee;
+  return key === "" ? `${service}/${handler}` : `${service}/${key}/${handler}`;
 }

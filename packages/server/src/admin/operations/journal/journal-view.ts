@@ -1,33 +1,38 @@
 /** Converts a journal for display: decodes every entry, and links every command to its completion. */
 
-import { parseStepFailures, type Invocation, type JournalEntry } from "@holdfast/engine";
 import {
+  INVOCATION_EVENTS_MAX,
+  parseStepFailures,
+  inheritedStepKeys,
+  type Invocation,
+  type JournalEntry,
+} from "@holdfast/engine";
+import {
+  StepKeys,
+  type JournalEntryInfo,
+  type RunCommand,
   CANCEL_SIGNAL,
   type Command,
   formatAwakeableId,
   getCompletionIds,
   type InvocationTarget,
   isCommandType,
-  type JournalEntryInfo,
   MessageType,
   messageTypeName,
   type Notification,
   type NotificationResult,
   parseSinceName,
-  type RunCommand,
   type SchemaNote,
-  type StepKeys,
   tryDecodeEntry,
-  type ValuePreview,
 } from "@holdfast/protocol";
 
 import { toIso, truncateForList } from "../../../base/index.ts";
 import { failureInfo } from "../../../runtime/index.ts";
 import { previewValue } from "../values/value-preview.ts";
 import { describeExtension, formatExtensionResult } from "./extension-command-view.ts";
-import { executionsOf, stepKeysOf, type PositionedEntry } from "./step-executions.ts";
+import { calleeText } from "./journal-step.ts";
 
-type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+export type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type Entry = Mutable<JournalEntryInfo>;
 type EntryFields = Pick<Entry, "name" | "detail" | "value" | "failure" | "invocationId" | "completionId">;
 
@@ -161,17 +166,17 @@ export class JournalView {
   }
 
   /** Marks the matching command as completed and returns it, if it is one of these entries. */
-  #complete({ completionId, result }: Completion, placed: PositionedEntry): Entry | undefined {
+  #complete({ completionId, result }: Completion, positioned: PositionedEntry): Entry | undefined {
     const command = this.#waiting.get(completionId);
     if (command === undefined) return undefined;
     this.#waiting.delete(completionId);
     if (result.kind === "invocation-id") command.invocationId = result.id;
     else {
       command.completed = true;
-      command.completedBy = placed.index;
-      command.completedAt = toIso(placed.entry.at);
+      command.completedBy = positioned.index;
+      command.completedAt = toIso(positioned.entry.at);
       const step = this.#steps.get(command);
-      if (step !== undefined) step.result = placed;
+      if (step !== undefined) step.result = positioned;
     }
     return command;
   }
@@ -226,7 +231,11 @@ function describe(message: Command): EntryFields {
     case MessageType.SetState:
       return { name: message.key, detail: `set "${message.key}"`, value: previewValue(message.value) };
     case MessageType.GetEagerState:
-      return { name: message.key, detail: `get "${message.key}"`, ...optionalValue(message.value) };
+      return {
+        name: message.key,
+        detail: `get "${message.key}"`,
+        ...(message.value && { value: previewValue(message.value) }),
+      };
     case MessageType.GetLazyState:
       return { name: message.key, detail: `get "${message.key}"` };
     case MessageType.ClearState:
@@ -317,19 +326,6 @@ function formatResult(result: NotificationResult): EntryFields {
   }
 }
 
-function optionalValue(value: Uint8Array | undefined): { value?: ValuePreview } {
-  return value === undefined ? {} : { value: previewValue(value) };
-}
-
-export function calleeText(callee: {
-  readonly service: string;
-  readonly key: string;
-  readonly handler: string;
-}): string {
-  const { service, key, handler } = callee;
-  return key === "" ? `${service}/${handler}` : `${service}/${key}/${handler}`;
-}
-
 function addressText(target: InvocationTarget): string {
   switch (target.kind) {
     case "invocation":
@@ -339,4 +335,56 @@ function addressText(target: InvocationTarget): string {
     case "idempotent":
       return `${calleeText(target)} with idempotency key "${target.idempotencyKey}"`;
   }
+}
+
+// Computes the idempotency key of each step, and how many times it was executed.
+//
+// The start of an execution is not recorded, because a step does not wait for the disk. Executions are therefore counted by
+// how they ended: with a result, with a failure that the step's own policy retried, or with a failure that ended the
+// attempt. An attempt that ended in any other way may have started one more execution.
+
+type PositionedEntry = { readonly entry: JournalEntry; readonly index: number };
+
+type ExecutedStep = {
+  readonly command: RunCommand;
+  /** The index of the step's command. */
+  readonly commandIndex: number;
+  readonly issued: PositionedEntry;
+  /** The last step result before this step's command. The step cannot have started before that result was recorded. */
+  readonly after: PositionedEntry | undefined;
+  readonly result: PositionedEntry | undefined;
+};
+
+type Executions = Pick<JournalEntryInfo, "executions" | "executionsUnknown">;
+
+/** The error codes of attempts that never reached the handler. */
+const UNREACHED: ReadonlySet<string> = new Set(["deployment-unavailable", "deployment-not-found"]);
+
+/** Returns undefined for Restate's SDKs, whose steps have no keys. */
+function stepKeysOf(row: Readonly<Invocation>): StepKeys | undefined {
+  if (row.restateVersion > 0) return undefined;
+  return new StepKeys(row.id, inheritedStepKeys(row) ?? { bases: [], steps: [] });
+}
+
+function executionsOf(row: Readonly<Invocation>, step: ExecutedStep): Executions {
+  const { command, commandIndex, issued, after, result } = step;
+  // Entries that a restart copied have attempt 0.
+  if (result?.entry.attempt === 0) return { executions: 0 };
+  const from = after?.index ?? 0;
+  const events = row.events.filter(({ kind, afterEntry }) => kind === "attempt-failed" && afterEntry > from);
+  let [own, others] = [0, 0];
+  for (const { code, relatedCommandIndex, afterEntry, count } of events) {
+    const isBeforeResult = result === undefined || afterEntry <= result.index;
+    if (code === "handler-error" && relatedCommandIndex === commandIndex && isBeforeResult) own += count;
+    // A repeated event has only the position of its last occurrence.
+    else if (!UNREACHED.has(code) && (isBeforeResult || count > 1)) others += count;
+  }
+  const byHandler = result === undefined ? undefined : parseStepFailures(result.entry.cause);
+  const retried = byHandler ?? row.open.get(command.completionId)?.failures ?? 0;
+  const ended = own + retried + (byHandler === undefined ? 0 : 1);
+  const executions = Math.max(ended, issued.entry.attempt > 0 ? 1 : 0);
+  const attemptsBefore = (result?.entry.attempt ?? row.attempt) - Math.max(1, after?.entry.attempt ?? 1);
+  const areForgotten = row.events.length >= INVOCATION_EVENTS_MAX && (row.events[0]?.afterEntry ?? 0) > from;
+  const unknown = Math.min(attemptsBefore - own, areForgotten ? Infinity : others);
+  return unknown > 0 ? { executions, executionsUnknown: unknown } : { executions };
 }

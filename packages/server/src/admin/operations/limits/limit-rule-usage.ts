@@ -17,7 +17,7 @@ import { HANDLER_RULE_PREFIX, toRuleOptions, formatPattern, type LimitRuleInfo }
 import { toIso } from "../../../base/index.ts";
 import type { Procedure } from "../../../runtime/index.ts";
 
-const PAUSES_SHOWN = 20;
+const PAUSES_MAX = 20;
 
 /** The number of buckets examined per event-loop tick. */
 const BUCKETS_PER_TICK = 10_000;
@@ -27,7 +27,21 @@ type RuleUsage = { lanes: number; running: number; waiting: number; hasUnscoped?
 
 export const READ_RULE_USAGE: Procedure<undefined, ReadonlyMap<string, RuleUsage>> = {
   name: "rule-uses",
-  run: ({ tables }) => countUsage(tables),
+  /** Counts the running and waiting invocations in the buckets that each rule applies to, by pattern. */
+  async run({ tables }) {
+    const uses = new Map<string, RuleUsage>();
+    if (tables.limitRules.size === 0) return uses;
+    for (const top of [ROOT_BUCKET, HANDLERS_BUCKET]) {
+      const end = `${top}0`; // "0" follows "/", so this sorts after all bucket keys.
+      for (let from: string | undefined = `${top}/`; from !== undefined;) {
+        const page = tables.buckets.scan(from, end, BUCKETS_PER_TICK);
+        for (const [bucket, row] of page) addUsage(uses, tables, bucket, row);
+        from = page.length < BUCKETS_PER_TICK ? undefined : `${page.at(-1)?.[0]}\u0000`;
+        if (from !== undefined) await setImmediate();
+      }
+    }
+    return uses;
+  },
 };
 
 /** Returns the pauses for `/health`, which omits the field if there are none. `prefix` filters by pattern. */
@@ -39,7 +53,7 @@ export function activePauses(
   const paused = [...limits.rules.values()].filter(
     (rule) => rule.concurrency === 0 && !rule.disabled && rule.pattern.startsWith(prefix),
   );
-  return { pauses: paused.slice(0, PAUSES_SHOWN).map((rule) => ruleInfo(rule)) };
+  return { pauses: paused.slice(0, PAUSES_MAX).map((rule) => ruleInfo(rule)) };
 }
 
 export function ruleInfo(rule: LimitRule, warning?: string): LimitRuleInfo {
@@ -56,22 +70,6 @@ export function ruleInfo(rule: LimitRule, warning?: string): LimitRuleInfo {
     modifiedAt: toIso(rule.modifiedAt),
     ...(warning === undefined ? {} : { warning }),
   };
-}
-
-/** Counts the running and waiting invocations in the buckets that each rule applies to, by pattern. */
-async function countUsage(tables: Tables): Promise<ReadonlyMap<string, RuleUsage>> {
-  const uses = new Map<string, RuleUsage>();
-  if (tables.limitRules.size === 0) return uses;
-  for (const top of [ROOT_BUCKET, HANDLERS_BUCKET]) {
-    const end = `${top}0`; // "0" follows "/", so this sorts after all bucket keys.
-    for (let from: string | undefined = `${top}/`; from !== undefined;) {
-      const page = tables.buckets.scan(from, end, BUCKETS_PER_TICK);
-      for (const [bucket, row] of page) addUsage(uses, tables, bucket, row);
-      from = page.length < BUCKETS_PER_TICK ? undefined : `${page.at(-1)?.[0]}\u0000`;
-      if (from !== undefined) await setImmediate();
-    }
-  }
-  return uses;
 }
 
 function addUsage(

@@ -33,33 +33,25 @@ export function mergePartitionPages<Position, Item>(
     .filter(({ place }) => end === undefined || compare(place, end) <= 0)
     .toSorted((a, b) => compare(a.place, b.place));
   let bytes = 0;
-  const shown = complete.slice(0, limit).filter(({ items }) => {
+  const pageRows = complete.slice(0, limit).filter(({ items }) => {
     const fits = bytes < PAGE_BYTES_MAX;
     if (fits) bytes += JSON.stringify(items).length;
     return fits;
   });
-  return pageOf({ rows: shown, end: shown.length < complete.length ? shown.at(-1)?.place : end });
-}
-
-/** Merges runs whose positions are strings, which also serve as cursors. */
-export function mergeByText<Item>(
-  runs: ReadonlyArray<PartitionPage<string, Item>>,
-  limit: number,
-): Page<Item> {
-  return mergePartitionPages(runs, limit, compareStrings, String);
+  return pageOf({ rows: pageRows, end: pageRows.length < complete.length ? pageRows.at(-1)?.place : end });
 }
 
 /** Merges pages whose cursor is the position of their last item. */
 export function mergePages<Item>(
   pages: ReadonlyArray<Page<Item>>,
   limit: number,
-  placeOf: (item: Item) => string,
+  sortKeyOf: (item: Item) => string,
 ): Page<Item> {
   const runs = pages.map(({ items, nextCursor: end }) => ({
-    rows: items.map((item) => ({ place: placeOf(item), items: [item] })),
+    rows: items.map((item) => ({ place: sortKeyOf(item), items: [item] })),
     end,
   }));
-  return mergeByText(runs, limit);
+  return mergePartitionPages(runs, limit, compareStrings, String);
 }
 
 export function compareStrings(a: string, b: string): number {
@@ -69,3 +61,6 @@ export function compareStrings(a: string, b: string): number {
 export function sumBy<Item>(items: readonly Item[], valueOf: (item: Item) => number): number {
   return items.reduce((sum, item) => sum + valueOf(item), 0);
 }
+
+/** Sorts after the rest of every key. */
+export const LAST_KEY = "\uffff\uffff";

@@ -24,7 +24,7 @@ export class OperatorChoices {
   /** The names and numbers that have matched no subject so far. */
   readonly unused: Set<string | number>;
   readonly #repeated: ReadonlySet<string | number>;
-  readonly #asked = new Set<string>();
+  readonly #recorded = new Set<string>();
   readonly given: RestartChoices;
   /** True if every failed step runs again, and the work after a failure is regular work. */
   readonly takesAll: boolean;
@@ -69,9 +69,9 @@ export class OperatorChoices {
     const answer = this.named(subject) ?? (needsName ? undefined : this.given.others);
     if (answer !== undefined && answers.includes(answer)) return answer;
     const id = `${subject.invocationId} ${subject.commandIndex} ${subject.name}`;
-    if (!this.#asked.has(id) && this.questionCount++ < QUESTIONS_MAX)
+    if (!this.#recorded.has(id) && this.questionCount++ < QUESTIONS_MAX)
       this.questions.push({ ...subject, kind, reason: truncateForList(reason), answers });
-    this.#asked.add(id);
+    this.#recorded.add(id);
     return answers.includes("keep") ? "keep" : "rerun";
   }
 

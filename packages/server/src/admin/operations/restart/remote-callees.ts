@@ -22,76 +22,49 @@ export function withRemoteCallees<Result>(
   engine: EngineAccess,
   start: (planner: RestartPlanner) => PausableWork<Result>,
 ): Result | Promise<Result> {
-  if (engine.tables.partitions.placement === undefined) return withPauses(engine, () => start(engine));
-  return new RemotePlanning(engine).run(start);
-}
-
-class RemotePlanning {
-  readonly #planner: RestartPlanner;
-  readonly #engine: EngineAccess;
-  readonly #copies: RemoteTableOverlay;
-  readonly #unconfirmed = new Map<string, Readonly<Invocation>>();
-
-  constructor(engine: EngineAccess) {
-    const { partitions } = engine.tables;
-    this.#engine = engine;
-    this.#copies = new RemoteTableOverlay(engine, (row) => {
-      if (rejectIfRepliesPending(row) !== undefined) this.#unconfirmed.set(row.id, row);
-    });
-    this.#planner = {
-      tables: this.#copies.tables,
-      invocationIdFor: (address) => engine.invocationIdFor(address),
-      isRemote: (id) => partitions.remoteOwnerOf(id) !== undefined,
-    };
-  }
-
-  run<Result>(start: (planner: RestartPlanner) => PausableWork<Result>): Result | Promise<Result> {
-    const attempt = (): PausableWork<readonly [Result] | undefined> => this.#attempt(start);
-    const first = withPauses(this.#engine, attempt);
-    if (first !== undefined && !(first instanceof Promise)) return first[0];
-    const rest = async (): Promise<Result> => {
-      const until = this.#engine.now() + CONFIRMED_MS;
-      for (let done = await first; ; done = await withPauses(this.#engine, attempt)) {
-        if (done !== undefined) return done[0];
-        await this.#load(until);
-      }
-    };
-    return rest();
-  }
-
+  const { partitions } = engine.tables;
+  if (partitions.placement === undefined) return withPauses(engine, () => start(engine));
+  const unconfirmed = new Map<string, Readonly<Invocation>>();
+  const copies = new RemoteTableOverlay(engine, (row) => {
+    if (rejectIfRepliesPending(row) !== undefined) unconfirmed.set(row.id, row);
+  });
+  const planner: RestartPlanner = {
+    tables: copies.tables,
+    invocationIdFor: (address) => engine.invocationIdFor(address),
+    isRemote: (id) => partitions.remoteOwnerOf(id) !== undefined,
+  };
   /** Neither a result nor an error counts if it is based on incomplete rows. */
-  *#attempt<Result>(
-    start: (planner: RestartPlanner) => PausableWork<Result>,
-  ): PausableWork<readonly [Result] | undefined> {
-    this.#copies.missing.clear();
-    this.#unconfirmed.clear();
-    const isComplete = (): boolean => this.#copies.missing.size + this.#unconfirmed.size === 0;
+  function* attempt(): PausableWork<readonly [Result] | undefined> {
+    copies.missing.clear();
+    unconfirmed.clear();
+    const isComplete = (): boolean => copies.missing.size + unconfirmed.size === 0;
     try {
-      const result = yield* start(this.#planner);
+      const result = yield* start(planner);
       return isComplete() ? [result] : undefined;
     } catch (error) {
       if (isComplete()) throw error;
       return undefined;
     }
   }
-
-  async #load(until: number): Promise<void> {
-    const [row] = this.#unconfirmed.values();
-    const rejection = row && rejectIfRepliesPending(row);
-    if (rejection !== undefined && this.#engine.now() > until)
-      throw rejectionError({ ok: false, ...rejection });
-    if (rejection !== undefined) await this.#engine.delay(POLL_MS);
-    await this.#copies.load(
-      [...this.#copies.missing, ...this.#unconfirmed.keys()],
-      "journals",
-      COPIED_BYTES_MAX,
-    );
-    if (this.#copies.bytes > COPIED_BYTES_MAX)
-      throw unsafe(
-        `The restart would have to read more than ${COPIED_BYTES_MAX / 2 ** 20} MiB from other partitions`,
-        "Purge the journals of the callees that have succeeded, and then retry.",
-      );
-  }
+  const first = withPauses(engine, attempt);
+  if (first !== undefined && !(first instanceof Promise)) return first[0];
+  const rest = async (): Promise<Result> => {
+    const until = engine.now() + CONFIRMED_MS;
+    for (let done = await first; ; done = await withPauses(engine, attempt)) {
+      if (done !== undefined) return done[0];
+      const [row] = unconfirmed.values();
+      const rejection = row && rejectIfRepliesPending(row);
+      if (rejection !== undefined && engine.now() > until) throw rejectionError({ ok: false, ...rejection });
+      if (rejection !== undefined) await engine.delay(POLL_MS);
+      await copies.load([...copies.missing, ...unconfirmed.keys()], "journals", COPIED_BYTES_MAX);
+      if (copies.bytes > COPIED_BYTES_MAX)
+        throw unsafe(
+          `The restart would have to read more than ${COPIED_BYTES_MAX / 2 ** 20} MiB from other partitions`,
+          "Purge the journals of the callees that have succeeded, and then retry.",
+        );
+    }
+  };
+  return rest();
 }
 
 export type CalleeRestart = {

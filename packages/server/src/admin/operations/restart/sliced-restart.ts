@@ -36,8 +36,8 @@ import {
 
 const RETRY_MS = 500;
 const TRANSIENT: ReadonlySet<string> = new Set(["overloaded", "disk-full", "not-ready"]);
-/** The error codes of a server that is shutting down or has lost leadership. The next leader resumes the restart. */
-const SHUTDOWN_CODES: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
+/** The error codes of a server that is shutting down or has lost leadership. The next leader resumes the work. */
+export const SHUTDOWN_CODES: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
 /** The error codes of a plan that is waiting for another partition. */
 const REMOTE_DELAYS: ReadonlySet<string> = new Set([
@@ -86,7 +86,7 @@ export function resumeRestarts(engine: EngineAccess, onInternalError: (error: un
   }
 }
 
-function isShutdown(error: unknown): boolean {
+export function isShutdown(error: unknown): boolean {
   return error instanceof HoldfastError && SHUTDOWN_CODES.has(error.code);
 }
 

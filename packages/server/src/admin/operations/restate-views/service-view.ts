@@ -1,7 +1,8 @@
-/** Converts services and handlers to their representation in Restate's admin API, with all effective options. */
+/** Converts deployments, services and handlers to the responses of Restate's admin API. `OPENAPI_SCHEMAS` describes them. */
 
-import type { HandlerSettings, ServiceRow, Tables } from "@holdfast/engine";
+import type { DeploymentRow, HandlerSettings, ServiceRow, Tables } from "@holdfast/engine";
 import {
+  type EndpointManifest,
   formatDuration,
   UNLIMITED,
   type HandlerKind,
@@ -11,56 +12,13 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-type RestateRetryPolicy = {
-  readonly initial_interval: string;
-  readonly exponentiation_factor: number;
-  /** Absent if the number of attempts is unlimited. */
-  readonly max_attempts?: number;
-  readonly max_interval: string;
-  readonly on_max_attempts: "Pause" | "Kill";
-};
-
-type Options = {
-  readonly idempotency_retention: string;
-  readonly workflow_completion_retention?: string;
-  readonly journal_retention: string;
-  readonly inactivity_timeout: string;
-  readonly abort_timeout: string;
-  readonly enable_lazy_state: boolean;
-  /** The state that is sent at the start of an attempt: either all of it, or the listed keys. */
-  readonly state_preload_policy: "All" | { readonly Partial: readonly string[] };
-  readonly retry_policy: RestateRetryPolicy;
-};
-
-type Described = {
-  readonly name: string;
-  readonly public: boolean;
-  readonly documentation?: string;
-  readonly metadata?: Readonly<Record<string, string>>;
-};
-
-export type RestateHandler = Described &
-  Options & {
-    readonly ty?: "Exclusive" | "Shared" | "Workflow";
-    readonly input_description: string;
-    readonly output_description: string;
-    readonly input_json_schema?: unknown;
-    readonly output_json_schema?: unknown;
-  };
-
-export type RestateService = Described &
-  Options & {
-    readonly ty: "Service" | "VirtualObject" | "Workflow";
-    readonly handlers: readonly RestateHandler[];
-    readonly deployment_id: string;
-    readonly revision: number;
-  };
+import { toIso } from "../../../base/index.ts";
 
 const SERVICE_TYPES = {
   service: "Service",
   object: "VirtualObject",
   workflow: "Workflow",
-} as const satisfies Record<ServiceKind, RestateService["ty"]>;
+} as const satisfies Record<ServiceKind, string>;
 
 /** Restate's handler types. Handlers of plain services have no type. */
 const HANDLER_TYPES = {
@@ -68,24 +26,27 @@ const HANDLER_TYPES = {
   exclusive: "Exclusive",
   shared: "Shared",
   run: "Workflow",
-} as const satisfies Record<HandlerKind, RestateHandler["ty"]>;
+} as const satisfies Record<HandlerKind, string | undefined>;
 
-export function restateServiceType(kind: ServiceKind): RestateService["ty"] {
+export function restateServiceType(kind: ServiceKind): string {
   return SERVICE_TYPES[kind];
 }
 
 export type ServiceRevision = Pick<ServiceRow, "manifest" | "deployment" | "revision" | "usesRestateSdk">;
 
 /** Converts one revision of a service, not necessarily the newest. */
-export function restateService(tables: Tables, row: ServiceRevision): RestateService {
+export function restateService(
+  tables: Tables,
+  row: ServiceRevision,
+): Readonly<Record<string, unknown>> & { readonly handlers: readonly object[] } {
   const { manifest, deployment, revision } = row;
   const run = manifest.handlers.find(({ kind }) => kind === "run");
   return {
     ...described(manifest, manifest.ingressPrivate !== true),
     ty: SERVICE_TYPES[manifest.kind],
     handlers: manifest.handlers
-      .map((handler) => restateHandler(tables, row, handler))
-      .toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+      .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+      .map((handler) => restateHandler(tables, row, handler)),
     deployment_id: deployment,
     revision,
     ...options(tables.settingsOf(manifest, run), run !== undefined),
@@ -96,7 +57,7 @@ export function restateHandler(
   tables: Tables,
   { manifest, usesRestateSdk }: Pick<ServiceRow, "manifest" | "usesRestateSdk">,
   handler: HandlerManifest,
-): RestateHandler {
+): object {
   const settings = tables.settingsOf(manifest, handler);
   const ty = HANDLER_TYPES[handler.kind];
   const { inputRule, outputRule } = handler;
@@ -132,7 +93,7 @@ function outputDescription(usesRestateSdk: boolean, { outputRule, outputSchema }
   return contentType === undefined ? "anything" : `a body of content-type ${contentType}`;
 }
 
-function described(manifest: ServiceManifest | HandlerManifest, isPublic: boolean): Described {
+function described(manifest: ServiceManifest | HandlerManifest, isPublic: boolean): object {
   const { name, documentation, metadata } = manifest;
   return {
     name,
@@ -142,7 +103,7 @@ function described(manifest: ServiceManifest | HandlerManifest, isPublic: boolea
   };
 }
 
-function options(settings: HandlerSettings, runsOnce: boolean): Options {
+function options(settings: HandlerSettings, runsOnce: boolean): object {
   return {
     idempotency_retention: restateDuration(settings.idempotencyRetentionMs),
     ...(runsOnce ? { workflow_completion_retention: restateDuration(settings.workflowRetentionMs) } : {}),
@@ -155,7 +116,7 @@ function options(settings: HandlerSettings, runsOnce: boolean): Options {
   };
 }
 
-function retryPolicy(policy: RetryPolicy): RestateRetryPolicy {
+function retryPolicy(policy: RetryPolicy): object {
   return {
     initial_interval: restateDuration(policy.initialIntervalMs),
     exponentiation_factor: policy.factor,
@@ -168,4 +129,39 @@ function retryPolicy(policy: RetryPolicy): RestateRetryPolicy {
 /** Formats a duration as Restate does, with "0s" for zero. */
 function restateDuration(ms: number): string {
   return ms === 0 ? "0s" : formatDuration(ms);
+}
+
+/** Header values are hidden, because they may be credentials. */
+const HIDDEN = "(hidden)";
+/** The version of the native protocol, for deployments that use it. */
+const NATIVE_VERSION = 1;
+
+export function restateDeployment(row: Readonly<DeploymentRow>): object {
+  const { manifest } = row;
+  const isRequestResponse =
+    manifest.restate?.mode === "request-response" || manifest.wires[0] === "request-response";
+  const headers = Object.keys(row.headers).map((name) => [name, HIDDEN] as const);
+  return {
+    // "http" covers all deployments with an address, including serverless functions.
+    type: "http",
+    id: row.id,
+    uri: row.url,
+    protocol_type: isRequestResponse ? "RequestResponse" : "BidiStream",
+    http_version: (manifest.restate ?? manifest).http === "2" ? "HTTP/2.0" : "HTTP/1.1",
+    ...(headers.length === 0 ? {} : { additional_headers: Object.fromEntries(headers) }),
+    ...(Object.keys(row.metadata).length === 0 ? {} : { metadata: row.metadata }),
+    created_at: toIso(row.createdAt).replace(/Z$/, "000000Z"),
+    ...protocolVersionRange(manifest),
+    sdk_version: manifest.sdk,
+    services: manifest.services.map(({ name }) => ({ name, revision: row.revisions[name] ?? 0 })),
+  };
+}
+
+export function protocolVersionRange({
+  restate,
+}: EndpointManifest): Record<"min_protocol_version" | "max_protocol_version", number> {
+  return {
+    min_protocol_version: restate?.minProtocolVersion ?? NATIVE_VERSION,
+    max_protocol_version: restate?.maxProtocolVersion ?? NATIVE_VERSION,
+  };
 }

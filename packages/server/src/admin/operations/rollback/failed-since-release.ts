@@ -13,16 +13,14 @@ import {
 import { maskMessageValues, type RollBack, TagCounter, type Tags, truncateText } from "@holdfast/protocol";
 
 import { type EngineAccess, type PartitionJob, runJob, runJobOnAll } from "../../../runtime/index.ts";
-import { checkedInvocation } from "../check/compatibility-check.ts";
-import { eachMatch } from "../invocations/invocation-search.ts";
+import { checkedInvocation } from "../check/replay-cases.ts";
+import { eachMatch, FILTER_IDS_MAX } from "../invocations/invocation-search.ts";
 import { failureOf, newestSuccessor } from "../journal/command-history.ts";
 import { withPauses } from "../journal/cooperative-work.ts";
 import { Sends, cancelledReason } from "../restart/bulk-exclusions.ts";
 import { outdatedRestartOf } from "../restart/outdated-restart.ts";
 import type { ServiceRollback } from "./service-rollbacks.ts";
 
-/** The maximum number of ids that one filter accepts. */
-const IDS_MAX = 1_000;
 const MESSAGE_LENGTH_MAX = 200;
 /** The maximum number of distinct errors that are counted, and that are reported. */
 const ERRORS_COUNTED = 1_000;
@@ -42,37 +40,6 @@ async function* failedRows(
         if (row !== undefined && row.completedAt >= since) yield row;
       }
     }
-  }
-}
-
-function messageOf(row: Readonly<Invocation>): string {
-  return truncateText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
-}
-
-class FailedTally {
-  readonly #ids: string[] = [];
-  readonly #tags = new TagCounter();
-  readonly #errors = new Map<string, { readonly message: string; count: number }>();
-
-  add(id: string, tags: Readonly<Record<string, string>>, message: string): void {
-    this.#ids.push(id);
-    this.#tags.add(tags);
-    const key = maskMessageValues(message);
-    const error = this.#errors.get(key);
-    if (error !== undefined) error.count += 1;
-    else if (this.#errors.size < ERRORS_COUNTED) this.#errors.set(key, { message, count: 1 });
-  }
-
-  result(): RollBack["failed"] {
-    const common = [...this.#errors.values()].toSorted((a, b) => b.count - a.count).slice(0, ERRORS_REPORTED);
-    const example = common[0]?.message;
-    return {
-      count: this.#ids.length,
-      ids: this.#ids.slice(0, IDS_MAX),
-      tags: this.#tags.counts(),
-      ...(example && { example }),
-      ...(common.length > 0 && { errors: common }),
-    };
   }
 }
 
@@ -149,7 +116,8 @@ export const RELEASE_FAILURES_JOB: PartitionJob<readonly FailurePeriod[], readon
     const [sends, found] = [new Sends(engine.tables), [] as CallerSearch[]];
     for await (const row of failedRows(engine, periods)) {
       const { id, tags = {} } = checkedInvocation(row);
-      found.push(...(await searchCallers(engine, { id, tags, message: messageOf(row) }, id, sends)));
+      const message = truncateText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
+      found.push(...(await searchCallers(engine, { id, tags, message }, id, sends)));
     }
     return found;
   },
@@ -209,12 +177,25 @@ export async function failedSinceRelease(
     for (const { top, isCalledOff } of found) if (isCalledOff === true) tops.delete(top);
     searches = found.filter(({ top, id }) => tops.has(top) && !seen.has(top + id) && seen.add(top + id));
   }
-  const tally = new FailedTally();
-  for (const { id, tags, ownTags, message } of tops.values()) {
+  const counter = new TagCounter();
+  const errors = new Map<string, { readonly message: string; count: number }>();
+  for (const { tags, ownTags, message } of tops.values()) {
     await engine.pause();
-    tally.add(id, { ...tags, ...ownTags }, message);
+    counter.add({ ...tags, ...ownTags });
+    const key = maskMessageValues(message);
+    const error = errors.get(key);
+    if (error !== undefined) error.count += 1;
+    else if (errors.size < ERRORS_COUNTED) errors.set(key, { message, count: 1 });
   }
-  return tally.result();
+  const common = [...errors.values()].toSorted((a, b) => b.count - a.count).slice(0, ERRORS_REPORTED);
+  const example = common[0]?.message;
+  return {
+    count: tops.size,
+    ids: [...tops.keys()].slice(0, FILTER_IDS_MAX),
+    tags: counter.counts(),
+    ...(example && { example }),
+    ...(common.length > 0 && { errors: common }),
+  };
 }
 
 async function runAtOwners<Search>(

@@ -42,8 +42,9 @@ import {
 import { changeLogEntry } from "../access/operator-action-log.ts";
 import type { Operator } from "../access/operator-auth.ts";
 import type { BulkDeps } from "../bulk/bulk-actions.ts";
-import { checkedInvocation, checkInvocations, type CheckOptions } from "../check/compatibility-check.ts";
+import { checkInvocations, type CheckOptions } from "../check/compatibility-check.ts";
 import { mergeCheckGroups, mergeTags } from "../check/merge-reports.ts";
+import { checkedInvocation } from "../check/replay-cases.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 import { moveInvocations } from "../versions/move-invocations.ts";
 import { isPausedByOperator } from "../versions/unserved-invocations.ts";
@@ -171,17 +172,44 @@ export const ROLLBACK_ROUND_JOB: PartitionJob<
   Round
 > = {
   job: "roll-back",
-  run: (engine, { order, ids }, isStopped) => runRound(engine, order, ids, isStopped),
+  async run(engine, { order, ids }, isAborted) {
+    const { to, sources, unchecked } = order;
+    const tally = new RollbackTally(engine, to, unchecked, ids);
+    const busy: Array<readonly string[]> = [];
+    for (const { service, from } of sources) {
+      const isStopped = (): boolean => isAborted() || !isInForce(engine.tables, order, service);
+      if (isStopped()) continue;
+      const moves = await moveInvocations(engine, to, {
+        filter: { service, deployment: from, ...(ids && { ids }) },
+        onVerdict: tally.onVerdict,
+        takes: tally.takes,
+        resumes: (row) => !isPausedByOperator(row),
+        isStopped,
+      });
+      busy.push(moves);
+    }
+    return {
+      judged: tally.result(),
+      left: isAborted() ? undefined : [...busy.flat(), ...tally.unanswered],
+    };
+  },
 };
+/** Reports which invocations a rollback to `code` would move. Changes nothing. */
 export const PREVIEW_ROLLBACK_JOB: PartitionJob<
   { readonly code: DeployedCode; readonly wanted: Pick<RollbackSpec, "sources" | "unchecked"> },
   RollbackVerdicts
 > = {
   job: "judge-back",
-  run: (engine, { code, wanted }, isStopped) => previewLocal(engine, code, wanted, isStopped),
+  async run(engine, { code, wanted: { sources, unchecked } }, isStopped) {
+    const tally = new RollbackTally(engine, code.id, unchecked);
+    const { onVerdict } = tally;
+    for (const { service, from } of sources)
+      await checkInvocations(engine, code, { filter: { service, deployment: from }, onVerdict, isStopped });
+    return tally.result();
+  },
 };
 
-function mergeVerdicts(parts: readonly RollbackVerdicts[]): RollbackVerdicts {
+export function mergeRollbackVerdicts(parts: readonly RollbackVerdicts[]): RollbackVerdicts {
   const sum = (field: Exclude<keyof RollbackVerdicts["going"], "tags">): number =>
     sumBy(parts, ({ going }) => going[field]);
   return {
@@ -195,32 +223,6 @@ function mergeVerdicts(parts: readonly RollbackVerdicts[]): RollbackVerdicts {
     },
     staying: mergeCheckGroups(parts.flatMap(({ staying }) => staying)),
   };
-}
-
-/** Reports which invocations a rollback to `code` would move. Changes nothing. */
-export async function previewRollback(
-  engine: EngineAccess,
-  code: DeployedCode,
-  spec: Pick<RollbackSpec, "sources" | "unchecked">,
-  isStopped: () => boolean,
-): Promise<RollbackVerdicts> {
-  return mergeVerdicts(await runJobOnAll(engine, PREVIEW_ROLLBACK_JOB, { code, wanted: spec }, isStopped));
-}
-
-async function previewLocal(
-  engine: EngineAccess,
-  code: DeployedCode,
-  { sources, unchecked }: Pick<RollbackSpec, "sources" | "unchecked">,
-  isStopped: () => boolean,
-): Promise<RollbackVerdicts> {
-  const tally = new RollbackTally(engine, code.id, unchecked);
-  for (const { service, from } of sources)
-    await checkInvocations(engine, code, {
-      filter: { service, deployment: from },
-      onVerdict: tally.onVerdict,
-      isStopped,
-    });
-  return tally.result();
 }
 
 /** True while a rollback of any service is still moving invocations. */
@@ -349,35 +351,8 @@ export class RollbackExecutor {
       this.#isClosing(),
     );
     return {
-      judged: mergeVerdicts(parts.map(({ judged }) => judged)),
+      judged: mergeRollbackVerdicts(parts.map(({ judged }) => judged)),
       left: parts.some(({ left }) => left === undefined) ? undefined : parts.flatMap(({ left = [] }) => left),
     };
   }
-}
-
-async function runRound(
-  engine: EngineAccess,
-  order: StoredRollback,
-  ids: readonly string[] | undefined,
-  isAborted: () => boolean,
-): Promise<Round> {
-  const { to, sources, unchecked } = order;
-  const tally = new RollbackTally(engine, to, unchecked, ids);
-  const busy: Array<readonly string[]> = [];
-  for (const { service, from } of sources) {
-    const isStopped = (): boolean => isAborted() || !isInForce(engine.tables, order, service);
-    if (isStopped()) continue;
-    const moves = await moveInvocations(engine, to, {
-      filter: { service, deployment: from, ...(ids && { ids }) },
-      onVerdict: tally.onVerdict,
-      takes: tally.takes,
-      resumes: (row) => !isPausedByOperator(row),
-      isStopped,
-    });
-    busy.push(moves.busy);
-  }
-  return {
-    judged: tally.result(),
-    left: isAborted() ? undefined : [...busy.flat(), ...tally.unanswered],
-  };
 }

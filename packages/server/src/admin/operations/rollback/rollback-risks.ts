@@ -18,7 +18,7 @@ const CHANGE_TEXTS: Readonly<Record<BreakingChange, string>> = {
   input: "accepts different requests",
   output: "returns a different result",
 };
-const NAMES_SHOWN = 20;
+const NAMES_MAX = 20;
 
 /** Returns one message per risk, most serious first. A service that is already on its target has no risks. */
 export function rollbackRisks(
@@ -29,6 +29,9 @@ export function rollbackRisks(
   const moving = rollbacks.filter(
     ({ history, target }) => history.current.info.deployment !== target.info.deployment,
   );
+  const working = moving.flatMap((rollback) =>
+    workingHandlers(rollback).map((name) => `${rollback.history.service}/${name}`),
+  );
   return [
     ...moving.flatMap((rollback) => writtenState(tables, rollback)),
     ...moving.flatMap(repairedHandlers),
@@ -36,22 +39,15 @@ export function rollbackRisks(
     ...moving.flatMap((rollback) => changedSchedules(tables, rollback)),
     ...moving.flatMap((rollback) => lostEventOptions(tables, rollback)),
     ...changedCallees(engine, moving),
-    ...affectedHandlers(moving),
+    ...(working.length === 0
+      ? []
+      : [`The rollback also replaces handlers whose last calls succeeded: ${listOf(working)}.`]),
   ];
 }
 
 function listOf(items: readonly string[]): string {
-  const more = items.length - NAMES_SHOWN;
-  return items.slice(0, NAMES_SHOWN).join(", ") + (more > 0 ? `, and ${more} more` : "");
-}
-
-function affectedHandlers(rollbacks: readonly ServiceRollback[]): readonly string[] {
-  const names = rollbacks.flatMap((rollback) =>
-    workingHandlers(rollback).map((name) => `${rollback.history.service}/${name}`),
-  );
-  return names.length === 0
-    ? []
-    : [`The rollback also replaces handlers whose last calls succeeded: ${listOf(names)}.`];
+  const more = items.length - NAMES_MAX;
+  return items.slice(0, NAMES_MAX).join(", ") + (more > 0 ? `, and ${more} more` : "");
 }
 
 /** Returns the handlers that have succeeded on the current release, and are not failing there. */

@@ -12,8 +12,7 @@ import { HoldfastError, type EndpointManifest, type ReleaseInfo } from "@holdfas
 
 import { invalidRequest, toIso } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { requireDeployment } from "../deployments/deployment-lookup.ts";
-import { rediscover } from "../deployments/deployment-probe.ts";
+import { requireDeployment, rediscover } from "../deployments/deployment-lookup.ts";
 import type { RatedRelease, ServiceReleases } from "../history/releases.ts";
 import { formerServices } from "./rollback-warnings.ts";
 

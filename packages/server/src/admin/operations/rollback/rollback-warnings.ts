@@ -2,12 +2,11 @@
 
 import { countNoun, type EndpointManifest, OPEN_STATUSES, type ServiceManifest } from "@holdfast/protocol";
 
-import { callAllPartitions, type EngineAccess } from "../../../runtime/index.ts";
+import type { EngineAccess } from "../../../runtime/index.ts";
 import { callsWithoutHandler } from "../deployments/calls-without-handler.ts";
 import { totalOutcomes } from "../history/handler-health.ts";
 import type { RatedRelease, ReleaseSource } from "../history/releases.ts";
-import { COUNT_GROUPS } from "../invocations/invocation-counts.ts";
-import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import { countAllBy } from "../invocations/invocation-counts.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 import { storedTriggers } from "../triggers/inventory.ts";
 import { rollbackRisks } from "./rollback-risks.ts";
@@ -53,14 +52,10 @@ export function rollbackWarnings(
         ]
       : []),
     ...staying,
-    ...rollbacks.flatMap((rollback) => stoppedWork(engine, rollback.history.service, found)),
+    ...rollbacks
+      .flatMap(({ history: { service } }) => found.services.find(({ name }) => name === service) ?? [])
+      .flatMap((next) => callsWithoutHandler(engine, next).map((warning) => `${warning}.`)),
   ];
-}
-
-/** Returns warnings about the unstarted calls that the target cannot run. */
-function stoppedWork(engine: ReleaseSource, service: string, found: EndpointManifest): readonly string[] {
-  const next = found.services.find(({ name }) => name === service);
-  return (next === undefined ? [] : callsWithoutHandler(engine, next)).map((warning) => `${warning}.`);
 }
 
 function healthWarnings(
@@ -126,8 +121,8 @@ export async function remainingWorkWarnings(
     // Read batches before invocations, so that a batch that starts in between is not missed.
     const handlers = new Set(manifest.handlers.map(({ name }) => `${service}/${name}`));
     const events = sumBy(await storedTriggers(engine, handlers), (trigger) => trigger.events ?? 0);
-    const open = await countOf(engine, { service, status: [...OPEN_STATUSES] });
-    const failed = await countOf(engine, { service, deployment, result: "failure" });
+    const { total: open } = await countAllBy(engine, { service, status: [...OPEN_STATUSES] }, "status");
+    const { total: failed } = await countAllBy(engine, { service, deployment, result: "failure" }, "status");
     const work = [
       ...(open > 0 ? [countNoun(open, "in-flight invocation")] : []),
       ...(events > 0 ? [`${countNoun(events, "event")} in open batches`] : []),
@@ -152,15 +147,9 @@ export async function remainingWorkWarnings(
   return warnings;
 }
 
-/** Returns the former names that a service declares. */
 export function formerServices({ name, handlers }: ServiceManifest): string[] {
   const names = handlers.flatMap(({ renamedFrom = [] }) =>
     renamedFrom.map((each) => each.split("/")[0] ?? ""),
   );
   return [...new Set(names)].filter((each) => each !== name);
-}
-
-async function countOf(engine: EngineAccess, filter: ParsedFilter): Promise<number> {
-  const groups = await callAllPartitions(engine, COUNT_GROUPS, { filter, by: "status" });
-  return sumBy(groups.flat(), ([, { count }]) => count);
 }

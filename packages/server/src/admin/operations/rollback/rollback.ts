@@ -21,7 +21,12 @@ import { sumBy } from "../pagination/merge-pages.ts";
 import { compareTriggers } from "../triggers/compare.ts";
 import { renamedRuleWarnings, triggerRenames } from "../triggers/rename-warnings.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
-import { previewRollback, type RollbackExecutor, type RollbackSpec } from "./rollback-executor.ts";
+import {
+  type RollbackExecutor,
+  type RollbackSpec,
+  PREVIEW_ROLLBACK_JOB,
+  mergeRollbackVerdicts,
+} from "./rollback-executor.ts";
 import { chooseRollbackTarget, verifyReleaseServed } from "./rollback-target.ts";
 import { remainingWorkWarnings, rollbackWarnings } from "./rollback-warnings.ts";
 import {
@@ -75,7 +80,11 @@ async function finish(
   const services = rollbacks.map(({ history }) => history.service);
   const counting = countUnstarted(engine, rollbacks, code.manifest);
   const [verdicts, notStarted] = await Promise.all([
-    order === undefined ? previewRollback(engine, code, spec, isStopped) : rollBacks.execute(order),
+    order === undefined
+      ? runJobOnAll(engine, PREVIEW_ROLLBACK_JOB, { code, wanted: spec }, isStopped).then(
+          mergeRollbackVerdicts,
+        )
+      : rollBacks.execute(order),
     counting,
   ]);
   return {
@@ -101,18 +110,18 @@ async function finish(
 async function begin({ engine, deployments, rollBacks }: Dependencies, input: RollbackOptions) {
   const { tables } = engine;
   const { dryRun = false, breaking = false, unchecked = false } = input;
-  const usage = (await deploymentUsage(engine, true)).whole();
-  const asked = requireReleases(usage, input.service);
-  const chosen = chooseRollbackTarget(tables, asked, input.to).target;
-  requireUnchanged(engine, asked, chosen.info.id, input.from);
+  const usage = (await deploymentUsage(engine, true)).requireComplete();
+  const initial = requireReleases(usage, input.service);
+  const chosen = chooseRollbackTarget(tables, initial, input.to).target;
+  requireUnchanged(engine, initial, chosen.info.id, input.from);
   return await deployments.change(
     () => requireDeployment(tables, chosen.info.deployment),
     async (to) => {
-      const found = await verifyReleaseServed(engine, asked, chosen);
+      const found = await verifyReleaseServed(engine, initial, chosen);
       return async () => {
         // Check again, because the history may have changed during discovery. No other deployment change can start now.
-        const history = requireReleases(usage, asked.service);
-        requireUnchanged(engine, history, chosen.info.id, asked.current.info.id);
+        const history = requireReleases(usage, initial.service);
+        requireUnchanged(engine, history, chosen.info.id, initial.current.info.id);
         const { target, why, skipped } = chooseRollbackTarget(tables, history, input.to);
         if (target.info.id !== chosen.info.id) throw contended(history);
         const rollbacks = serviceRollbacks(usage, history, target, to);
@@ -210,13 +219,6 @@ function registrationOf(
   };
 }
 
-function toRollbackSpec(to: string, rollbacks: readonly ServiceRollback[], unchecked: boolean): RollbackSpec {
-  const sources = rollbacks.flatMap(({ history: { service }, sources: releases }) =>
-    releases.map(({ info }) => ({ service, from: info.deployment })),
-  );
-  return { to, services: rollbacks.map(({ history }) => history.service), sources, unchecked };
-}
-
 type UnstartedCounts = { notBegun: number; delayed: number };
 /** `handlers` are those of the target. Delayed calls are counted only if `createdAfter` is set. */
 type Counted = {
@@ -227,7 +229,18 @@ type Counted = {
 
 export const COUNT_UNSTARTED_JOB: PartitionJob<readonly Counted[], UnstartedCounts> = {
   job: "not-begun",
-  run: countLocalUnstarted,
+  async run(engine, services) {
+    const sums = { notBegun: 0, delayed: 0 };
+    for (const { service, handlers, createdAfter } of services) {
+      const add = (field: keyof typeof sums, filter: Parameters<typeof countInvocations>[1]) =>
+        countInvocations(engine, { service, ...filter }, ({ deployment, handler }, count) => {
+          if (deployment === "" && handlers.includes(handler)) sums[field] += count;
+        });
+      await add("notBegun", { status: ["queued", "ready"] });
+      if (createdAfter !== undefined) await add("delayed", { status: ["scheduled"], createdAfter });
+    }
+    return sums;
+  },
 };
 
 /**
@@ -249,18 +262,9 @@ async function countUnstarted(
   return { notBegun: sumBy(parts, (part) => part.notBegun), delayed: sumBy(parts, (part) => part.delayed) };
 }
 
-async function countLocalUnstarted(
-  engine: EngineAccess,
-  services: readonly Counted[],
-): Promise<UnstartedCounts> {
-  const sums = { notBegun: 0, delayed: 0 };
-  for (const { service, handlers, createdAfter } of services) {
-    const add = (field: keyof typeof sums, filter: Parameters<typeof countInvocations>[1]) =>
-      countInvocations(engine, { service, ...filter }, ({ deployment, handler }, count) => {
-        if (deployment === "" && handlers.includes(handler)) sums[field] += count;
-      });
-    await add("notBegun", { status: ["queued", "ready"] });
-    if (createdAfter !== undefined) await add("delayed", { status: ["scheduled"], createdAfter });
-  }
-  return sums;
+function toRollbackSpec(to: string, rollbacks: readonly ServiceRollback[], unchecked: boolean): RollbackSpec {
+  const sources = rollbacks.flatMap(({ history: { service }, sources: releases }) =>
+    releases.map(({ info }) => ({ service, from: info.deployment })),
+  );
+  return { to, services: rollbacks.map(({ history }) => history.service), sources, unchecked };
 }

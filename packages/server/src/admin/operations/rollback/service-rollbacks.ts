@@ -10,7 +10,6 @@ import {
   type ServiceReleases,
 } from "../history/releases.ts";
 
-/** The rollback of one service. */
 export type ServiceRollback = {
   readonly history: ServiceReleases;
   readonly target: RatedRelease;

@@ -1,14 +1,20 @@
 /** All schedule operations, for both the admin API and an embedded engine. Requests are unvalidated JSON. */
 
 import {
-  newScheduleRow,
+  SCHEDULE_RUNS_MAX,
   scheduleSettings,
+  type NotRunReason,
+  type ScheduleHistoryRow,
+  type ScheduleRow,
+  newScheduleRow,
   updatedScheduleOverrides,
   type ApplyOutcomeDetail,
   type ScheduleChange,
-  type ScheduleRow,
 } from "@holdfast/engine";
 import {
+  type ScheduleFields,
+  type ScheduleInfo,
+  type ScheduleTime,
   HoldfastError,
   isSameJson,
   OVERLAP_POLICIES,
@@ -17,12 +23,11 @@ import {
   truncateText,
   type BackfillResponse,
   type Page,
-  type ScheduleInfo,
   type ScheduleSettings,
-  type ScheduleTime,
 } from "@holdfast/protocol";
 
 import {
+  toIso,
   boolean,
   checkEncoded,
   count,
@@ -30,10 +35,12 @@ import {
   readFields,
   required,
   text,
-  toIso,
 } from "../../../base/index.ts";
 import { findHandler, findService, rejectionError, rejectUnsigned } from "../../../ingress/index.ts";
 import {
+  describeSchedule,
+  SchedulePlan,
+  scheduleWarnings,
   Calendar,
   checkScheduleOptions,
   dateWarnings,
@@ -46,15 +53,15 @@ import {
   scheduleName,
   shortField,
 } from "../../../runtime/index.ts";
+import { whenDurable } from "../journal/cooperative-work.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 import { BACKFILL_FIELDS, planBackfill } from "./backfill-plan.ts";
 import { scheduleOverlaps, duplicateWarnings } from "./overlapping-schedules.ts";
-import { scheduleInfo, scheduleStatus } from "./schedule-view.ts";
 
-const NEXT_SHOWN = 10;
+const NEXT_MAX = 10;
 export const SCHEDULE_PAGE_DEFAULT = 100;
 export const SCHEDULE_PAGE_MAX = 1_000;
-const NAME_SHOWN = 300;
+const NAME_LENGTH_MAX = 300;
 /** How long a manual run waits for the report of another partition, and how often it checks for it, in ms. */
 const [REPORTED_MS, POLL_MS] = [5_000, 5];
 
@@ -68,12 +75,11 @@ export class ScheduleOperations {
   }
 
   async list(request: unknown): Promise<Page<ScheduleInfo>> {
-    const status = oneOf(...SCHEDULE_STATUSES);
     const shape = {
       prefix: text,
       service: text,
       scope: text,
-      status,
+      status: oneOf(...SCHEDULE_STATUSES),
       missed: boolean,
       limit: count,
       cursor: text,
@@ -83,29 +89,28 @@ export class ScheduleOperations {
     const items: ScheduleInfo[] = [];
     for (const row of schedules.all(prefix, cursor)) {
       const { service, scope } = scheduleSettings(row);
-      const isWanted =
+      const isMatch =
         service === (filter.service ?? service) &&
         scope === (filter.scope ?? scope) &&
         scheduleStatus(row) === (filter.status ?? scheduleStatus(row)) &&
         (filter.missed !== true || row.counts.missed > 0);
       const last = items.at(-1);
-      if (isWanted && last !== undefined && items.length >= limit)
-        return this.#durable({ items, nextCursor: last.name });
+      if (isMatch && last !== undefined && items.length >= limit)
+        return whenDurable(this.#engine, { items, nextCursor: last.name });
       // Read the row again, because it may have changed while the scan yielded to other work.
-      const present = isWanted ? schedules.get(row.name) : undefined;
+      const present = isMatch ? schedules.get(row.name) : undefined;
       if (present !== undefined) items.push(scheduleInfo(present, schedules.history(present, 1), 1));
-      const pause = this.#engine.pause();
-      if (pause !== undefined) await pause;
+      await this.#engine.pause();
     }
-    return this.#durable({ items });
+    return whenDurable(this.#engine, { items });
   }
 
   async get(name: string): Promise<ScheduleInfo> {
     const row = this.#row(name);
     const { tables } = this.#engine;
-    const info = scheduleInfo(row, tables.schedules.history(row), NEXT_SHOWN);
+    const info = scheduleInfo(row, tables.schedules.history(row), NEXT_MAX);
     const early = earlyRunWarning(row, scheduleSettings(row), this.#engine.now()) ?? [];
-    return this.#durable(withWarnings(info, duplicateWarnings(this.#engine, row).concat(early)));
+    return whenDurable(this.#engine, withWarnings(info, duplicateWarnings(this.#engine, row).concat(early)));
   }
 
   async create(request: unknown): Promise<ScheduleInfo> {
@@ -144,10 +149,11 @@ export class ScheduleOperations {
         ? scheduleInfo(
             newScheduleRow(name, { set: settings, ...(paused ? { paused: "" } : {}) }, now),
             [],
-            NEXT_SHOWN,
+            NEXT_MAX,
           )
         : await this.#change(name, { op: "create", settings, replace, paused });
-    return withDateWarnings(info, request);
+    // The warnings about date-only bounds need the request, because the schedule stores its bounds as timestamps.
+    return withWarnings(info, dateWarnings(info, request ?? {}));
   }
 
   async update(name: string, request: unknown): Promise<ScheduleInfo> {
@@ -159,7 +165,8 @@ export class ScheduleOperations {
     );
     const settings = scheduleSettings({ ...row, set: updatedScheduleOverrides(row, { set, unset }) });
     this.#check(name, settings);
-    return withDateWarnings(await this.#change(name, { op: "update", set, unset }), request);
+    const info = await this.#change(name, { op: "update", set, unset });
+    return withWarnings(info, dateWarnings(info, request ?? {}));
   }
 
   /** Pauses a schedule. `reason` is used if the request does not specify a reason. */
@@ -192,11 +199,11 @@ export class ScheduleOperations {
       await this.#engine.delay(POLL_MS);
     const { times } = await this.get(name);
     const due = toIso(time.due);
-    const asked = times.filter((each) => each.by === "run" && each.due === due);
+    const manual = times.filter((each) => each.by === "run" && each.due === due);
     // If there is no entry, a backfill has already pushed it out of the history.
     return (
-      asked.find(({ invocationId }) => invocationId === time.id) ??
-      asked[0] ?? { due, at: due, outcome: "waiting", by: "run" }
+      manual.find(({ invocationId }) => invocationId === time.id) ??
+      manual[0] ?? { due, at: due, outcome: "waiting", by: "run" }
     );
   }
 
@@ -218,7 +225,7 @@ export class ScheduleOperations {
       const leftOut = new Set(detail?.leftOut);
       dues = dues.filter((due) => !leftOut.has(due));
     }
-    return this.#durable({ times: dues.map(toIso), leftOut: total - dues.length });
+    return whenDurable(this.#engine, { times: dues.map(toIso), leftOut: total - dues.length });
   }
 
   /** Rejects settings that would cause every run to be rejected. */
@@ -238,7 +245,7 @@ export class ScheduleOperations {
   #row(name: string): Readonly<ScheduleRow> {
     const row = this.#engine.tables.schedules.get(name);
     if (row === undefined)
-      throw new HoldfastError("schedule-not-found", { name: truncateText(name, NAME_SHOWN) });
+      throw new HoldfastError("schedule-not-found", { name: truncateText(name, NAME_LENGTH_MAX) });
     return row;
   }
 
@@ -253,22 +260,95 @@ export class ScheduleOperations {
     await this.#propose(name, change);
     return this.get(name);
   }
-
-  #durable<Answer>(response: Answer): Promise<Answer> {
-    return new Promise((resolve, reject) => {
-      this.#engine.whenDurable(() => resolve(response), reject);
-    });
-  }
-}
-
-/**
- * Adds warnings about date-only bounds. They are derived from the request, because the schedule stores its bounds as
- * timestamps.
- */
-function withDateWarnings(info: ScheduleInfo, request: unknown): ScheduleInfo {
-  return withWarnings(info, dateWarnings(info, request ?? {}));
 }
 
 function withWarnings(info: ScheduleInfo, added: readonly string[]): ScheduleInfo {
   return added.length === 0 ? info : { ...info, warnings: [...(info.warnings ?? []), ...added] };
+}
+
+// Converts schedules and their histories to their admin API representation.
+
+const UNDECLARED = "the latest code no longer declares the schedule";
+
+const REASONS: Readonly<Record<NotRunReason, (detail: string) => string>> = {
+  overlap: (id) => `run ${id} was still in flight`,
+  replaced: () => "a later occurrence replaced it",
+  paused: () => "the schedule was paused",
+  undeclared: () => UNDECLARED,
+  exists: (id) => `the workflow already has run ${id} for this occurrence`,
+  late: () => "the engine was down or lagging for longer than the catch-up window",
+  backlog: () => `${SCHEDULE_RUNS_MAX} occurrences were already running or waiting`,
+  refused: (message) => `the call was rejected: ${message}`,
+  unreadable: (message) => `this server cannot compute the schedule's occurrences: ${message}`,
+};
+
+function scheduleStatus({ ended, paused }: Readonly<ScheduleRow>): ScheduleInfo["status"] {
+  return ended !== undefined ? "ended" : paused !== undefined ? "paused" : "active";
+}
+
+function scheduleInfo(
+  row: Readonly<ScheduleRow>,
+  history: ReadonlyArray<Readonly<ScheduleHistoryRow>>,
+  nextCount: number,
+): ScheduleInfo {
+  const { lastMissedAt, ...counts } = row.counts;
+  const reason = reasonOf(row);
+  const settings = scheduleSettings(row);
+  const [meaning, warnings] = [describeSchedule(settings), scheduleWarnings(settings)];
+  return {
+    name: row.name,
+    ...settings,
+    ...(meaning === undefined ? {} : { meaning }),
+    ...(warnings.length === 0 ? {} : { warnings }),
+    status: scheduleStatus(row),
+    ...(reason === undefined || reason === "" ? {} : { reason }),
+    declared: row.declared !== undefined,
+    overridden: row.declared === undefined ? [] : (Object.keys(row.set) as Array<keyof ScheduleFields>),
+    next: nextTimes(row, nextCount),
+    running: row.running.map(({ id }) => id),
+    waiting: row.waiting.length,
+    counts,
+    ...(lastMissedAt === 0 ? {} : { lastMissedAt: toIso(lastMissedAt) }),
+    times: history.map(timeInfo),
+    createdAt: toIso(row.createdAt),
+    modifiedAt: toIso(row.modifiedAt),
+  };
+}
+
+function reasonOf({ ended, paused }: Readonly<ScheduleRow>): string | undefined {
+  if (ended === undefined) return paused;
+  return ended.why === "over"
+    ? "the schedule has no more occurrences"
+    : REASONS[ended.why](ended.detail ?? "");
+}
+
+function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
+  if (row.ended !== undefined) return [];
+  // The schedule list shows only the next occurrence. That time is stored in the row, so it does not have to be computed.
+  if (row.next !== undefined && count === 1) return [toIso(row.next.due)];
+  const times: string[] = [];
+  try {
+    const plan = new SchedulePlan(row);
+    for (let time = plan.first(); time !== undefined && times.length < count; time = plan.after(time.due))
+      times.push(toIso(time.due));
+  } catch {
+    // The time zone is not supported on this machine. When the schedule's timer fires, the schedule ends and reports this as
+    // the reason.
+  }
+  return times;
+}
+
+function timeInfo(entry: Readonly<ScheduleHistoryRow>): ScheduleTime {
+  const { due, at, outcome, why, detail, by, id, result, several } = entry;
+  return {
+    due: toIso(due),
+    ...(several === undefined ? {} : { lastDue: toIso(several.last), count: several.count }),
+    ...(several?.isMore === true ? { countIsMinimum: true } : {}),
+    outcome,
+    ...(why === undefined ? {} : { reason: REASONS[why](detail ?? "") }),
+    at: toIso(at),
+    ...(by === undefined ? {} : { by }),
+    ...(id === undefined ? {} : { invocationId: id }),
+    ...(result === undefined ? {} : { result }),
+  };
 }

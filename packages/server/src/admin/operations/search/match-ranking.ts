@@ -21,11 +21,11 @@ export function matchNames(
   names: readonly string[],
   text: string,
 ): readonly SearchMatch[] {
-  const wanted = text.toLowerCase();
+  const needle = text.toLowerCase();
   const ranks = names
     .map((name) => name.toLowerCase())
-    .filter((name) => name.includes(wanted))
-    .map((name) => (name.startsWith(wanted) ? prefixRank(name, wanted) : MATCH_RANKS.substring));
+    .filter((name) => name.includes(needle))
+    .map((name) => (name.startsWith(needle) ? prefixRank(name, needle) : MATCH_RANKS.substring));
   return ranks.length === 0 ? [] : [{ rank: Math.min(...ranks), result }];
 }
 
@@ -39,3 +39,6 @@ export function bestMatches(matches: readonly SearchMatch[]): readonly SearchMat
   }
   return [...distinct.values()];
 }
+
+/** All ids share their first characters, so a prefix must be longer. */
+export const DEPLOYMENT_ID_START: RegExp = /^dp_1./;

@@ -13,6 +13,7 @@ import type { StateKeyInfo, ObjectInfo } from "@holdfast/protocol";
 
 import { toIso, truncateForList } from "../../../base/index.ts";
 import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
+import { LAST_KEY } from "../pagination/merge-pages.ts";
 
 export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
   return {
@@ -30,7 +31,6 @@ export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
 const STEP_ROWS = 20;
 /** The lower bound for scanning object keys. Limit queue keys sort before this character, and service names do not. */
 const FIRST_NAME = "\u0002";
-const LAST_KEY = "\uffff\uffff";
 
 /** A search result. It omits the object's row, which contains all of the object's state. */
 type Found = readonly [name: ObjectName, info: ObjectInfo];
@@ -40,36 +40,31 @@ type ObjectQuery = { readonly services: readonly string[]; readonly prefix: stri
 
 export const FIND_OBJECTS: Procedure<ObjectQuery, Array<[string, ObjectInfo]>> = {
   name: "admin.objects",
-  run: findObjects,
+  /** Returns this partition's first objects by their table keys. Returns more than `most` if it has more. */
+  async run(engine, { services, prefix, most }) {
+    const isMatch: IsWanted = (name) => services.includes(name.service) && name.key.startsWith(prefix);
+    const found = new Map<string, ObjectInfo>();
+    for (const [name, info] of await longestQueues(engine, isMatch, most + 1))
+      found.set(toObjectKey(name), info);
+    for (const each of services.toSorted()) {
+      if (found.size > most) break;
+      for (const [name, info] of await firstKeys(engine, each, prefix, most + 1))
+        if (!found.has(toObjectKey(name))) found.set(toObjectKey(name), info);
+    }
+    return [...found];
+  },
 };
-
-/** Returns this partition's first objects by their table keys. Returns more than `most` if it has more. */
-async function findObjects(
-  engine: EngineAccess,
-  { services, prefix, most }: ObjectQuery,
-): Promise<Array<[string, ObjectInfo]>> {
-  const isWanted: IsWanted = (name) => services.includes(name.service) && name.key.startsWith(prefix);
-  const found = new Map<string, ObjectInfo>();
-  for (const [name, info] of await longestQueues(engine, isWanted, most + 1))
-    found.set(toObjectKey(name), info);
-  for (const each of services.toSorted()) {
-    if (found.size > most) break;
-    for (const [name, info] of await firstKeys(engine, each, prefix, most + 1))
-      if (!found.has(toObjectKey(name))) found.set(toObjectKey(name), info);
-  }
-  return [...found];
-}
 
 /** Returns the first queued invocations in order, skipping the gaps left by cancelled ones. */
 export async function firstInQueue(
   engine: EngineAccess,
   object: string,
-  most: number,
+  limit: number,
 ): Promise<ReadonlyArray<Readonly<Invocation>>> {
   const { objects, inbox, invocations } = engine.tables;
   const rows: Array<Readonly<Invocation>> = [];
   const { inboxHead = 0, inboxTail = 0 } = objects.get(object) ?? {};
-  for (let position = inboxHead; position < inboxTail && rows.length < most; position++) {
+  for (let position = inboxHead; position < inboxTail && rows.length < limit; position++) {
     if (position % STEP_ROWS === 0) await engine.pause();
     const entry = inbox.get(inboxKey(object, position));
     const row = entry === undefined ? undefined : invocations.get(entry.id);
@@ -79,15 +74,15 @@ export async function firstInQueue(
 }
 
 /** Returns the objects with the longest queues across all services. */
-export async function longestQueuesOf(engine: EngineAccess, most: number): Promise<readonly ObjectInfo[]> {
-  return (await longestQueues(engine, () => true, most)).map(([, info]) => info);
+export async function longestQueuesOf(engine: EngineAccess, limit: number): Promise<readonly ObjectInfo[]> {
+  return (await longestQueues(engine, () => true, limit)).map(([, info]) => info);
 }
 
 /** Reads one row for each key that has a queue. It does not read the queues, which may be long. */
 async function longestQueues(
   engine: EngineAccess,
-  isWanted: IsWanted,
-  most: number,
+  isMatch: IsWanted,
+  limit: number,
 ): Promise<readonly Found[]> {
   const { objects, inbox } = engine.tables;
   const keys = new Set<string>();
@@ -99,16 +94,16 @@ async function longestQueues(
   for await (const key of storedQueues(engine)) keys.add(key);
   let found: Found[] = [];
   const cut = (): void => {
-    found = found.toSorted(([, a], [, b]) => b.queued - a.queued).slice(0, most);
+    found = found.toSorted(([, a], [, b]) => b.queued - a.queued).slice(0, limit);
   };
   let read = 0;
   for (const key of keys) {
     const name = splitObjectKey(key);
-    if (!isWanted(name)) continue;
+    if (!isMatch(name)) continue;
     if (read++ % STEP_ROWS === 0) await engine.pause();
     const row = objects.get(key);
     if (row !== undefined && row.inboxLength > 0) found.push([name, objectInfo(engine, name, row)]);
-    if (found.length >= 2 * most) cut();
+    if (found.length >= 2 * limit) cut();
   }
   cut();
   return found;
@@ -136,7 +131,7 @@ async function firstKeys(
   engine: EngineAccess,
   service: string,
   prefix: string,
-  most: number,
+  limit: number,
 ): Promise<readonly Found[]> {
   const { objects } = engine.tables;
   const found: Found[] = [];
@@ -147,11 +142,11 @@ async function firstKeys(
     for (const [key, row] of objects.each(from, to)) {
       const name = splitObjectKey(key);
       found.push([name, objectInfo(engine, name, row)]);
-      if (found.length >= most) return found;
+      if (found.length >= limit) return found;
       await engine.pause();
     }
-    const behind = scope === undefined ? objectKey(service, "", "") : objectKey(service, LAST_KEY, scope);
-    const [next] = objects.scan(behind, service + FIRST_NAME, 1);
+    const after = scope === undefined ? objectKey(service, "", "") : objectKey(service, LAST_KEY, scope);
+    const [next] = objects.scan(after, service + FIRST_NAME, 1);
     if (next === undefined) return found;
     scope = splitObjectKey(next[0]).scope;
   }

@@ -1,18 +1,62 @@
-/** Searches services, handlers, schedules and deployments by name. */
+/** Searches services, handlers, schedules, deployments and tags, and adds the matches of all partitions. */
 
-import { IN_PROCESS_SCHEME, releaseHistory, deployedRelease } from "@holdfast/engine";
-import type { SearchResult } from "@holdfast/protocol";
+import { type Tables, IN_PROCESS_SCHEME, releaseHistory, deployedRelease } from "@holdfast/engine";
+import {
+  isTagValue,
+  splitTag,
+  type TagInfo,
+  type SearchResult,
+  type Identity,
+  SEARCH_LENGTH_MAX,
+  type SearchResults,
+} from "@holdfast/protocol";
+import type { TagAndKeyMatches } from "@holdfast/storage";
 
-import type { EngineAccess } from "../../../runtime/index.ts";
+import { type EngineAccess, callAllPartitions } from "../../../runtime/index.ts";
 import { allDeployments } from "../deployments/deployment-lookup.ts";
-import { matchNames, prefixRank, SEARCH_RESULTS_MAX, type SearchMatch } from "./match-ranking.ts";
+import {
+  bestMatches,
+  MATCH_RANKS,
+  SEARCH_RESULTS_MAX,
+  type SearchMatch,
+  DEPLOYMENT_ID_START,
+  matchNames,
+  prefixRank,
+} from "./match-ranking.ts";
+import { idPrefixOf, SEARCH_PARTITION } from "./partition-search.ts";
 
 /** The number of schedules that are searched by substring. Any others are found only by prefix. */
 const SCHEDULES_MAX = 1_000;
-/** All ids share their first characters, so a prefix must be longer. */
-export const DEPLOYMENT_ID_START: RegExp = /^dp_1./;
 
-export async function matchServices(engine: EngineAccess, text: string): Promise<readonly SearchMatch[]> {
+/** Matches a string without the whitespace and quotes around it. */
+const UNQUOTED = /[^\s"'`“”‘’](?:.*[^\s"'`“”‘’])?/su;
+
+/** The console searches on every keystroke, so no part of this reads a number of rows that grows with the store. */
+export async function searchAll(
+  engine: EngineAccess,
+  operator: Identity,
+  input: string,
+): Promise<SearchResults> {
+  const text = UNQUOTED.exec(input)?.[0].slice(0, SEARCH_LENGTH_MAX).toWellFormed();
+  if (text === undefined) return { items: [] };
+  const all = await callAllPartitions(engine, SEARCH_PARTITION, { text, operator });
+  const kinds = [
+    all.flatMap(({ invocations }) => invocations),
+    await matchServices(engine, text),
+    all.flatMap(({ keys }) => keys),
+    matchTags(
+      engine.tables,
+      text,
+      all.flatMap(({ labels }) => labels),
+    ),
+    await matchSchedules(engine, text),
+    await matchDeployments(engine, text),
+  ];
+  const matches = kinds.flatMap(bestMatches).toSorted((a, b) => a.rank - b.rank);
+  return { items: matches.map(({ result }) => result) };
+}
+
+async function matchServices(engine: EngineAccess, text: string): Promise<readonly SearchMatch[]> {
   const [services, handlers]: readonly [SearchMatch[], SearchMatch[]] = [[], []];
   for (const [service, row] of engine.tables.services) {
     await engine.pause();
@@ -25,25 +69,25 @@ export async function matchServices(engine: EngineAccess, text: string): Promise
   return [...services, ...handlers];
 }
 
-export async function matchSchedules(engine: EngineAccess, text: string): Promise<readonly SearchMatch[]> {
+async function matchSchedules(engine: EngineAccess, text: string): Promise<readonly SearchMatch[]> {
   const { schedules } = engine.tables;
   const matches: SearchMatch[] = [];
-  const look = async (prefix: string, most: number): Promise<void> => {
+  const scan = async (prefix: string, limit: number): Promise<void> => {
     let seen = 0;
     await engine.pause();
     for (const { name } of schedules.all(prefix)) {
       matches.push(...matchNames({ kind: "schedule", name }, [name], text));
-      if (++seen === most) return;
+      if (++seen === limit) return;
       await engine.pause();
     }
   };
-  await look("", SCHEDULES_MAX);
-  if (schedules.totals.schedules > SCHEDULES_MAX) await look(text, SEARCH_RESULTS_MAX);
+  await scan("", SCHEDULES_MAX);
+  if (schedules.totals.schedules > SCHEDULES_MAX) await scan(text, SEARCH_RESULTS_MAX);
   return matches;
 }
 
 /** Returns the matching deployments, newest first. */
-export async function matchDeployments(engine: EngineAccess, text: string): Promise<readonly SearchMatch[]> {
+async function matchDeployments(engine: EngineAccess, text: string): Promise<readonly SearchMatch[]> {
   const { tables } = engine;
   const matches: SearchMatch[] = [];
   for (const { id, url, manifest } of allDeployments(tables)) {
@@ -61,4 +105,63 @@ export async function matchDeployments(engine: EngineAccess, text: string): Prom
     else if (release !== undefined) matches.push(...matchNames(result, [release], text));
   }
   return matches;
+}
+
+// Searches the tags of recent invocations, and suggests tags that only older invocations may have.
+
+/** The maximum number of tag names that are suggested for a value. */
+const NAMES_MAX = 3;
+
+function matchTags(
+  tables: Tables,
+  text: string,
+  labels: readonly TagAndKeyMatches[],
+): readonly SearchMatch[] {
+  const tags = labels.flatMap((each) => each.tags);
+  const matches = tags.map(({ name, value }): SearchMatch => {
+    const isExact = text === value || text === `${name}=${value}`;
+    return { rank: isExact ? MATCH_RANKS.exact : MATCH_RANKS.prefix, result: { kind: "tag", name, value } };
+  });
+  if (matches.some(({ rank }) => rank === MATCH_RANKS.exact)) return matches;
+  const suggested = suggestTags(tables, text);
+  // Keep room for the suggestions, because they are the only way to reach a tag that only older invocations have.
+  return [...bestMatches(matches).slice(0, SEARCH_RESULTS_MAX - suggested.length), ...suggested];
+}
+
+function suggestTags(tables: Tables, text: string): readonly SearchMatch[] {
+  const [input, value = text] = splitTag(text) ?? [];
+  const isId = idPrefixOf(text) !== undefined || DEPLOYMENT_ID_START.test(text);
+  if (isId || !isTagValue(value) || !usesTags(tables)) return [];
+  return (input === undefined ? commonNames(tables) : [input]).map((name) => ({
+    rank: MATCH_RANKS.unconfirmed,
+    result: { kind: "tag", name, value, isUnconfirmed: true },
+  }));
+}
+
+/** Returns the tag names with the most definitions. */
+function commonNames(tables: Tables): readonly string[] {
+  const byName = Map.groupBy(tagInfos(tables), ({ name }) => name);
+  const sorted = [...byName].sort(([, a], [, b]) => b.length - a.length);
+  return sorted.slice(0, NAMES_MAX).map(([name]) => name);
+}
+
+/** A server can use tags without knowing their names, because a handler's tag function can compute them. */
+function usesTags({ services }: Tables): boolean {
+  return [...services.values()].some(({ tagSources }) => tagSources.size > 0);
+}
+
+export function tagInfos(tables: Tables, only?: string): readonly TagInfo[] {
+  const infos = tables.tagPaths.map((each): TagInfo => ({ ...each, setBy: "operator" }));
+  for (const [service, { handlers, tagSources }] of tables.services) {
+    for (const [handler, { ofOperators }] of tagSources) {
+      for (const [name, path] of Object.entries(handlers.get(handler)?.tags ?? {})) {
+        if (ofOperators.has(name)) continue;
+        infos.push({ service, handler, name, ...(path === null ? {} : { path }), setBy: "handler" });
+      }
+    }
+  }
+  const sortKeyOf = ({ service, handler = "", name }: TagInfo): string => `${service} ${handler} ${name}`;
+  return infos
+    .filter(({ service }) => service === (only ?? service))
+    .toSorted((a, b) => (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1));
 }

@@ -3,26 +3,23 @@
 import { isDeepStrictEqual } from "node:util";
 
 import type { Tables } from "@holdfast/engine";
-import type { ServiceManifest, TriggerChange } from "@holdfast/protocol";
+import {
+  countNoun,
+  type HandlerManifest,
+  type ServiceManifest,
+  type TriggerChange,
+} from "@holdfast/protocol";
 
 import { earlyRunWarning, type EngineAccess } from "../../../runtime/index.ts";
 import {
+  handlerName,
+  type Trigger,
   declaredTriggers,
   routedHandler,
-  handlerName,
   isTriggerServed,
   storedTriggers,
   type ServiceRouting,
-  type Trigger,
 } from "./inventory.ts";
-import {
-  triggerKeyWarning,
-  orphanTriggerWarning,
-  removedTriggerWarning,
-  reactivatedWarning,
-  sharedSourceWarning,
-  duplicateTriggerWarning,
-} from "./warnings.ts";
 
 /** The maximum number of changes in a response. Changes with a warning come first. */
 const CHANGES_MAX = 1_000;
@@ -165,16 +162,13 @@ function findDuplicates({ bySource }: Comparison, trigger: Trigger): readonly Tr
   return (bySource.get(trigger.source) ?? []).filter((other) => other !== trigger);
 }
 
-/** Omits the twins that the trigger's deployment serves too, because those were meant to run together with it. */
+/** Omits the duplicates that the trigger's deployment serves too, because those were meant to run together with it. */
 function foreignDuplicates(comparison: Comparison, trigger: Trigger, deployment: string): readonly Trigger[] {
   const services = comparison.engine.tables.deployments.get(deployment)?.manifest.services ?? [];
-  return findDuplicates(comparison, trigger).filter(
-    (other) =>
-      !services.some(
-        ({ name, handlers }) =>
-          name === other.service && handlers.some((each) => each.name === other.handler),
-      ),
+  const served = new Set(
+    services.flatMap(({ name, handlers }) => handlers.map((each) => `${name}/${each.name}`)),
   );
+  return findDuplicates(comparison, trigger).filter((other) => !served.has(handlerName(other)));
 }
 
 /** Describes a trigger that becomes active. It belongs to the release, unless its service returns to an older deployment. */
@@ -183,11 +177,11 @@ function added(comparison: Comparison, trigger: Trigger): TriggerChange {
   const deployment = after.get(trigger.service)?.deployment ?? target;
   if (deployment === target || before.get(trigger.service)?.deployment !== target)
     return changeOf(trigger, "added", addedWarning(comparison, trigger));
-  const [twin] = foreignDuplicates(comparison, trigger, deployment);
+  const [duplicate] = foreignDuplicates(comparison, trigger, deployment);
   return changeOf(
     trigger,
-    twin === undefined ? "added" : "doubled",
-    reactivatedWarning(trigger, deployment, twin),
+    duplicate === undefined ? "added" : "doubled",
+    reactivatedWarning(trigger, deployment, duplicate),
   );
 }
 
@@ -197,24 +191,26 @@ function kept(comparison: Comparison, old: Trigger, trigger: Trigger): TriggerCh
   if (leftBehind.has(trigger.service)) {
     if (!isActive(trigger) || trigger.kind === "batch") return [];
     const deployment = after.get(trigger.service)?.deployment ?? "";
-    const twin = foreignDuplicates(comparison, trigger, deployment).find(
+    const duplicate = foreignDuplicates(comparison, trigger, deployment).find(
       (other) => after.get(other.service)?.deployment === target,
     );
     return [
       changeOf(
         trigger,
-        twin === undefined ? "left-behind" : "doubled",
-        orphanTriggerWarning(trigger, deployment, twin),
+        duplicate === undefined ? "left-behind" : "doubled",
+        orphanTriggerWarning(trigger, deployment, duplicate),
       ),
     ];
   }
   if (trigger.schedule !== undefined && trigger.isStored === true) {
     const isNew = (other: Trigger): boolean =>
       !comparison.oldTriggers.some(({ id, source }) => id === other.id && source === other.source);
-    const twin = findDuplicates(comparison, trigger).find(
+    const duplicate = findDuplicates(comparison, trigger).find(
       (other) => other.isStored !== true && handlerName(other) === handlerName(trigger) && isNew(other),
     );
-    return twin === undefined ? [] : [changeOf(trigger, "doubled", duplicateTriggerWarning(trigger, twin))];
+    return duplicate === undefined
+      ? []
+      : [changeOf(trigger, "doubled", duplicateTriggerWarning(trigger, duplicate))];
   }
   if (old.schedule !== undefined && trigger.schedule !== undefined) {
     const isSame = isDeepStrictEqual(old.schedule.settings, trigger.schedule.settings);
@@ -247,5 +243,106 @@ function newKeyWarning({ before, after, oldTriggers }: Comparison, trigger: Trig
     each.kind === "event" && each.name === trigger.name && routedHandler(routing, each)?.kind !== "plain";
   if (before.size === 0 || !needsKey(after, trigger) || oldTriggers.some((each) => needsKey(before, each)))
     return undefined;
-  return triggerKeyWarning(trigger);
+  return (
+    `The event "${trigger.name}" will require a key, because ${handlerName(trigger)} belongs to an object or a workflow. ` +
+    "An event without a key is then rejected for all subscribers, so make sure that every sender provides one."
+  );
+}
+
+// The warnings of the trigger comparison.
+
+const NAMES_MAX = 3;
+
+function subjectOf(trigger: Trigger): string {
+  const { kind, name } = trigger;
+  if (kind === "event") return `The subscription of ${handlerName(trigger)} to the event "${name}"`;
+  return kind === "kafka"
+    ? `The Kafka subscription ${name} of ${handlerName(trigger)}`
+    : `The ${kind} ${name}`;
+}
+
+/**
+ * `remaining` is the handler after the release. `fallback` is the deployment that serves the handler now, unless the release
+ * overwrites it.
+ */
+function removedTriggerWarning(
+  trigger: Trigger,
+  remaining: HandlerManifest | undefined,
+  fallback: string | undefined,
+): string {
+  const subject = subjectOf(trigger);
+  const cause =
+    remaining === undefined
+      ? `the release has no handler ${handlerName(trigger)}`
+      : `${handlerName(trigger)} no longer accepts its input`;
+  switch (trigger.kind) {
+    case "schedule":
+      return trigger.isStored === true
+        ? `${subject} will miss every occurrence, because ${cause}. Replace or delete the schedule.`
+        : `${subject} will stop, because the release does not declare it.`;
+    case "event":
+      return `${subject} will end, so later events do not start that handler.`;
+    case "kafka":
+      return `${subject} will stop reading, because ${cause}. To continue at its position, run: holdfast subscriptions update ${trigger.name} --sink SERVICE/HANDLER`;
+    case "webhook":
+      return remaining === undefined
+        ? `${subject} will reject every delivery, because ${cause}.`
+        : `${subject} will no longer verify signatures, so it accepts the same requests as any other handler.`;
+    case "batch": {
+      const waiting = `${countNoun(trigger.events ?? 0, "event is", "events are")} waiting in open batches of ${trigger.name}, but ${cause}.`;
+      return fallback === undefined
+        ? `${waiting} The batches cannot run until a release restores the handler, or names it in renamedFrom.`
+        : `${waiting} The batches will run on ${fallback}, so keep that deployment running until they have completed.`;
+    }
+  }
+}
+
+function renameAdvice(former: Trigger, current: Trigger): string {
+  const advice = `If ${current.service} replaces ${former.service}, add the option renamedFrom: "${former.service}" to it`;
+  return former.kind === "schedule"
+    ? `${advice}, or run: holdfast schedules pause ${former.name}`
+    : `${advice}.`;
+}
+
+/** `duplicate` is the trigger of the release that has the same source. */
+function orphanTriggerWarning(trigger: Trigger, deployment: string, duplicate: Trigger | undefined): string {
+  const fact = `${subjectOf(trigger)} keeps running on ${deployment}, which still serves ${trigger.service}.`;
+  if (trigger.kind === "webhook")
+    return `${fact} If that service was removed or renamed, change the URL at the provider, and then remove the deployment.`;
+  if (duplicate === undefined)
+    return trigger.kind === "schedule"
+      ? `${fact} If that service was removed, run: holdfast schedules pause ${trigger.name}`
+      : `${fact} If that service was removed, remove the deployment.`;
+  const effect =
+    trigger.kind === "event"
+      ? `${handlerName(duplicate)} also subscribes, so each event starts both handlers.`
+      : `${duplicate.name} has the same timing and input, so each occurrence starts both handlers.`;
+  return `${fact} ${effect} ${renameAdvice(trigger, duplicate)}`;
+}
+
+/** `deployment` is the older deployment that serves the trigger's service again. */
+function reactivatedWarning(trigger: Trigger, deployment: string, duplicate: Trigger | undefined): string {
+  const effect = duplicate === undefined ? "" : ` It then runs in addition to ${handlerName(duplicate)}.`;
+  return (
+    `${subjectOf(trigger)} becomes active again, because ${trigger.service} returns to the older deployment ${deployment}.` +
+    `${effect} To prevent this, remove that deployment.`
+  );
+}
+
+/** `others` have the same source, and belong to deployments that the release does not affect. */
+function sharedSourceWarning(
+  trigger: Trigger,
+  others: ReadonlyArray<Trigger & { readonly deployment: string }>,
+): string | undefined {
+  const [first] = others;
+  if (first === undefined) return undefined;
+  const rest = others.slice(1, NAMES_MAX).map(handlerName);
+  const more = others.length > NAMES_MAX ? ` and ${others.length - NAMES_MAX} more` : "";
+  const also = rest.length === 0 ? "" : ` The same applies to ${rest.join(", ")}${more}.`;
+  const shared = trigger.kind === "event" ? "subscribes to the same event" : "has the same timing and input";
+  return `${subjectOf(first)} keeps running on ${first.deployment}, and the new ${handlerName(trigger)} ${shared}.${also} ${renameAdvice(first, trigger)}`;
+}
+
+function duplicateTriggerWarning({ name }: Trigger, declared: Trigger): string {
+  return `The schedules ${name} and ${declared.name} have the same handler, timing and input, so each occurrence runs twice. Pause or delete one of them.`;
 }

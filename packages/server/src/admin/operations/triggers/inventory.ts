@@ -1,6 +1,7 @@
 /** Lists the triggers that are active under a routing of services to deployments. */
 
 import {
+  scanInPages,
   hashText,
   scheduleSettings,
   indexSubscribers,
@@ -142,14 +143,10 @@ export function isTriggerServed(routing: ServiceRouting, trigger: Trigger): bool
 export async function* openBatches(
   engine: EngineAccess,
 ): AsyncGenerator<Readonly<EventBatchRow>, void, void> {
-  for (let from = "batches/"; ;) {
-    const page = engine.tables.events.batches.scan(from, "batches0", BATCH_PAGE_ROWS);
-    for (const [key] of page) {
-      await engine.pause();
-      const batch = engine.tables.events.batches.get(key);
-      if (batch !== undefined) yield batch;
-    }
-    if (page.length < BATCH_PAGE_ROWS) return;
-    from = `${page.at(-1)?.[0]}\u0000`;
+  const { batches } = engine.tables.events;
+  for (const [key] of scanInPages(batches, "batches/", "batches0", BATCH_PAGE_ROWS)) {
+    await engine.pause();
+    const batch = batches.get(key);
+    if (batch !== undefined) yield batch;
   }
 }

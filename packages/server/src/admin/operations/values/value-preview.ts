@@ -13,9 +13,7 @@ const BASE64_BYTES_MAX = 768;
 /** If `isBrief` is true, JSON is also truncated to the length limit for text. */
 export function previewValue(bytes: Uint8Array, isBrief = false): ValuePreview {
   if (bytes.length === 0) return { bytes: 0 };
-  const text = decodeUtf8(
-    bytes.length > JSON_BYTES_MAX ? wholeCharacters(bytes, 4 * TEXT_LENGTH_MAX) : bytes,
-  );
+  const text = decodeUtf8(bytes.length > JSON_BYTES_MAX ? utf8Prefix(bytes, 4 * TEXT_LENGTH_MAX) : bytes);
   if (text === undefined) {
     const base64 = Buffer.from(bytes.subarray(0, BASE64_BYTES_MAX)).toString("base64");
     return { bytes: bytes.length, base64, ...(bytes.length > BASE64_BYTES_MAX ? { truncated: true } : {}) };
@@ -35,7 +33,7 @@ export function previewValue(bytes: Uint8Array, isBrief = false): ValuePreview {
 }
 
 /** Returns at most `length` bytes from the start, without an incomplete character at the end. */
-function wholeCharacters(bytes: Uint8Array, length: number): Uint8Array {
+function utf8Prefix(bytes: Uint8Array, length: number): Uint8Array {
   let end = length;
   while (end > length - 4 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
   return bytes.subarray(0, end);

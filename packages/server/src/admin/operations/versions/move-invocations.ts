@@ -7,7 +7,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { Invocation } from "@holdfast/engine";
-import { HoldfastError, type CompatibilityReport, type Verdict } from "@holdfast/protocol";
+import { HoldfastError, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { checkInvocations, type CheckOptions } from "../check/compatibility-check.ts";
@@ -27,43 +27,30 @@ export type MoveOptions = CheckOptions & {
   readonly takes?: (row: Readonly<Invocation>, verdict: Verdict) => boolean;
 };
 
-export type MoveResults = {
-  /** The verdicts of the first pass. Incompatible invocations are left unchanged. */
-  readonly report: CompatibilityReport;
-  readonly moved: number;
-  /**
-   * Compatible invocations that could not be moved, because they were executing a step each time a move was attempted. A
-   * later move may succeed.
-   */
-  readonly busy: readonly string[];
-};
-
 /**
  * Moves compatible invocations to `deployment`. Invocations that are not pinned to a deployment are skipped, because they
  * start on the newest one. Invocations that are already on `deployment` are resumed if they had stopped because of its
- * earlier code.
+ * earlier code. Returns the compatible invocations that were executing a step at each attempt. A later move may succeed.
  */
 export async function moveInvocations(
   engine: EngineAccess,
   deployment: string,
-  options: MoveOptions = {},
-): Promise<MoveResults> {
-  let moves = await moveOnce(engine, deployment, options);
+  options: MoveOptions,
+): Promise<readonly string[]> {
+  let busy = await moveOnce(engine, deployment, options);
   for (const ms of RETRY_MS) {
-    if (moves.busy.length === 0 || options.isStopped?.() === true) break;
+    if (busy.length === 0 || options.isStopped?.() === true) break;
     await wait(ms, undefined, { ref: false });
-    const { moved, busy } = await moveOnce(engine, deployment, { ...options, filter: { ids: moves.busy } });
-    moves = { report: moves.report, moved: moves.moved + moved, busy };
+    busy = await moveOnce(engine, deployment, { ...options, filter: { ids: busy } });
   }
-  return moves;
+  return busy;
 }
 
-async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions): Promise<MoveResults> {
+async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions): Promise<readonly string[]> {
   const code = requireDeployment(engine.tables, to);
   const { id: deployment, revisions } = code;
   const busy: string[] = [];
   const inFlight = new Set<Promise<void>>();
-  let moved = 0;
   const move = async (row: Readonly<Invocation>, journalLength: number): Promise<void> => {
     const { id, status, target } = row;
     const resumes = (options.resumes ?? isBlockedByCode)(row);
@@ -77,10 +64,9 @@ async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions):
     const revision = revisions[target.service] ?? 0;
     const outcome = await engine.propose({ kind: "move", id, deployment, revision, journalLength, resumes });
     if (outcome.ok && outcome.detail?.unchanged === true) busy.push(id);
-    else if (outcome.ok) moved += 1;
   };
   const failures: unknown[] = [];
-  const report = await checkInvocations(engine, code, {
+  await checkInvocations(engine, code, {
     ...options,
     isLeftOut: (row) => row.deployment === undefined || options.isLeftOut?.(row) === true,
     onVerdict: (result) => {
@@ -100,5 +86,5 @@ async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions):
   });
   await Promise.all(inFlight);
   if (failures.length > 0) throw failures[0];
-  return { report, moved, busy };
+  return busy;
 }

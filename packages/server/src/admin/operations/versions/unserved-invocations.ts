@@ -14,9 +14,11 @@ import {
   type UnservedCause,
 } from "@holdfast/protocol";
 
-import { type MetricSample, sample, type ServerProblem } from "../../../base/index.ts";
+import type { ServerProblem } from "../../../base/index.ts";
 import { type EngineAccess, LEGACY_INCOMPATIBLE_MESSAGE } from "../../../runtime/index.ts";
-import { checkedInvocation, eachOpenInvocation } from "../check/compatibility-check.ts";
+import { eachOpenInvocation } from "../check/compatibility-check.ts";
+import { checkedInvocation } from "../check/replay-cases.ts";
+import { servesHandler } from "../deployments/deployment-lookup.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
 
 export type UnservedCounts = Readonly<Record<UnservedCause, number>>;
@@ -65,15 +67,10 @@ export function deployedHandlerOf({ target, deployment = "" }: Readonly<Invocati
   return { service: target.service, handler: target.handler, deployment };
 }
 
-function hasHandler(tables: Tables, id: string | undefined, { service, handler }: DeployedHandler): boolean {
-  const served = tables.deployments.get(id ?? "")?.manifest.services.find(({ name }) => name === service);
-  return served?.handlers.some(({ name }) => name === handler) === true;
-}
-
 /** Returns the deployment that receives new calls, if it differs from `pinned.deployment` and has the handler. */
 export function moveTargetOf(tables: Tables, pinned: DeployedHandler): string | undefined {
   const latest = tables.service(pinned.service)?.deployment;
-  return latest !== pinned.deployment && hasHandler(tables, latest, pinned) ? latest : undefined;
+  return latest !== pinned.deployment && servesHandler(tables, latest, pinned) ? latest : undefined;
 }
 
 /** Returns the reason why no attempt can start at `pinned`, or undefined if the handler is registered. */
@@ -86,7 +83,7 @@ function missingCodeReason(tables: Tables, pinned: DeployedHandler): ReplayFindi
       reason: `deployment ${deployment} was removed`,
       edit: `Register compatible code. To move the invocations and resume paused ones, run: ${toLatest(deployment)} --resume`,
     };
-  if (hasHandler(tables, deployment || tables.service(service)?.deployment, pinned)) return undefined;
+  if (servesHandler(tables, deployment || tables.service(service)?.deployment, pinned)) return undefined;
   if (moveTargetOf(tables, pinned) === undefined)
     return {
       ...missingHandlerFinding(pinned),
@@ -226,8 +223,4 @@ export function unservedProblem(counts: UnservedCounts, listedBy: string): Serve
     code: "version-unserved",
     message: `${unservedHeadline(totalUnserved(counts))} (${parts.join(", ")}). To list them, run ${listedBy}`,
   };
-}
-
-export function measureUnserved(counts: UnservedCounts): MetricSample[] {
-  return UNSERVED_CAUSES.map((cause) => sample("holdfast_unserved_invocations", counts[cause], cause));
 }

@@ -35,7 +35,7 @@ import {
 import { eachOpenInvocation, HTTP_REPLAYS_MAX } from "../check/compatibility-check.ts";
 import { ReplayBaselines } from "../check/replay-baselines.ts";
 import { toReplayCase, runReplayCheck } from "../check/replay-cases.ts";
-import { isUnresponsive } from "../deployments/deployment-probe.ts";
+import { isUnresponsive } from "../deployments/deployment-lookup.ts";
 
 /** The calls that the background pass has replayed against `release` and accepted, with their `replayInputs`. */
 type AcceptedCalls = { readonly release: number; readonly calls: Map<string, string> };

@@ -6,7 +6,7 @@
 import type { DeploymentRow } from "@holdfast/engine";
 import type { SinceName } from "@holdfast/protocol";
 
-import { type EngineAccess, type IsStopped, type PartitionJob, runJobOnAll } from "../../../runtime/index.ts";
+import { type EngineAccess, type PartitionJob, runJobOnAll } from "../../../runtime/index.ts";
 import { checkInvocations, matchesJournal, type CheckOptions } from "../check/compatibility-check.ts";
 import { allDeployments } from "../deployments/deployment-lookup.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
@@ -25,7 +25,44 @@ type SinceUses = { readonly uses: ReadonlyMap<string, Use>; readonly unsure: rea
 
 export const MARKER_USAGE_JOB: PartitionJob<undefined, SinceUses> = {
   job: "since-uses",
-  run: (engine, _, isStopped) => ownSinceUses(engine, isStopped),
+  async run(engine, _, isStopped) {
+    const { tables } = engine;
+    const uses = new Map<string, Use>();
+    const useOf = (name: string, handler: string): Use => {
+      const use = uses.get(name) ?? { handlers: new Set(), neededBy: 0, examples: [] };
+      uses.set(name, use);
+      use.handlers.add(handler);
+      return use;
+    };
+    const unsure: Inconclusive[] = [];
+    for (const code of allDeployments(tables).filter(({ manifest }) => manifest.restate === undefined)) {
+      const services = code.manifest.services.filter(
+        ({ name }) => tables.service(name)?.deployment === code.id,
+      );
+      for (const { name: service, handlers } of services) {
+        for (const { name, since = [] } of handlers)
+          for (const each of since) useOf(each, `${service}/${name}`);
+        await checkInvocations(engine, code, {
+          filter: { service },
+          isReplayOnly: true,
+          isStopped,
+          onVerdict: ({ id, verdict }) => {
+            const row = tables.invocations.get(id);
+            if (row === undefined || row.status === "completed") return;
+            const handler = `${service}/${row.target.handler}`;
+            const { since = [] } = verdict;
+            for (const [name, response] of since) {
+              const use = useOf(name, handler);
+              if (!response && (use.neededBy += 1) <= EXAMPLES_MAX) use.examples.push(id);
+            }
+            if (!matchesJournal(verdict) && (verdict.kind === "cannot-tell" || isOn(code, row.deployment)))
+              unsure.push({ handler, asked: since.map(([name]) => name) });
+          },
+        });
+      }
+    }
+    return { uses, unsure };
+  },
 };
 
 export async function versionMarkerUsage(
@@ -46,45 +83,6 @@ export async function versionMarkerUsage(
       examples: uses.flatMap(({ examples }) => examples).slice(0, EXAMPLES_MAX),
     };
   }).toSorted((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-async function ownSinceUses(engine: EngineAccess, isStopped: IsStopped): Promise<SinceUses> {
-  const { tables } = engine;
-  const uses = new Map<string, Use>();
-  const useOf = (name: string, handler: string): Use => {
-    const use = uses.get(name) ?? { handlers: new Set(), neededBy: 0, examples: [] };
-    uses.set(name, use);
-    use.handlers.add(handler);
-    return use;
-  };
-  const unsure: Inconclusive[] = [];
-  for (const code of allDeployments(tables).filter(({ manifest }) => manifest.restate === undefined)) {
-    const services = code.manifest.services.filter(
-      ({ name }) => tables.service(name)?.deployment === code.id,
-    );
-    for (const { name: service, handlers } of services) {
-      for (const { name, since = [] } of handlers)
-        for (const each of since) useOf(each, `${service}/${name}`);
-      await checkInvocations(engine, code, {
-        filter: { service },
-        isReplayOnly: true,
-        isStopped,
-        onVerdict: ({ id, verdict }) => {
-          const row = tables.invocations.get(id);
-          if (row === undefined || row.status === "completed") return;
-          const handler = `${service}/${row.target.handler}`;
-          const { since = [] } = verdict;
-          for (const [name, response] of since) {
-            const use = useOf(name, handler);
-            if (!response && (use.neededBy += 1) <= EXAMPLES_MAX) use.examples.push(id);
-          }
-          if (!matchesJournal(verdict) && (verdict.kind === "cannot-tell" || isOn(code, row.deployment)))
-            unsure.push({ handler, asked: since.map(([name]) => name) });
-        },
-      });
-    }
-  }
-  return { uses, unsure };
 }
 
 /**

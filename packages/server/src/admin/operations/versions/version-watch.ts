@@ -14,19 +14,22 @@ import {
   deployedRelease,
   type Invocation,
 } from "@holdfast/engine";
-import { HoldfastError, type CompatibilityReport } from "@holdfast/protocol";
+import { HoldfastError, type CompatibilityReport, UNSERVED_CAUSES } from "@holdfast/protocol";
 
-import type { MetricSample, ServerProblem } from "../../../base/index.ts";
+import { type MetricSample, type ServerProblem, sample } from "../../../base/index.ts";
 import { type Engine, storeDocuments } from "../../../runtime/index.ts";
 import { checkInvocations, matchesJournal, type CheckOptions } from "../check/compatibility-check.ts";
-import { allDeployments, deploymentsOf, autoUpgradeHandlers } from "../deployments/deployment-lookup.ts";
-import { isUnresponsive } from "../deployments/deployment-probe.ts";
+import {
+  allDeployments,
+  deploymentsOf,
+  autoUpgradeHandlers,
+  isUnresponsive,
+} from "../deployments/deployment-lookup.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import {
   countUnserved,
   findUnserved,
   isPausedByOperator,
-  measureUnserved,
   moveTargetOf,
   missingHandlers,
   totalUnserved,
@@ -153,7 +156,8 @@ export class VersionWatch {
   }
 
   measure(): readonly MetricSample[] {
-    return measureUnserved(this.#counts());
+    const counts = this.#counts();
+    return UNSERVED_CAUSES.map((cause) => sample("holdfast_unserved_invocations", counts[cause], cause));
   }
 
   close(): void {
@@ -319,7 +323,7 @@ export class VersionWatch {
     const filter = { deployment, status: ["suspended", "ready", "backing-off", "paused"] } as const;
     const options = this.#recordingVerdicts(deployment);
     const unmatched: string[] = [];
-    const { busy } = await moveInvocations(this.#engine, deployment, {
+    const busy = await moveInvocations(this.#engine, deployment, {
       ...options,
       filter: ids === undefined ? filter : { ...filter, ids },
       takes: (_row, verdict) => matchesJournal(verdict),

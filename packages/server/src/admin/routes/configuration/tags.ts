@@ -11,7 +11,7 @@ import {
 import { invalidRequest, readFields, record, required, text } from "../../../base/index.ts";
 import { findHandler, findService, rejectionError } from "../../../ingress/index.ts";
 import { requireTagName } from "../../operations/invocations/invocation-search.ts";
-import { tagInfos } from "../../operations/search/tags.ts";
+import { tagInfos } from "../../operations/search/registry-search.ts";
 import { jsonBody, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
 
 const DISPLAY_LENGTH = 100;

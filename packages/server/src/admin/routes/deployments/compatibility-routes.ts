@@ -49,7 +49,7 @@ export async function checkCompatibility(exchange: AdminExchange): Promise<Admin
   if ((input.deployment === undefined) === (input.url === undefined))
     throw invalidRequest('specify the code to check with either "deployment" or "url"');
   // Fail now if a partition is unavailable, instead of after the other partitions have finished.
-  (await deploymentUsage(engine)).whole();
+  (await deploymentUsage(engine)).requireComplete();
   const code =
     input.url === undefined
       ? requireDeployment(engine.tables, input.deployment ?? "")
@@ -92,7 +92,7 @@ export async function sendJournals(exchange: AdminExchange): Promise<undefined> 
   };
   const { filter: input = {}, ...options } = readFields(jsonBody(exchange), shape);
   // After the headers, an unavailable partition can be reported only by closing the connection.
-  (await deploymentUsage(engine)).whole();
+  (await deploymentUsage(engine)).requireComplete();
   const filter = await expandFilterIds(engine, input);
   if (!(res instanceof ServerResponse)) throw new Error("Exporting journals requires a streaming response");
   auditExport(exchange, "export journals", "in-flight invocations");

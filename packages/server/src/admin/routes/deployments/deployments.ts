@@ -20,7 +20,7 @@ import {
   deploymentInfo,
   readUrl,
 } from "../../operations/deployments/registration.ts";
-import { restateDeployment } from "../../operations/restate-views/deployment-view.ts";
+import { restateDeployment } from "../../operations/restate-views/service-view.ts";
 import { rollBack } from "../../operations/rollback/rollback.ts";
 import { findUnserved, missingHandlers } from "../../operations/versions/unserved-invocations.ts";
 import { versionMarkerUsage } from "../../operations/versions/version-markers.ts";
@@ -37,7 +37,7 @@ import {
 
 export async function listDeployments(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const usage = (await deploymentUsage(exchange.engine)).whole();
+  const usage = (await deploymentUsage(exchange.engine)).requireComplete();
   const rows = allDeployments(exchange.engine.tables);
   const unreachable = exchange.settings.versions?.away();
   const items = rows.map((row) => deploymentInfo(usage, row, unreachable));
@@ -46,7 +46,7 @@ export async function listDeployments(exchange: AdminExchange): Promise<AdminRes
 
 export async function getDeployment(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const usage = (await deploymentUsage(exchange.engine)).whole();
+  const usage = (await deploymentUsage(exchange.engine)).requireComplete();
   const row = requireDeployment(exchange.engine.tables, param(exchange, "id"));
   const info = deploymentInfo(usage, row, exchange.settings.versions?.away());
   return { body: { ...restateDeployment(row), ...info } };

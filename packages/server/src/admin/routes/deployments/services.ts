@@ -30,7 +30,7 @@ import { param, readQuery, type AdminResponse, type AdminExchange } from "../req
 export async function listServices(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine } = exchange;
-  const usage = (await deploymentUsage(engine)).whole();
+  const usage = (await deploymentUsage(engine)).requireComplete();
   const names = [...engine.tables.services.keys()].toSorted();
   const rows = names.map((name) => findService(engine.tables, name));
   return {
@@ -44,13 +44,13 @@ export async function listServices(exchange: AdminExchange): Promise<AdminRespon
 export async function getService(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine } = exchange;
-  const usage = (await deploymentUsage(engine)).whole();
+  const usage = (await deploymentUsage(engine)).requireComplete();
   const row = findService(engine.tables, param(exchange, "service"));
-  const ours = serviceInfo(engine, usage, row);
-  const theirs = restateService(engine.tables, row);
+  const info = serviceInfo(engine, usage, row);
+  const restateInfo = restateService(engine.tables, row);
   // Both lists are sorted by name.
-  const handlers = ours.handlers.map((handler, index) => ({ ...theirs.handlers[index], ...handler }));
-  return { body: { ...theirs, ...ours, handlers } };
+  const handlers = info.handlers.map((handler, index) => ({ ...restateInfo.handlers[index], ...handler }));
+  return { body: { ...restateInfo, ...info, handlers } };
 }
 
 function serviceInfo(engine: EngineAccess, usage: DeploymentUsage, row: ServiceRow): ServiceInfo {
@@ -108,7 +108,6 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
   };
 }
 
-/** Returns the duration settings that apply to the handler. */
 function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): HandlerDurations {
   const applying = HANDLER_DURATIONS.filter(({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run");
   return Object.fromEntries(applying.map(({ field }) => [field, settings[field]])) as HandlerDurations;
@@ -116,7 +115,7 @@ function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): Hand
 
 export async function listReleases(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
-  const usage = (await deploymentUsage(exchange.engine, true)).whole();
+  const usage = (await deploymentUsage(exchange.engine, true)).requireComplete();
   const { service, releases, changes } = requireReleases(usage, param(exchange, "service"));
   const body: ReleaseHistory = {
     service,

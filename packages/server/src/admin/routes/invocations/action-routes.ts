@@ -1,6 +1,9 @@
-/** The routes for single-invocation actions and bulk actions. */
+/** The routes for single-invocation actions, bulk actions and sends. */
 
+import { groupedRoutingKey, type Tables } from "@holdfast/engine";
 import {
+  IngressHeader,
+  parseQueueing,
   ACTION_NAMES,
   actionInfo,
   closestName,
@@ -10,6 +13,7 @@ import {
 } from "@holdfast/protocol";
 
 import {
+  newRequestId,
   boolean,
   count,
   invalidRequest,
@@ -19,19 +23,21 @@ import {
   rejectLargeNumbers,
   required,
 } from "../../../base/index.ts";
+import { operatorSend, type OperatorSend } from "../../../ingress/index.ts";
 import { callAllPartitions, PING } from "../../../runtime/index.ts";
 import { performActionById } from "../../operations/actions/move-verdicts.ts";
 import { actionShape, readAction, type ActionRequest } from "../../operations/invocations/action-request.ts";
 import { requireInvocation, expandFilterIds } from "../../operations/invocations/invocation-lookup.ts";
 import { readFilter } from "../../operations/invocations/invocation-search.ts";
 import { acceptsLargeNumbers } from "../../operations/values/large-numbers.ts";
+import { forwardToPartition } from "../partition-routing.ts";
 import {
-  jsonBody,
-  withInspection,
   param,
   readQuery,
   type AdminResponse,
   type AdminExchange,
+  jsonBody,
+  withInspection,
   requireRole,
 } from "../request-context.ts";
 
@@ -143,9 +149,9 @@ export async function stopBulk(exchange: AdminExchange): Promise<AdminResponse> 
   return { body: await exchange.bulk.stop(param(exchange, "id"), exchange.operator) };
 }
 
-function fieldsWhere(value: unknown, isWanted: (name: string) => boolean): unknown {
+function fieldsWhere(value: unknown, isIncluded: (name: string) => boolean): unknown {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
-  return Object.fromEntries(Object.entries(value).filter(([name]) => isWanted(name)));
+  return Object.fromEntries(Object.entries(value).filter(([name]) => isIncluded(name)));
 }
 
 /** Reads an action. A step result or a new input is a payload, so the limit on the number of values does not apply to it. */
@@ -159,4 +165,46 @@ async function requestOf(exchange: AdminExchange, action: ActionRequest["action"
     ...readAction(action, jsonBody(await withInspection({ ...exchange, body: rest }))),
     encodedValue: value,
   };
+}
+
+/** `POST /services/{service}/handlers/{handler}/send`: the body is the input. */
+export async function sendToHandler(exchange: AdminExchange): Promise<AdminResponse | undefined> {
+  const { engine, settings, body, req } = exchange;
+  const { key, delay, idempotencyKey, ...flow } = readQuery(
+    exchange,
+    "key",
+    "delay",
+    "idempotencyKey",
+    "scope",
+    "limitKey",
+    "queue",
+  );
+  const send = {
+    service: param(exchange, "service"),
+    handler: param(exchange, "handler"),
+    key,
+    delay,
+    idempotencyKey,
+    ...flow,
+    body,
+    contentType: req.headers["content-type"],
+  };
+  const owner = ownerOf(engine.tables, send);
+  if (owner !== undefined) {
+    await forwardToPartition(owner, exchange);
+    return undefined;
+  }
+  const sent = await operatorSend(engine, settings, send);
+  return { status: 202, body: sent, headers: [IngressHeader.invocationId, sent.invocationId] };
+}
+
+/** Returns undefined if this partition serves the request. An invalid request is rejected wherever it is sent. */
+function ownerOf(tables: Tables, send: OperatorSend): number | undefined {
+  const { partitions } = tables;
+  if (partitions.placement === undefined || !partitions.isCoordinator) return undefined;
+  const isPlain = tables.service(send.service)?.handlers.get(send.handler)?.kind === "plain";
+  const read = send.queue === undefined ? undefined : parseQueueing(send.queue);
+  const queueing = typeof read === "string" ? undefined : read;
+  const routingKey = groupedRoutingKey(tables, { ...send, key: isPlain ? "" : (send.key ?? ""), queueing });
+  return partitions.remoteOwnerAt(routingKey ?? newRequestId());
 }

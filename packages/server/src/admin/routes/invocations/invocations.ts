@@ -25,7 +25,7 @@ import { completeAwakeable, requireAwakeable } from "../../../ingress/index.ts";
 import { callAllPartitions, callPartition, type Procedure } from "../../../runtime/index.ts";
 import { redactDetail, redactPayloads } from "../../operations/access/payload-redaction.ts";
 import { callTree } from "../../operations/call-tree/call-tree.ts";
-import { blockedBy } from "../../operations/invocations/blocking-chain.ts";
+import { blockedBy, slotHolders } from "../../operations/invocations/blocking-chain.ts";
 import { LIST_NEXT_STARTS } from "../../operations/invocations/delayed-invocations.ts";
 import { failureReport } from "../../operations/invocations/failure-groups.ts";
 import { countAllBy, countAllByTag, tagCountsOf } from "../../operations/invocations/invocation-counts.ts";
@@ -49,11 +49,14 @@ import {
   waitContextOf,
 } from "../../operations/invocations/invocation-view.ts";
 import { awaitedDecisions, LIST_DECISIONS } from "../../operations/invocations/pending-decisions.ts";
-import { slotHolders } from "../../operations/invocations/slot-holders.ts";
 import { READ_STEP_OUTPUT } from "../../operations/invocations/step-output.ts";
 import { extensionPayload } from "../../operations/journal/extension-command-view.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "../../operations/journal/journal-page.ts";
-import { mergeByText, type PartitionPage } from "../../operations/pagination/merge-pages.ts";
+import {
+  type PartitionPage,
+  mergePartitionPages,
+  compareStrings,
+} from "../../operations/pagination/merge-pages.ts";
 import {
   type AdminExchange,
   type AdminResponse,
@@ -81,10 +84,8 @@ export async function listInvocations(exchange: AdminExchange): Promise<AdminRes
   const by = oneOf(...INVOCATION_SORTS)(sort ?? "created", "sort");
   if (by === "start") {
     oneOf("asc")(order ?? "asc", "order");
-    const page = mergeByText(
-      await callAllPartitions(engine, LIST_NEXT_STARTS, { filter, limit: pageSize, cursor }),
-      pageSize,
-    );
+    const runs = await callAllPartitions(engine, LIST_NEXT_STARTS, { filter, limit: pageSize, cursor });
+    const page = mergePartitionPages(runs, pageSize, compareStrings, String);
     return { body: { ...page, items: page.items.map((item) => redactPayloads(exchange.operator, item)) } };
   }
   const request = { filter, order: orderOf(by, order), limit: pageSize, cursor, operator: exchange.operator };
@@ -142,8 +143,8 @@ export async function getJournal(exchange: AdminExchange): Promise<AdminResponse
     0,
     Number.MAX_SAFE_INTEGER,
   );
-  const most = pageSizeOf(limit, PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX);
-  const entries = await journalPage(engine, row, { from: first, limit: most });
+  const pageSize = pageSizeOf(limit, PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX);
+  const entries = await journalPage(engine, row, { from: first, limit: pageSize });
   const end = first + entries.length;
   const body: Page<JournalEntryInfo> = {
     items: entries.map((entry) => redactPayloads(exchange.operator, entry)),
@@ -196,15 +197,9 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminRespons
   const query = readQuery(exchange, "after", "until", "service", "handler", "tags");
   const until = query.until === undefined ? engine.now() : instant(query.until, "until");
   const after = query.after === undefined ? until - DAY : instant(query.after, "after");
+  const { tags, ...filter } = query;
   if (after >= until) throw invalidRequest('"after" must be before "until"', { field: "after" });
-  const body = await failureReport(engine, {
-    ...(query.service === undefined ? {} : { service: query.service }),
-    ...(query.handler === undefined ? {} : { handler: query.handler }),
-    ...readQueryTags(query.tags),
-    after,
-    until,
-  });
-  return { body };
+  return { body: await failureReport(engine, { ...filter, ...readQueryTags(tags), after, until }) };
 }
 
 /** A page contains the decisions of up to `limit` invocations. */

@@ -1,4 +1,4 @@
-/** The `/history` route. */
+/** The `/history` and `/audit` routes. */
 
 import {
   HoldfastError,
@@ -8,10 +8,12 @@ import {
   type HistoryInfo,
 } from "@holdfast/protocol";
 
-import { invalidRequest, oneOf, sendBytes } from "../../../base/index.ts";
+import { instant, invalidRequest, oneOf, sendBytes } from "../../../base/index.ts";
+import { isAuditId } from "../../../runtime/index.ts";
+import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
 import type { HistoryQuery } from "../../operations/history/history-query.ts";
 import { HISTORY_RETENTION_MS } from "../../operations/history/resolution-tiers.ts";
-import { readQuery, type AdminExchange } from "../request-context.ts";
+import { type AdminExchange, type AdminResponse, pageSizeOf, readQuery } from "../request-context.ts";
 
 const PARAMETERS = ["last", "from", "to", "points", "kinds", "service", "handler", "key", "by"] as const;
 
@@ -82,4 +84,23 @@ function timeOf(text: string, field: string): number {
 function pointsOf(text: string): number {
   if (/^\d{1,15}$/.test(text) && Number(text) >= 2) return Number(text);
   throw invalidRequest('"points" must be an integer of at least 2', { field: "points" });
+}
+
+const PAGE_DEFAULT = 50;
+
+export async function listAudit(exchange: AdminExchange): Promise<AdminResponse> {
+  const query = readQuery(exchange, "name", "action", "contains", "after", "before", "limit", "cursor");
+  const { limit, cursor, after, before, ...filter } = query;
+  if (cursor !== undefined && !isAuditId(cursor))
+    throw invalidRequest('"cursor" is not a valid cursor for this list');
+  const page = await exchange.audit.list(
+    {
+      ...filter,
+      after: after === undefined ? undefined : instant(after, "after"),
+      before: before === undefined ? undefined : instant(before, "before"),
+    },
+    { limit: pageSizeOf(limit, PAGE_DEFAULT), cursor },
+  );
+  if (maySeePayloads(exchange.operator)) return { body: page };
+  return { body: { ...page, items: page.items.map(({ value: _value, ...entry }) => entry) } };
 }

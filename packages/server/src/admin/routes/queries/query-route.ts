@@ -1,4 +1,4 @@
-/** `POST /query`: runs one SELECT over the documented views. It sees everything accepted before the request. */
+/** `GET /search`, and `POST /query`, which runs one SELECT over the documented views and sees everything accepted before it. */
 
 import { HoldfastError, findLossyInteger } from "@holdfast/protocol";
 
@@ -22,8 +22,9 @@ import {
   STATEMENT_LENGTH_MAX,
 } from "../../../sql/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
+import { searchAll } from "../../operations/search/registry-search.ts";
 import type { AdminSettings } from "../admin-settings.ts";
-import { jsonBody, readQuery, type AdminExchange } from "../request-context.ts";
+import { jsonBody, readQuery, type AdminExchange, type AdminResponse } from "../request-context.ts";
 
 const JSON_TYPE = "application/json";
 /** A format with the column names and one array per row, for `holdfast sql`. */
@@ -174,4 +175,8 @@ async function fetchRemoteRows(
     });
   });
   return (await Promise.all(rows)).flat();
+}
+
+export async function search(exchange: AdminExchange): Promise<AdminResponse> {
+  return { body: await searchAll(exchange.engine, exchange.operator, readQuery(exchange, "q").q ?? "") };
 }

@@ -1,6 +1,13 @@
 /** The `/health`, `/counts`, `/metrics`, `/whoami`, `/limits` and `/config` routes. */
 
-import type { HealthInfo, Identity, InvocationStatus, ServerCounts } from "@holdfast/protocol";
+import {
+  HoldfastError,
+  type ClusterInfo,
+  type ClusterServerInfo,
+  type HealthInfo,
+  type Identity,
+  type ServerCounts,
+} from "@holdfast/protocol";
 
 import {
   type HttpRequest,
@@ -12,7 +19,7 @@ import {
   toIso,
   writeMetrics,
 } from "../../../base/index.ts";
-import { callAllPartitions, type EngineAccess } from "../../../runtime/index.ts";
+import { callAllPartitions } from "../../../runtime/index.ts";
 import { allDeployments } from "../../operations/deployments/deployment-lookup.ts";
 import { serverProblems, measureProblems } from "../../operations/health/server-problems.ts";
 import {
@@ -22,18 +29,24 @@ import {
   READ_COUNTS,
   gatherMetrics,
 } from "../../operations/health/server-status.ts";
-import { COUNT_GROUPS } from "../../operations/invocations/invocation-counts.ts";
+import { countByStatus } from "../../operations/invocations/invocation-counts.ts";
 import { activePauses } from "../../operations/limits/limit-rule-usage.ts";
 import { sumBy } from "../../operations/pagination/merge-pages.ts";
-import { queryBoolean, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
+import type { ClusterAccess } from "../admin-settings.ts";
+import {
+  type AdminExchange,
+  type AdminResponse,
+  readQuery,
+  withAuditEntry,
+  queryBoolean,
+} from "../request-context.ts";
 
 type Sources = Pick<AdminExchange, "engine" | "settings">;
 
 export async function getHealth(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine } = exchange;
   const isCounted = queryBoolean(readQuery(exchange, "counts").counts, "counts");
-  const { info } = localHealth(exchange);
-  const health = engine.partitions === undefined ? info : await gatherHealth(engine.partitions, info);
+  const health = await gatherHealth(engine, localHealth(exchange).info);
   // Omit the counts if they would be incomplete. The report then has a problem that says why.
   const hasCounts = isCounted && health.partitions.every(({ status }) => status !== "unavailable");
   const body: HealthInfo = hasCounts ? { ...health, invocations: await countByStatus(engine) } : health;
@@ -89,15 +102,6 @@ export function getConfig(exchange: AdminExchange): AdminResponse {
   return { body: { items: exchange.settings.config } };
 }
 
-async function countByStatus(engine: EngineAccess): Promise<Partial<Record<InvocationStatus, number>>> {
-  const counts: Partial<Record<string, number>> = {};
-  for (const [status, { count }] of (
-    await callAllPartitions(engine, COUNT_GROUPS, { filter: {}, by: "status" })
-  ).flat())
-    counts[status] = (counts[status] ?? 0) + count;
-  return counts;
-}
-
 /** Every open console polls this route, so it only reads counters and never waits for a checkpoint. */
 export async function getCounts(exchange: AdminExchange): Promise<AdminResponse> {
   readQuery(exchange);
@@ -120,11 +124,7 @@ export async function getCounts(exchange: AdminExchange): Promise<AdminResponse>
 export async function getMetrics(exchange: AdminExchange): Promise<undefined> {
   const { engine, req, res } = exchange;
   readQuery(exchange);
-  sendMetrics(
-    req,
-    res,
-    await (engine.partitions === undefined ? localMetrics(exchange) : gatherMetrics(engine.partitions)),
-  );
+  sendMetrics(req, res, await gatherMetrics(engine, () => localMetrics(exchange)));
 }
 
 export async function localMetrics({ engine, settings }: Sources): Promise<readonly MetricSample[]> {
@@ -138,4 +138,50 @@ export async function localMetrics({ engine, settings }: Sources): Promise<reado
 export function sendMetrics(req: HttpRequest, res: HttpResponse, samples: readonly MetricSample[]): void {
   const format = negotiateMetricsFormat(req.headers.accept);
   sendBytes(res, 200, METRICS_CONTENT_TYPE[format], [Buffer.from(writeMetrics(samples, format))]);
+}
+
+// The routes `/cluster` and `/cluster/hand-over`, for servers that share a log.
+
+export async function getCluster(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  return { body: await infoOf(clusterOf(exchange)) };
+}
+
+/** Responds before handing over leadership, because the response could not be sent afterwards. */
+export async function handOver(exchange: AdminExchange): Promise<AdminResponse> {
+  readQuery(exchange);
+  const { engine, operator } = exchange;
+  const cluster = clusterOf(exchange);
+  const info = await infoOf(cluster);
+  const target = info.servers[0]?.name ?? "";
+  for (const { servers } of [info, ...(info.partitions ?? [])])
+    if (servers[0]?.name === target) requireSuccessor(servers.slice(1));
+  const risk = await cluster.checkLog();
+  if (risk !== undefined) throw new HoldfastError("handover-unsafe", {}, { message: risk.message });
+  await withAuditEntry(exchange, operator, (audit) =>
+    engine.propose({ kind: "keep-documents" }, audit({ action: "hand over", target })),
+  );
+  setImmediate(() => cluster.handOver());
+  return { status: 202, body: info };
+}
+
+function requireSuccessor(followers: readonly ClusterServerInfo[]): void {
+  if (followers.length === 0) throw new HoldfastError("no-other-server");
+  if (followers.some(({ unfit }) => unfit === undefined)) return;
+  const message = `No other server is healthy enough to lead: ${followers.map(({ name, unfit }) => `${name}, because ${unfit}`).join("; ")}`;
+  const hint =
+    "Fix these problems or start another server. If you stop this server, one of the others takes over anyway.";
+  throw new HoldfastError("no-other-server", {}, { message, hint });
+}
+
+function clusterOf({ settings }: AdminExchange): ClusterAccess {
+  if (settings.cluster === undefined) throw new HoldfastError("not-clustered");
+  return settings.cluster;
+}
+
+async function infoOf(cluster: ClusterAccess): Promise<ClusterInfo> {
+  return {
+    ...cluster.info(),
+    ...(cluster.partition && { partitions: await cluster.partition.partitions() }),
+  };
 }

@@ -18,6 +18,7 @@ import {
   compareStrings,
   mergePartitionPages,
   type PartitionPage,
+  LAST_KEY,
 } from "../../operations/pagination/merge-pages.ts";
 import { previewValue } from "../../operations/values/value-preview.ts";
 import {
@@ -27,7 +28,7 @@ import {
   queryCount,
   readQuery,
 } from "../request-context.ts";
-import { cursorOf, LAST_KEY, scanRange, scanRows, type ScanRange } from "../row-scan.ts";
+import { cursorOf, scanRange, scanRows, type ScanRange } from "../row-scan.ts";
 import { changeState, requireObjectName, versionInQuery } from "./state.ts";
 
 type Filter = { readonly prefix: string; readonly scope: string | undefined };

@@ -48,7 +48,7 @@ export function listPromises(exchange: AdminExchange): AdminResponse {
 
 export function getPromise(exchange: AdminExchange): AdminResponse {
   const address = addressOf(exchange);
-  requirePromise(contextOf(exchange), address, "all");
+  requirePromise({ ...exchange, source: "admin" }, address, "all");
   return { body: redactPayloads(exchange.operator, promiseInfo(exchange.engine.tables, address)) };
 }
 
@@ -58,7 +58,7 @@ export async function completePromise(exchange: AdminExchange): Promise<undefine
   if (verb !== "resolve" && verb !== "reject") {
     throw pathNotFound(["services", address.service, "promises", address.key, address.name, verb]);
   }
-  const context = contextOf(exchange);
+  const context: PromiseContext = { ...exchange, source: "admin" };
   const certain = requirePromise(context, address, "all");
   await settlePromise(context, exchange.req, exchange.res, { address, certain, verb }, exchange.body);
 }
@@ -93,8 +93,4 @@ function addressOf(exchange: AdminExchange): PromiseAddress {
 function workflowOf(exchange: AdminExchange): ObjectName {
   const { scope } = readQuery(exchange, "scope");
   return { service: param(exchange, "service"), key: param(exchange, "key"), ...requireScope(scope) };
-}
-
-function contextOf({ engine, settings, onInternalError }: AdminExchange): PromiseContext {
-  return { engine, settings, source: "admin", onInternalError };
 }

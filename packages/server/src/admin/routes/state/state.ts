@@ -1,14 +1,17 @@
-/** The `/services/{service}/state` routes, which read and repair the state of objects and workflows. */
+/** The routes that list objects and their queues, and that read and repair the state of objects and workflows. */
 
 import {
+  toObjectKey,
   objectKey,
   objectLists,
   type ObjectName,
   type ObjectRow,
   splitObjectKey,
-  toObjectKey,
 } from "@holdfast/engine";
 import {
+  type InvocationSummary,
+  type KeyQueue,
+  type ObjectList,
   HoldfastError,
   type Page,
   type StateChangeResponse,
@@ -25,17 +28,19 @@ import {
 } from "../../../base/index.ts";
 import { findService, rejectionError, requireKey, requireScope } from "../../../ingress/index.ts";
 import { callAllPartitions, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
-import { hiddenValue, maySeePayloads } from "../../operations/access/payload-redaction.ts";
-import { mergePages } from "../../operations/pagination/merge-pages.ts";
-import { keyInfo } from "../../operations/search/object-search.ts";
+import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
+import { blockedByHolder } from "../../operations/invocations/blocking-chain.ts";
+import { invocationSummary, waitContextOf } from "../../operations/invocations/invocation-view.ts";
+import { compareStrings, mergePages } from "../../operations/pagination/merge-pages.ts";
+import { FIND_OBJECTS, firstInQueue, keyInfo } from "../../operations/search/object-search.ts";
 import { checkLargeNumbers } from "../../operations/values/large-numbers.ts";
 import {
   type AdminExchange,
   type AdminResponse,
   pageSizeOf,
+  readQuery,
   param,
   queryCount,
-  readQuery,
 } from "../request-context.ts";
 
 type Entry = readonly [name: string, value: Uint8Array];
@@ -44,7 +49,7 @@ type Entry = readonly [name: string, value: Uint8Array];
 type Mode = "patch" | "replace" | "clear";
 
 /** The maximum number of attempts to apply a change if the state keeps changing concurrently. */
-const TRIES_MAX = 5;
+const ATTEMPTS_MAX = 5;
 /** The number of entries that are processed between two pauses. */
 const ENTRIES_PER_STEP = 1_000;
 
@@ -105,7 +110,7 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
   for (const [index, [name, value]] of Array.from(row?.state ?? []).entries()) {
     const json = maySeePayloads(exchange.operator)
       ? await formatValue(exchange.engine, value)
-      : Buffer.from(JSON.stringify(hiddenValue(value)));
+      : Buffer.from(JSON.stringify({ $hidden: value.length }));
     chunks.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), json);
     await exchange.engine.pause();
   }
@@ -187,7 +192,7 @@ export async function changeState(
   removedLists: readonly string[] = [],
 ): Promise<AdminResponse> {
   const { engine } = exchange;
-  for (let tries = 1; ; tries++) {
+  for (let attempts = 1; ; attempts++) {
     const row = stateRow(exchange, address);
     const version = expectedVersion ?? row?.stateVersion ?? 0;
     // If the state changes while this pauses, its version changes too, and the record is rejected.
@@ -205,7 +210,7 @@ export async function changeState(
       return { body };
     }
     const mayTryAgain = outcome.code === "state-version-conflict" && expectedVersion === undefined;
-    if (mayTryAgain && tries < TRIES_MAX) continue;
+    if (mayTryAgain && attempts < ATTEMPTS_MAX) continue;
     throw rejectionError(outcome, { ...address, version });
   }
 }
@@ -240,4 +245,53 @@ async function formatValue({ bodies }: EngineAccess, value: Uint8Array): Promise
   if (await bodies.runOrReject("isPlainStateValue", value, undefined)) return value;
   const base64 = Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");
   return Buffer.from(`{"${RAW_BYTES_FIELD}":"${base64}"}`);
+}
+
+/** Lists the objects with the longest queues first, followed by the others in name order. */
+export async function listObjects(exchange: AdminExchange): Promise<AdminResponse> {
+  const { engine } = exchange;
+  const { service, prefix = "", limit } = readQuery(exchange, "service", "prefix", "limit");
+  const pageSize = pageSizeOf(limit);
+  if (service !== undefined) requireStateful(exchange, service);
+  // Omit workflows by default. Every workflow run has its own key, and most have neither state nor a queue.
+  const services =
+    service === undefined
+      ? [...engine.tables.services.values()].flatMap(({ manifest: { name, kind } }) =>
+          kind === "object" ? [name] : [],
+        )
+      : [service];
+  const all = await callAllPartitions(engine, FIND_OBJECTS, { services, prefix, most: pageSize });
+  const found = all.flat();
+  if (all.length > 1) found.sort(([a, m], [b, n]) => n.queued - m.queued || compareStrings(a, b));
+  const body: ObjectList = {
+    items: found.slice(0, pageSize).map(([, info]) => info),
+    hasMore: found.length > pageSize,
+  };
+  return { body };
+}
+
+export async function getQueue(exchange: AdminExchange): Promise<AdminResponse> {
+  const { engine } = exchange;
+  const { scope, limit } = readQuery(exchange, "scope", "limit");
+  const address = requireObjectName(exchange, { scope });
+  const pageSize = pageSizeOf(limit);
+  const key = toObjectKey(address);
+  const holder = engine.tables.objects.get(key)?.holder;
+  const blocked = holder === undefined ? undefined : await blockedByHolder(engine, holder);
+  const rows = await firstInQueue(engine, key, pageSize);
+  const context = await waitContextOf(engine, rows);
+  const queue: InvocationSummary[] = [];
+  for (const row of rows) {
+    await engine.pause();
+    queue.push(invocationSummary(context, row));
+  }
+  const object = engine.tables.objects.get(key);
+  const body: KeyQueue = {
+    ...address,
+    ...(blocked === undefined ? {} : { blockedBy: blocked }),
+    queued: object?.inboxLength ?? 0,
+    queue,
+    version: object?.stateVersion ?? 0,
+  };
+  return { body };
 }

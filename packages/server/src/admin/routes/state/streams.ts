@@ -19,7 +19,6 @@ import { rejectionError, requireScope } from "../../../ingress/index.ts";
 import {
   callAllPartitions,
   callPartition,
-  type EngineAccess,
   type Procedure,
   requireStreamName,
 } from "../../../runtime/index.ts";
@@ -29,9 +28,10 @@ import {
   compareStrings,
   mergePartitionPages,
   type PartitionPage,
+  LAST_KEY,
 } from "../../operations/pagination/merge-pages.ts";
 import { jsonBody, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
-import { cursorOf, LAST_KEY, scanRange, scanRows, type ScanRange } from "../row-scan.ts";
+import { cursorOf, scanRange, scanRows, type ScanRange } from "../row-scan.ts";
 
 export async function listStreams(exchange: AdminExchange): Promise<AdminResponse> {
   const { prefix = "", scope, ...paging } = readQuery(exchange, "prefix", "scope", "limit", "cursor");
@@ -68,11 +68,19 @@ function streamInfo(stream: StreamName, row: Readonly<StreamRow>): StreamInfo {
   };
 }
 
-/** Runs `deleteOwnStreams` in the partition of the streams, which also stores the audit entry. */
+/** Runs in the partition of the streams, which also stores the audit entry. */
 export const DELETE_STREAMS: Procedure<
   { readonly keys: readonly string[]; readonly operator: Operator },
   DeleteStreamsResponse
-> = { name: "admin.delete-streams", run: (engine, { keys }) => deleteOwnStreams(engine, keys) };
+> = {
+  name: "admin.delete-streams",
+  async run(engine, { keys }) {
+    const writers = sumBy(keys, (key) => engine.tables.sequences.streams.get(key)?.writers.size ?? 0);
+    const outcome = await engine.propose({ kind: "trim-streams", keys, cause: "operator" });
+    if (!outcome.ok) throw rejectionError(outcome);
+    return { deleted: outcome.detail?.removed ?? 0, writers };
+  },
+};
 
 export async function deleteStreams(exchange: AdminExchange): Promise<AdminResponse> {
   const { engine, operator } = exchange;
@@ -87,16 +95,6 @@ export async function deleteStreams(exchange: AdminExchange): Promise<AdminRespo
     writers: sumBy(results, ({ writers }) => writers),
   };
   return { body };
-}
-
-async function deleteOwnStreams(
-  engine: EngineAccess,
-  keys: readonly string[],
-): Promise<DeleteStreamsResponse> {
-  const writers = sumBy(keys, (key) => engine.tables.sequences.streams.get(key)?.writers.size ?? 0);
-  const outcome = await engine.propose({ kind: "trim-streams", keys, cause: "operator" });
-  if (!outcome.ok) throw rejectionError(outcome);
-  return { deleted: outcome.detail?.removed ?? 0, writers };
 }
 
 /** Rejects unknown fields, because a misspelled scope would select a different stream. */

@@ -36,6 +36,7 @@ import {
   type EventQuery,
   type FoundEvent,
 } from "../../operations/events/find-events.ts";
+import { whenDurable } from "../../operations/journal/cooperative-work.ts";
 import { previewValue } from "../../operations/values/value-preview.ts";
 import {
   type AdminExchange,
@@ -63,7 +64,7 @@ export async function listEvents(exchange: AdminExchange): Promise<AdminResponse
     "cursor",
   );
   const query = { ...withTimes(filter), missed: queryBoolean(filter.missed, "missed") };
-  const most = pageSizeOf(limit, PAGE_DEFAULT);
+  const pageSize = pageSizeOf(limit, PAGE_DEFAULT);
   const items: EventInfo[] = [];
   let nextCursor: string | undefined;
   // A filter by ID selects few events, so their payloads are shown in full.
@@ -73,7 +74,7 @@ export async function listEvents(exchange: AdminExchange): Promise<AdminResponse
     query,
     cursor === undefined ? undefined : pointerOf(cursor),
   )) {
-    if (items.length === most) return { body: { items, nextCursor } };
+    if (items.length === pageSize) return { body: { items, nextCursor } };
     items.push(redactPayloads(exchange.operator, infoOf(found, isBrief)));
     nextCursor = Buffer.from(found.pointer.toReversed().join(" ")).toString("base64url");
   }
@@ -157,7 +158,7 @@ export const FORGET_EVENTS: Procedure<EventQuery, void> = {
 async function awaitPendingStarts(engine: EngineAccess): Promise<void> {
   const { log } = engine.tables.events;
   for (const { tail } = log; log.head < tail; await engine.delay(POLL_MS))
-    await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
+    await whenDurable(engine, undefined);
 }
 
 const REDELIVERY = {

@@ -7,6 +7,7 @@ import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
 import { record, required, text, knownFields } from "../../../base/index.ts";
 import type { AuditChange, Kafka } from "../../../ingress/index.ts";
+import { whenDurable } from "../../operations/journal/cooperative-work.ts";
 import {
   type AdminExchange,
   type AdminResponse,
@@ -26,13 +27,6 @@ function properties(value: unknown, path: string): KafkaProperties {
   return Object.fromEntries(record(text)(value, path));
 }
 
-/** Responds once the state that the body describes is durable. */
-function whenDurable({ engine }: AdminExchange, body: unknown): Promise<AdminResponse> {
-  return new Promise((resolve, reject) => {
-    engine.whenDurable(() => resolve({ body }), reject);
-  });
-}
-
 async function audited<T>(
   exchange: AdminExchange,
   change: (kafka: Kafka, audit: AuditChange) => Promise<T>,
@@ -45,11 +39,11 @@ export function listSubscriptions(exchange: AdminExchange): Promise<AdminRespons
   const subscriptions = kafkaOf(exchange)
     .subscriptions()
     .filter((each) => each.source === (source ?? each.source) && each.sink === (sink ?? each.sink));
-  return whenDurable(exchange, { subscriptions });
+  return whenDurable(exchange.engine, { body: { subscriptions } });
 }
 
 export function getSubscription(exchange: AdminExchange): Promise<AdminResponse> {
-  return whenDurable(exchange, kafkaOf(exchange).subscription(param(exchange, "id")));
+  return whenDurable(exchange.engine, { body: kafkaOf(exchange).subscription(param(exchange, "id")) });
 }
 
 export async function createSubscription(exchange: AdminExchange): Promise<AdminResponse> {
@@ -78,7 +72,7 @@ export async function deleteSubscription(exchange: AdminExchange): Promise<Admin
 }
 
 export function listKafkaClusters(exchange: AdminExchange): Promise<AdminResponse> {
-  return whenDurable(exchange, { clusters: kafkaOf(exchange).clusters() });
+  return whenDurable(exchange.engine, { body: { clusters: kafkaOf(exchange).clusters() } });
 }
 
 export function getKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {
@@ -86,7 +80,7 @@ export function getKafkaCluster(exchange: AdminExchange): Promise<AdminResponse>
   const subscriptions = queryBoolean(queryText(exchange, "include_subscriptions"), "include_subscriptions")
     ? kafka.subscriptions().filter(({ source }) => source.startsWith(`kafka://${name}/`))
     : [];
-  return whenDurable(exchange, { ...kafka.cluster(name), subscriptions });
+  return whenDurable(exchange.engine, { body: { ...kafka.cluster(name), subscriptions } });
 }
 
 export async function createKafkaCluster(exchange: AdminExchange): Promise<AdminResponse> {

@@ -19,15 +19,9 @@ import {
   type AdminRoute,
 } from "../request-context.ts";
 
-type ScheduleAction = (
-  operations: ScheduleOperations,
-  name: string,
-  body: unknown,
-  exchange: AdminExchange,
-) => Promise<unknown>;
-
-/** Creates a route that acts on one schedule. */
-function scheduleRoute(act: ScheduleAction): AdminRoute {
+function scheduleRoute(
+  act: (operations: ScheduleOperations, name: string, body: unknown, exchange: AdminExchange) => unknown,
+): AdminRoute {
   return async (exchange) => {
     readQuery(exchange);
     const operations = new ScheduleOperations(exchange.engine);

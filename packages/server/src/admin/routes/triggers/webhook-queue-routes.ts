@@ -12,7 +12,7 @@ import { invalidRequest, toIso } from "../../../base/index.ts";
 import type { WebhookQueueEntry } from "../../../ingress/index.ts";
 import { callAllPartitions, type Procedure } from "../../../runtime/index.ts";
 import type { Operator } from "../../operations/access/operator-auth.ts";
-import { sumBy } from "../../operations/pagination/merge-pages.ts";
+import { sumBy, compareStrings } from "../../operations/pagination/merge-pages.ts";
 import {
   type AdminExchange,
   type AdminResponse,
@@ -38,7 +38,7 @@ export const queueListProcedure = ({ settings }: AdminScope): Procedure<ListRequ
   run: (_, { filter, cursor, limit }) =>
     (settings.webhookQueue?.select(filter) ?? [])
       .filter(({ id }) => id > cursor)
-      .sort(byId)
+      .sort((a, b) => compareStrings(a.id, b.id))
       .slice(0, limit)
       .map(describe),
 });
@@ -63,7 +63,7 @@ export async function listQueuedDeliveries(exchange: AdminExchange): Promise<Adm
     cursor,
     limit: limit + 1,
   });
-  const found = parts.flat().sort(byId);
+  const found = parts.flat().sort((a, b) => compareStrings(a.id, b.id));
   const items = found.slice(0, limit);
   const nextCursor = found.length > limit ? items.at(-1)?.id : undefined;
   return { body: { items, ...(nextCursor !== undefined && { nextCursor }) } satisfies Page<QueuedDelivery> };
@@ -100,10 +100,6 @@ function filterOf({
   const status = QUEUED_DELIVERY_STATUSES.find((each) => each === text);
   if (status !== text) throw invalidRequest('"status" must be waiting or rejected', { field: "status" });
   return { ...rest, status };
-}
-
-function byId(a: { readonly id: string }, b: { readonly id: string }): number {
-  return a.id < b.id ? -1 : 1;
 }
 
 function describe(entry: WebhookQueueEntry): QueuedDelivery {
