@@ -125,7 +125,7 @@ async function badMorning(t: TestContext, charged: string[], gateway: { isDown: 
     handler: "remind",
     reason: AWKWARD,
   });
-  for (let n = 0; n < 5; n++) engine.meters.rejected.note(invalid);
+  for (let n = 0; n < 5; n++) engine.meters.rejected.record(invalid);
   await client.send(all.bookings.stuck);
   await client.send(all.rollouts.all);
   await client.send(all.search.index, DAY);

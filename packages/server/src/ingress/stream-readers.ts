@@ -14,7 +14,7 @@ export const STREAM_READERS_MAX = 5_000;
 /** The work that each of the two queues may do in one tick, in bytes. */
 export const TICK_BYTES_MAX = 512 * 1024;
 /** The cost of a turn apart from its output, in bytes. A turn that leaves a backlog has read a page, and may have skipped it. */
-const [TICK_BYTES, PAGE_BYTES] = [256, 16 * 1024];
+const [TURN_COST_BYTES, PAGE_BYTES] = [256, 16 * 1024];
 const DEPTH_MAX = 2_000;
 const HEADERS = [
   ["content-type", "text/event-stream"],
@@ -128,7 +128,7 @@ export class StreamReaders {
       let bytes = 0;
       for (const reader of queue) {
         queue.delete(reader);
-        bytes += TICK_BYTES + this.#sendPage(reader);
+        bytes += TURN_COST_BYTES + this.#sendPage(reader);
         if (bytes >= TICK_BYTES_MAX) break;
       }
     }

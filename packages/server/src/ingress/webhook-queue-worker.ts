@@ -125,7 +125,7 @@ export class WebhookQueueWorker {
 
   /** Runs the verifier without starting the delivery. Returns false if that shows no response from the deployment. */
   async #responds(entry: WebhookQueueEntry): Promise<boolean> {
-    if (!this.#isRequested(entry)) return false;
+    if (!this.#isPending(entry)) return false;
     try {
       const { handler } = addressOf(this.#engine, entry);
       await verifyWebhook(this.#engine, handler, this.#queue.read(entry), verificationLimits(0));
@@ -145,7 +145,7 @@ export class WebhookQueueWorker {
       else if (reply !== "") await this.#settle(entry, JSON.parse(reply) as ApplyOutcome);
     } catch (error) {
       if (!(error instanceof HoldfastError) || !REJECTIONS.has(error.code)) throw error;
-      if (!this.#isRequested(entry)) return;
+      if (!this.#isPending(entry)) return;
       this.#engine.verifications.rejections.recordRejected(entry, error, this.#engine.now());
       await queue.reject(entry, messageOf(error));
     }
@@ -175,7 +175,7 @@ export class WebhookQueueWorker {
         isVerified: true,
       },
     );
-    if (!this.#isRequested(entry)) return;
+    if (!this.#isPending(entry)) return;
     const caller = { forwarded: requestId === undefined ? undefined : { requestId } };
     const own = invokeRecord(engine, withWebhookKeys(call, delivery), body, prepared, caller);
     const replyTo = queue.replyKeyOf(entry);
@@ -192,7 +192,7 @@ export class WebhookQueueWorker {
   }
 
   /** Call this after every wait, because an operator may have deleted the delivery in the meantime. */
-  #isRequested(entry: WebhookQueueEntry): boolean {
+  #isPending(entry: WebhookQueueEntry): boolean {
     return !this.#isClosed && this.#queue.isCurrent(entry);
   }
 }

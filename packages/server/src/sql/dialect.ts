@@ -104,11 +104,11 @@ function nameOfSubquery(tokens: readonly Token[], at: number): Rewriting | undef
   const [from, , select, all, innerFrom, , name] = tokens.slice(Math.max(0, open - 1), at);
   const isComplete = isWord(select, "select") && isSymbol(all, "*") && isWord(innerFrom, "from");
   if (!isWord(from, "from") || !isComplete || name?.kind !== "word") return undefined;
-  const isReported = tokens.some(
+  const isReferenced = tokens.some(
     (token, index) =>
       index > at && isWord(token, name.text.toLowerCase()) && isSymbol(tokens[index + 1], "."),
   );
-  return isReported ? { text: `) AS ${name.text}`, length: 1 } : undefined;
+  return isReferenced ? { text: `) AS ${name.text}`, length: 1 } : undefined;
 }
 
 /** Returns the index of the matching parenthesis, or an out-of-range index if there is none. */
