@@ -95,30 +95,90 @@ describe("a subscription", { concurrency: true }, () => {
       );
     });
 
-  for (const [name, isRestored, isDeleted, expected] of [
-    ["repeats the records of a subscription that a restore has lost", true, false, [1, 2]],
-    ["continues after a deleted subscription of a copy of its data", true, true, [2]],
-    ["continues after a subscription of an unrelated installation", false, false, [2]],
+  const SHARED_GROUP = { "group.id": "shop" };
+
+  /** Asserts that the only failure names the first offset that is read, and explains the recovery in full. */
+  function assertSkipReported({ failures }, offset: number): void {
+    assert.deepEqual(
+      failures.map((failure) => failure.offset),
+      [String(offset)],
+    );
+    assert.match(failures[0].message, new RegExp(`^Records before offset ${offset} are skipped`));
+    assert.match(failures[0].message, /After a restore.*reset the group.*can repeat$/);
+  }
+
+  it("continues at the group's offsets on a mirrored cluster", async (t) => {
+    const [primary, standby] = [await FakeBroker.start(t), await FakeBroker.start(t)];
+    const { subscribe, send, inputs, calls } = await serveKafka(t, clusterAt(primary));
+    const properties = { "bootstrap.servers": standby.address };
+    await send("POST", "/kafka-clusters", { name: "standby", properties });
+    const { id } = await subscribe("main/topic", "cart/add", SHARED_GROUP);
+    for (const broker of [primary, standby])
+      broker.produce(0, { key: "k", value: "1" }, { key: "k", value: "2" });
+    await until(() => primary.commits.get("shop/0")?.offset === 2n);
+    standby.commits.set("shop/0", primary.commits.get("shop/0"));
+    await send("DELETE", `/subscriptions/${id}`);
+    standby.produce(0, { key: "k", value: "3" });
+    const detail = await subscribe("standby/topic", "cart/add", SHARED_GROUP);
+    await until(() => calls.at(-1)?.input === 3);
+    assert.deepEqual(await inputs(0), [1, 2, 3]);
+    assertSkipReported(await detail(), 2);
+  });
+
+  it("reports the records that it skips after a restore, and recovers them after a group reset", async (t) => {
+    const broker = await FakeBroker.start(t);
+    const folder = new TemporaryDirectory();
+    const open = (data: string) => serveKafka(t, { ...clusterAt(broker), data: folder.file(data) });
+    await (await open("data")).server.close();
+    cpSync(folder.file("data"), folder.file("backup"), { recursive: true });
+    const original = await open("data");
+    const first = await original.subscribe("main/topic", "cart/add", SHARED_GROUP);
+    broker.produce(0, { key: "k", value: "1" });
+    await original.inputs(1);
+    await original.send("DELETE", `/subscriptions/${first.id}`);
+    await original.subscribe("main/topic", "cart/add", SHARED_GROUP);
+    broker.produce(0, { key: "k", value: "2" });
+    await original.inputs(2);
+    await original.server.close();
+    broker.produce(0, { key: "k", value: "3" });
+
+    const restored = await open("backup");
+    const detail = await restored.subscribe("main/topic", "cart/add", SHARED_GROUP);
+    await until(() => restored.calls.at(-1)?.input === 3);
+    assert.deepEqual(await restored.inputs(0), [3]);
+    assertSkipReported(await detail(), 2);
+
+    await restored.send("DELETE", `/subscriptions/${detail.id}`);
+    broker.commits.set("shop/0", { offset: 0n, metadata: null });
+    await restored.subscribe("main/topic", "cart/add", SHARED_GROUP);
+    assert.deepEqual(await restored.inputs(4), [3, 1, 2, 3]);
+    await restored.server.close();
+  });
+
+  for (const [name, isCopy, isDeleted] of [
+    ["continues in a copy of an installation that has stopped", true, false],
+    ["continues in a copy of an installation that has deleted its subscription", true, true],
+    ["continues after a subscription of an unrelated installation", false, false],
   ] as const)
     it(name, async (t) => {
       const broker = await FakeBroker.start(t);
       const folder = new TemporaryDirectory();
       const open = (data: string) => serveKafka(t, { ...clusterAt(broker), data: folder.file(data) });
       await (await open("data")).server.close();
-      if (isRestored) cpSync(folder.file("data"), folder.file("next"), { recursive: true });
+      if (isCopy) cpSync(folder.file("data"), folder.file("next"), { recursive: true });
       broker.produce(0, { key: "k", value: "0" });
       const first = await open("data");
-      const { id } = await first.subscribe("main/topic", "cart/add", { "group.id": "shop" });
+      const { id } = await first.subscribe("main/topic", "cart/add", SHARED_GROUP);
       broker.produce(0, { key: "k", value: "1" });
       await first.inputs(1);
       if (isDeleted) await first.send("DELETE", `/subscriptions/${id}`);
       await first.server.close();
       broker.produce(0, { key: "k", value: "2" });
       const next = await open("next");
-      const detail = await next.subscribe("main/topic", "cart/add", { "group.id": "shop" });
+      const detail = await next.subscribe("main/topic", "cart/add", SHARED_GROUP);
       await until(() => next.calls.at(-1)?.input === 2);
-      assert.deepEqual(await next.inputs(0), expected);
-      assert.equal((await detail()).failures.length, 1);
+      assert.deepEqual(await next.inputs(0), [2]);
+      assertSkipReported(await detail(), 2);
       await next.server.close();
     });
 

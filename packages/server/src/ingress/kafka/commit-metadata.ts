@@ -14,41 +14,28 @@ export type OffsetMetadata = {
   readonly origin: bigint;
   /** Distinguishes a restored copy of a subscription from the original. Earlier releases did not commit it. */
   readonly readerId: string | undefined;
-  /**
-   * The committer's oldest deployment. Deployment IDs are random, so data that has this deployment shares its history with the
-   * committer. The commit of a deletion omits it, because that commit hands the position over to any successor.
-   */
-  readonly deploymentId: string | undefined;
 };
 
 export function buildOffsetCommits(
   tables: Tables,
-  {
-    id,
-    readerId,
-    isDeleted,
-  }: { readonly id: string; readonly readerId: string; readonly isDeleted: boolean },
+  { id, readerId }: { readonly id: string; readonly readerId: string },
   topicId: string,
   offsets: readonly bigint[],
 ): OffsetCommit[] {
   const { origin } = kafkaProgress(id).start.tryGet(tables, START_OFFSETS_KEY) ?? {};
   const origins = origin?.topicId === topicId ? origin.offsets : [];
-  const deployments = isDeleted ? [] : [...tables.deployments.loaded()].flatMap(([, row]) => row ?? []);
-  const [oldest] = deployments.toSorted((a, b) => a.createdAt - b.createdAt);
-  // Earlier releases read both parts as the reader's ID.
-  const committer = oldest === undefined ? readerId : `${readerId}_${oldest.id}`;
   return offsets.map((offset, partition) => ({
     offset,
-    metadata: `holdfast/${id}/${origins[partition] ?? -1}/${committer}`,
+    metadata: `holdfast/${id}/${origins[partition] ?? -1}/${readerId}`,
   }));
 }
 
 /** Returns undefined if another consumer, or a reset of the group, has set the offset. */
 export function readOffsetMetadata({ metadata }: OffsetCommit): OffsetMetadata | undefined {
-  const [, subscriptionId, origin, readerId, deploymentId] =
-    /^holdfast\/(\w{1,64})\/(-1|\d{1,19})(?:\/([a-f\d]{1,64})(?:_(\w{1,64}))?)?$/.exec(metadata ?? "") ?? [];
+  const [, subscriptionId, origin, readerId] =
+    /^holdfast\/(\w{1,64})\/(-1|\d{1,19})(?:\/(\w{1,64}))?$/.exec(metadata ?? "") ?? [];
   if (subscriptionId === undefined || origin === undefined) return undefined;
-  return { subscriptionId, origin: BigInt(origin), readerId, deploymentId };
+  return { subscriptionId, origin: BigInt(origin), readerId };
 }
 
 /**

@@ -302,7 +302,7 @@ export class Kafka {
     if (stored !== undefined) {
       let isCommitted = false;
       try {
-        await reader.commitFinal(stored, true);
+        await reader.commitFinal(stored);
         isCommitted = true;
       } catch (error) {
         const advice =

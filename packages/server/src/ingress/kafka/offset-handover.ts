@@ -42,14 +42,6 @@ export function previousConsumerGroup(tables: Tables, subscription: StoredSubscr
   return previous && Buffer.from(previous.name.slice(prefix.length), "base64url").toString();
 }
 
-/** Returns true if a deleted subscription has left a position for this group and topic, under any cluster name. */
-export function hasOffsetHandover(tables: Tables, groupId: string, topicId: string): boolean {
-  const suffix = `/${Buffer.from(groupId).toString("base64url")}`;
-  return newestFirst(tables).some(
-    ({ name, start }) => name.endsWith(suffix) && start.final?.topicId === topicId,
-  );
-}
-
 /** Returns the changes that store the start of a new subscription, and that remove the handover that it continues. */
 export function takeOverOffsets(
   tables: Tables,

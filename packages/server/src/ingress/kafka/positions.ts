@@ -1,7 +1,6 @@
 /** Determines the offset at which each partition of a subscription continues, and records the gaps that Kafka has caused. */
 
 import { readOffsetMetadata, startOffset } from "./commit-metadata.ts";
-import { hasOffsetHandover } from "./offset-handover.ts";
 import type { ConsumerConfig } from "./properties.ts";
 import type { KafkaDelivery, KafkaDeliveryDeps, TopicPosition } from "./record-delivery.ts";
 import { kafkaProgress, START_OFFSETS_KEY, type SubscriptionStart } from "./stored-documents.ts";
@@ -74,10 +73,10 @@ async function initialPositions(
 ): Promise<TopicPosition[]> {
   const { client, layout, subscription, delivery, signal } = session;
   const commits = groupId === undefined ? [] : await client.committed(layout);
-  const committed = groupId === undefined ? [] : await groupOffsets(session, groupId, commits);
+  const committed = await groupOffsets(session, commits);
   const isOwnCommit = commits.some((commit) => readOffsetMetadata(commit) !== undefined);
   const startsAtEnd =
-    since !== undefined && (!commits.some(({ offset }) => offset >= 0n) || (hasOffsetReset && !isOwnCommit));
+    since !== undefined && (!committed.some((offset) => offset >= 0n) || (hasOffsetReset && !isOwnCommit));
   const bounds = await client.offsets(layout, startsAtEnd ? "latest" : "earliest");
   // If the topic's end could not be read during the request that created the subscription, it is found by timestamp.
   const isLate = since !== subscription.createdAt || !isCreating();
@@ -97,30 +96,24 @@ async function initialPositions(
 }
 
 /**
- * Returns the offsets at which the group lets a subscription without a predecessor start.
- *
- * If this data shares its history with the subscription that committed, and nothing has recorded that subscription's deletion,
- * a restore has lost it along with its invocations. Reading then starts where it started. Any other subscription was moved, and
- * reading again would repeat its work, so its offset applies. A failure reports both cases.
+ * Returns the offsets at which the group lets a subscription without a predecessor start. The commit of another subscription
+ * can mean a restore or a move, and nothing that is recorded distinguishes them. Reading again would repeat work after a move,
+ * so the offset applies, and a failure reports it. The failure does not name that subscription's first offset: an earlier
+ * subscription can be lost too, and a mirrored cluster does not translate the offsets in metadata.
  */
 async function groupOffsets(
-  { engine: { tables }, subscription, layout, delivery, signal }: KafkaSession,
-  groupId: string,
+  { subscription, delivery, signal }: KafkaSession,
   commits: readonly OffsetCommit[],
 ): Promise<bigint[]> {
   const offsets: bigint[] = [];
   for (const [partition, commit] of commits.entries()) {
     const mark = readOffsetMetadata(commit);
-    const isLost =
-      mark?.deploymentId !== undefined &&
-      tables.deployments.get(mark.deploymentId) !== undefined &&
-      !hasOffsetHandover(tables, groupId, layout.id);
-    offsets.push(isLost ? mark.origin : startOffset(commit, subscription.id));
+    offsets.push(startOffset(commit, subscription.id));
     if (mark === undefined || mark.subscriptionId === subscription.id || commit.offset === 0n) continue;
-    const reason = isLost
-      ? `The subscription ${mark.subscriptionId} committed this offset to the group, but this data is a restore or a copy that lacks it. The records that it delivered are delivered again`
-      : `The subscription ${mark.subscriptionId} committed this offset to the group, but this server has no position for it. ` +
-        "Earlier records are skipped, and later ones are repeated if that subscription has delivered them. After a move from another installation, this is expected and no action is needed. If you have restored a backup and need the earlier records, delete this subscription, reset the group's offsets, and create the subscription again";
+    const reason =
+      `Records before offset ${commit.offset} are skipped: subscription ${mark.subscriptionId} committed it, but this server has no position for the group. ` +
+      "After a move, this is expected and no action is needed. After a restore, their invocations can be missing. " +
+      "To recover them, delete this subscription, reset the group to the first missing offset or the earliest, and recreate it with the same group.id. Later records can repeat";
     await delivery.recordFailure(partition, commit.offset, reason, signal);
   }
   return offsets;

@@ -121,14 +121,14 @@ export class SubscriptionReader {
     if (failing !== undefined) throw new Error(failing.message);
     if (!(await finishesWithin(RESPONSE_MS, this.delivery.flush())))
       throw new Error("The log was not written in time");
-    await this.commitFinal(stored, false);
+    await this.commitFinal(stored);
   }
 
   /**
    * Commits the final offsets of a closed reader, so that another consumer of its group can continue exactly there. Rejects
    * if the commit fails or takes too long. The offsets must be durable.
    */
-  async commitFinal({ topicId, offsets }: TopicOffsets, isDeleted: boolean): Promise<void> {
+  async commitFinal({ topicId, offsets }: TopicOffsets): Promise<void> {
     const { id } = this.#parts.subscription;
     const client = await this.#connect();
     const commit = async (): Promise<void> => {
@@ -141,7 +141,7 @@ export class SubscriptionReader {
         if (subscriptionId !== id && known.offset > (own[partition] ?? 0n))
           throw new GroupAheadError(subscriptionId);
       }
-      await this.#commit(client, layout, own, isDeleted);
+      await this.#commit(client, layout, own);
     };
     try {
       if (!(await finishesWithin(RESPONSE_MS, commit())))
@@ -151,14 +151,9 @@ export class SubscriptionReader {
     }
   }
 
-  #commit(
-    client: TopicClient,
-    layout: TopicLayout,
-    offsets: readonly bigint[],
-    isDeleted = false,
-  ): Promise<void> {
+  #commit(client: TopicClient, layout: TopicLayout, offsets: readonly bigint[]): Promise<void> {
     const { engine, subscription } = this.#parts;
-    const committer = { id: subscription.id, readerId: this.groupWatch.readerId, isDeleted };
+    const committer = { id: subscription.id, readerId: this.groupWatch.readerId };
     return client.commit(buildOffsetCommits(engine.tables, committer, layout.id, offsets));
   }
 
