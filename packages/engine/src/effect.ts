@@ -95,7 +95,6 @@ export type ApplyOutcome =
   | { readonly ok: true; readonly detail?: ApplyOutcomeDetail }
   | { readonly ok: false; readonly code: string; readonly message: string };
 
-/** Details of an accepted record. */
 export type ApplyOutcomeDetail = {
   /** invoke, restart: the id of the invocation, which may have existed already. emit-event: the ID of the event. */
   readonly id?: string;

@@ -240,7 +240,7 @@ export { invocationColumns } from "./tables/invocation-table.ts";
 export type { InvocationColumns } from "./tables/packed-writes.ts";
 export { aliasKey } from "./tables/partition-tables.ts";
 export { firstOffset, splitStreamKey, streamKey } from "./tables/stream-list-tables.ts";
-export { indexSubscribers } from "./tables/subscribers.ts";
+export { indexSubscribers } from "./tables/configuration-indexes.ts";
 export { type RowSource, scanInPages } from "./tables/table.ts";
 export {
   documentKey,

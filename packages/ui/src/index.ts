@@ -22,8 +22,7 @@ export {
   ZoomBar,
   type TimeRange,
 } from "./charts/time-range.tsx";
-export { CopyableCommand } from "./components/command-line.tsx";
-export { CopyButton } from "./components/copy-button.tsx";
+export { CopyableCommand, CopyButton } from "./components/copy-button.tsx";
 export { Dialog, DismissButton } from "./components/dialog.tsx";
 export { EmptyState } from "./components/empty-state.tsx";
 export { DetailList, type DetailRow } from "./components/detail-list.tsx";
@@ -31,7 +30,7 @@ export { fieldValue, Form, TextInput, VERBATIM_TEXT_PROPS } from "./components/f
 export { Icon } from "./components/icon.tsx";
 export { isComposing } from "./components/input-events.ts";
 export { MessageText, TextLink, UserText } from "./components/user-text.tsx";
-export { ConfirmDialog } from "./components/confirm-dialog.tsx";
+export { ConfirmDialog, useConfirmation } from "./components/confirm-dialog.tsx";
 export { REASON_FIELD, ReasonField } from "./components/reason-field.tsx";
 export { Section } from "./components/section.tsx";
 export { Badge, StatusIcon, type StatusIconName, type BadgeState } from "./components/status-badge.tsx";
@@ -43,7 +42,6 @@ export {
   type TimeScale,
   type TimelineSpan,
 } from "./charts/timeline.tsx";
-export { useConfirmation } from "./components/use-confirmation.tsx";
 export {
   renderPage,
   type NavigationCount,

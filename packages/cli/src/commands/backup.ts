@@ -1,5 +1,7 @@
+import { once } from "node:events";
 import { existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { PassThrough } from "node:stream";
 
 import { formatBytes, escapeLine } from "@holdfast/protocol";
 import { DirectoryLockedError } from "@holdfast/server";
@@ -11,6 +13,8 @@ import {
   isS3Address,
   writeBackupFile,
   type PackedBackup,
+  unpackBackup,
+  type BackupManifest,
 } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../cli-error.ts";
@@ -27,7 +31,6 @@ import type { Output } from "../output/output.ts";
 import { programVersion } from "../program-version.ts";
 import { toBackupError } from "../server/backup-failure.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { verifyBackupStream } from "../shared/verify-backup.ts";
 
 const STDOUT = "-";
 const PROGRESS_BYTES = 32 * 1024 * 1024;
@@ -186,4 +189,31 @@ async function* withProgress(
     reported = done;
     out.progress(`${formatBytes(done)} of ${formatBytes(bytes)}`);
   }
+}
+
+type VerifiedBackup = {
+  readonly contents: AsyncGenerator<Uint8Array, void, undefined>;
+  /** Resolves once the whole backup has been read and verified. */
+  readonly manifest: Promise<BackupManifest>;
+};
+
+/** Verifies a backup while it is being streamed. Reading `contents` throws if the backup is damaged or truncated. */
+function verifyBackupStream(contents: AsyncIterable<Uint8Array>): VerifiedBackup {
+  const seen = new PassThrough({ highWaterMark: 1 });
+  const manifest = unpackBackup(seen, { onManifest: () => undefined, onFile: () => () => undefined });
+  // The reader of `contents` receives the error.
+  manifest.catch(() => undefined);
+  async function* pass(): AsyncGenerator<Uint8Array, void, undefined> {
+    try {
+      for await (const chunk of contents) {
+        if (!seen.write(chunk)) await Promise.race([once(seen, "drain"), manifest]);
+        yield chunk;
+      }
+      seen.end();
+      await manifest;
+    } finally {
+      seen.destroy();
+    }
+  }
+  return { contents: pass(), manifest };
 }

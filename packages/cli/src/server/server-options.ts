@@ -24,11 +24,9 @@ export const serverOptions = {
   set: listOption("KEY=VALUE", "override a setting (see docs/reference/configuration.md)"),
 } as const satisfies OptionSpecs;
 
-export type ServerOptionValues = OptionValues<typeof serverOptions>;
-
 /** Loads the configuration. Arguments override environment variables, which override the file. */
 export function loadServerConfig(
-  options: ServerOptionValues & { readonly partitions?: string | undefined },
+  options: OptionValues<typeof serverOptions> & { readonly partitions?: string | undefined },
   environment: Environment,
   defaults: { readonly data?: string } = {},
 ): LoadedConfig {

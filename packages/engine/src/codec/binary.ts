@@ -214,7 +214,6 @@ export class BinaryWriter {
     return withReferences(this.takeShared(), references);
   }
 
-  /** Empties the writer. */
   clear(): void {
     this.#length = 0;
     if (this.#referencedBytes > 0) this.#references = [];

@@ -54,19 +54,24 @@ import type {
 } from "../rows.ts";
 import { defaultApplySettings, type ApplySettings } from "../settings.ts";
 import { hasBehavior, type EditionBehavior } from "../versions.ts";
+import {
+  indexLimitRules,
+  type LimitRuleIndex,
+  indexSubscribers,
+  type Subscriber,
+  indexTagSources,
+  type TagSources,
+} from "./configuration-indexes.ts";
 import { DeadlockTables } from "./deadlock-tables.ts";
 import { EventTables } from "./event-tables.ts";
 import { resolveHandlerSettings } from "./handler-settings.ts";
 import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
-import { indexLimitRules, type LimitRuleIndex } from "./limit-rule-index.ts";
 import { PackedWrites } from "./packed-writes.ts";
 import { PartitionTables } from "./partition-tables.ts";
 import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
 import { StreamListTables } from "./stream-list-tables.ts";
-import { indexSubscribers, type Subscriber } from "./subscribers.ts";
 import { type CheckpointedTable, metaTable, type RowSource, simpleTable, Table } from "./table.ts";
-import { indexTagSources, type TagSources } from "./tag-sources.ts";
 import { TaskTable } from "./task-table.ts";
 
 /** The newest revision of a service, which serves new invocations. */

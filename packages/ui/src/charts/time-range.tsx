@@ -22,7 +22,6 @@ export function parseTimeRange(query: Route["query"], fallback: RangePreset): Ti
   return { last: RANGE_PRESETS.find((preset) => preset === query["last"]) ?? fallback };
 }
 
-/** Returns the URL query for a range. */
 export function rangeToQuery(range: TimeRange): Readonly<Record<string, string>> {
   return "last" in range ? range : { from: String(range.from), to: String(range.to) };
 }

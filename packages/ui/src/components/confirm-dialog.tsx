@@ -1,6 +1,6 @@
 /** A confirmation dialog for actions that affect other people. It describes what will happen. */
 import type { ComponentChildren, JSX } from "preact";
-import { useId } from "preact/hooks";
+import { useId, useState } from "preact/hooks";
 
 import { Dialog, DismissButton } from "./dialog.tsx";
 import { fieldValue, Form } from "./form.tsx";
@@ -44,4 +44,39 @@ export function ConfirmDialog(props: ConfirmDialogProps): JSX.Element {
       </Form>
     </Dialog>
   );
+}
+
+type Request = {
+  readonly title: string;
+  /** The consequences of the action. */
+  readonly text: string;
+  readonly details?: ComponentChildren;
+  readonly yes: string;
+  readonly onYes: () => void;
+};
+
+type Confirmation = {
+  /** Opens the dialog. Later renders do not change the request, so the user confirms the state that they saw. */
+  readonly ask: (request: Request) => void;
+  /** Render this outside any form. */
+  readonly dialog: JSX.Element | undefined;
+};
+
+export function useConfirmation(): Confirmation {
+  const [request, setRequest] = useState<Request>();
+  return {
+    ask: setRequest,
+    dialog: request && (
+      <ConfirmDialog
+        title={request.title}
+        yes={request.yes}
+        isFinal
+        onYes={request.onYes}
+        onEnd={() => setRequest(undefined)}
+      >
+        <p>{request.text}</p>
+        {request.details}
+      </ConfirmDialog>
+    ),
+  };
 }

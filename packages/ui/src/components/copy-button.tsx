@@ -19,3 +19,12 @@ export function CopyButton({ text }: { readonly text: string }): JSX.Element | n
     </button>
   );
 }
+
+export function CopyableCommand({ command }: { readonly command: string }): JSX.Element {
+  return (
+    <div class="command-line">
+      <code dir="ltr">{command}</code>
+      <CopyButton text={command} />
+    </div>
+  );
+}

@@ -1,6 +1,6 @@
 import type { ComponentChildren, JSX } from "preact";
 
-import { CopyableCommand } from "./command-line.tsx";
+import { CopyableCommand } from "./copy-button.tsx";
 import { Icon, type IconName } from "./icon.tsx";
 
 type EmptyStateProps = {

@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { CopyableCommand } from "../components/command-line.tsx";
+import { CopyableCommand } from "../components/copy-button.tsx";
 import { Icon } from "../components/icon.tsx";
 import { Badge, type BadgeState } from "../components/status-badge.tsx";
 import { TextLink } from "../components/user-text.tsx";

@@ -20,7 +20,6 @@ export function applyReschedule(attempt: CommandContext, command: RescheduleComm
   return undefined;
 }
 
-/** Reschedules an invocation, and returns the result of the command. */
 export function rescheduleResult(context: ApplyContext, id: string, startAt: number): Result {
   const outcome = rescheduleInvocation(context, id, startAt);
   if (outcome.ok) return { kind: "void" };

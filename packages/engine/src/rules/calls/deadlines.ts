@@ -54,7 +54,6 @@ export function removeOperation(context: ApplyContext, row: Invocation, completi
   row.open.delete(completionId);
 }
 
-/** Returns the options that the callee stores. */
 export function calleeQueueOptions({
   type,
   queueing,

@@ -58,7 +58,6 @@ export function journaledCallees(
   return ids;
 }
 
-/** Returns the tasks that kill the invocations that `row` created. */
 export function calleeKillTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
   const tasks = toKillTasks("kill-created", row.id, unconfirmedCallees(tables, row));
   if (!needsKillJournalScan(row))

@@ -7,7 +7,6 @@ export type PausableWork<Result> = Generator<number, Result, void>;
 /** The cost of reading a row, which may be in the store. */
 export const ROW_READ_COST = 10;
 
-/** Runs a computation without pausing. */
 export function runToCompletion<Result>(work: PausableWork<Result>): Result {
   for (;;) {
     const step = work.next();

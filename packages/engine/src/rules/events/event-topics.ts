@@ -11,6 +11,7 @@ import type {
 import { COORDINATOR } from "../../partition-placement.ts";
 import { defaultApplySettings } from "../../settings.ts";
 import { findCancelList } from "../../tables/cancel-on-index.ts";
+import type { Subscriber } from "../../tables/configuration-indexes.ts";
 import {
   eventIdKey,
   eventKey,
@@ -19,7 +20,6 @@ import {
   splitTopicKey,
   topicKey,
 } from "../../tables/event-tables.ts";
-import type { Subscriber } from "../../tables/subscribers.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { setTimer, timeAfter } from "../core/timers.ts";

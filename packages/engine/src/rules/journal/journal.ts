@@ -74,7 +74,6 @@ export function appendNotification(
   if (notification.type === MessageType.CallCompletion && countEndedCall(row)) endCalleeWait(context, row);
 }
 
-/** Ends the wait of a failed invocation for its callees. */
 export function endCalleeWait(context: ApplyContext, row: Invocation): void {
   const completionId = closeCalleeWait(context, row);
   if (completionId === undefined) return;
@@ -91,7 +90,6 @@ function isAwaited(row: Invocation, notification: Notification): boolean {
   return awaiting.namedSignals.some(([name]) => name === notification.signalName);
 }
 
-/** Completes a command immediately. */
 export function completeCommand(
   context: ApplyContext,
   row: Invocation,

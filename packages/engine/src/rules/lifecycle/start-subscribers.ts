@@ -139,7 +139,6 @@ function addToBatch(
   if (batch.events.length >= size) startEventBatch(context, key);
 }
 
-/** Starts the handler of a batch with the events that the batch has collected. */
 export function startEventBatch(context: ApplyContext, key: string): void {
   const { batches } = context.tables.events;
   const batch = must(batches.get(key), key);

@@ -53,7 +53,6 @@ export function periodOfAllRuns(row: Readonly<ScheduleRow>, now: number): Schedu
   return { from, until: Math.min(until, now + 1) };
 }
 
-/** The periods of the occurrences that are waiting. */
 export function queuedRunPeriods(row: Readonly<ScheduleRow>): ScheduleRunPeriod[] {
   return unstartedRuns(row).flatMap(({ due, covers }) =>
     covers === undefined ? [] : { from: due, ...covers },
