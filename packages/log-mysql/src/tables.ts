@@ -39,7 +39,6 @@ export type TableNames = Readonly<
 /** The maximum size of one value, in bytes. It is well below the smallest supported `max_allowed_packet`. */
 export const BLOB_PART_BYTES: number = 2 * 1024 * 1024;
 
-/** The comment that identifies the log's tables. */
 const COMMENT = "Holdfast shared log";
 
 export function tableNames(prefix: string): TableNames {

@@ -39,7 +39,6 @@ export type SharedCheckpointsOptions = CheckpointCatalogOptions & {
   readonly logBytesMax?: number | undefined;
 };
 
-/** The source from which the leader writes checkpoints. */
 export type CheckpointSource = {
   readonly log: SharedLog;
   readonly store?: Pick<CheckpointStore, "verify">;

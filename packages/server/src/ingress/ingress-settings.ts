@@ -38,7 +38,6 @@ export type IngressSettings = {
   readonly hasLeader?: (partition: number) => boolean;
 };
 
-/** The default limits on the contents of one call. */
 export const defaultCallLimits = {
   bodyBytesMax: 10 * 1024 * 1024,
   keyBytesMax: 2 * 1024,

@@ -13,7 +13,6 @@ const COMPARISONS: ReadonlySet<string> = new Set(["=", "==", "<>", "!=", "<", ">
 const CONDITIONS: ReadonlySet<string> = new Set(
   "and between exists glob in is isnull like ilike match not notnull or regexp true false".split(" "),
 );
-/** Keywords that end a column list. */
 const LIST_ENDS: ReadonlySet<string> = new Set([
   "from",
   "union",

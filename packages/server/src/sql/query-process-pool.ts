@@ -14,9 +14,7 @@ const IDLE_MS = 30_000;
 
 export type QueryPoolOptions = {
   readonly limits: QueryLimits;
-  /** The maximum number of concurrent queries. */
   readonly runningMax: number;
-  /** The maximum number of queued queries. */
   readonly waitingMax: number;
   /** The program that runs queries. Defaults to the built-in one. */
   readonly program?: QueryProgram;

@@ -27,6 +27,7 @@ import {
   serverProblems,
   versionMarkerUsage,
   VersionWatch,
+  webhookQueueProblems,
 } from "../../admin/index.ts";
 import {
   EXIT_SOFTWARE_ERROR,
@@ -36,7 +37,13 @@ import {
   systemClock,
   writeMetrics,
 } from "../../base/index.ts";
-import type { Kafka, Outbox } from "../../ingress/index.ts";
+import {
+  type Kafka,
+  type Outbox,
+  defaultCallLimits,
+  WebhookQueue,
+  WebhookQueueWorker,
+} from "../../ingress/index.ts";
 import {
   createEndpoints,
   embeddedLogOptions,
@@ -51,10 +58,10 @@ import {
   warnOfMissingUnits,
   warnOfStoredSchedules,
 } from "../../runtime/index.ts";
+import { ProblemLog } from "../standalone/problem-log.ts";
 import { openConsole, type ConsoleOptions } from "./embedded-console.ts";
 import { localSubscriptions, openKafka, type KafkaOptions } from "./embedded-kafka.ts";
 import { openOutbox, type OutboxOptions } from "./embedded-outbox.ts";
-import { openWebhookQueue } from "./embedded-webhook-queue.ts";
 import { LocalClient } from "./local-client.ts";
 
 export type HoldfastOptions = {
@@ -335,4 +342,29 @@ export class Holdfast extends LocalClient {
 function exitWith(reason: Error): void {
   console.error(`holdfast: stopped: ${escapeLine(reason.message)}`);
   process.exit(EXIT_SOFTWARE_ERROR);
+}
+
+/**
+ * An embedded engine has no ingress, but it processes the webhook deliveries that a server has queued in its directory, until
+ * `opened` is disposed. A console reports problems itself.
+ */
+function openWebhookQueue(
+  engine: Engine,
+  { onWarning, hasConsole }: { readonly onWarning: (message: string) => void; readonly hasConsole: boolean },
+  opened: AsyncDisposableStack,
+): WebhookQueue {
+  const queue = new WebhookQueue(engine);
+  if (queue.select().length + queue.unreadable.length === 0) return queue;
+  const onInternalError = (error: unknown): void =>
+    onWarning(`A queued webhook could not be processed: ${String(error)}`);
+  opened.use(
+    new WebhookQueueWorker(engine, queue, { jsonDepthMax: defaultCallLimits.jsonDepthMax, onInternalError }),
+  );
+  if (hasConsole) return queue;
+  const log = new ProblemLog(
+    () => webhookQueueProblems(queue, engine.now()),
+    ({ message }, lastedMs) => onWarning(lastedMs === undefined ? message : `Resolved: ${message}`),
+  );
+  opened.defer(() => log.close());
+  return queue;
 }

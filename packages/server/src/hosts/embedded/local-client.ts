@@ -50,6 +50,13 @@ import {
   type StreamTokenOptions,
   type SubmitArgs,
   warnOfUnknownOptions,
+  readAbandonedSteps,
+  toStopDetails,
+  type CancelReason,
+  type Failure,
+  scheduleJson,
+  stringifyRequest,
+  type ScheduleInfo,
 } from "@holdfast/protocol";
 
 import {
@@ -60,6 +67,7 @@ import {
   readAction,
   readFilter,
   withWaitReasons,
+  ScheduleOperations,
 } from "../../admin/index.ts";
 import { checkEncoded } from "../../base/index.ts";
 import {
@@ -86,15 +94,12 @@ import {
   resumeRule,
   sendEvent,
   sendEvents,
+  withScheduleName,
 } from "../../runtime/index.ts";
-import { InvocationFailedError } from "./invocation-failed-error.ts";
 import { toRuleChanges, type LimitRules } from "./limit-rules.ts";
 import { prepareEvent, prepareEvents, prepareLocalInput, warnOfServerHeaders } from "./local-input.ts";
 import { LocalPromise } from "./local-promise.ts";
-import { localSchedules } from "./local-schedules.ts";
 import { localStreamName, LocalStreams } from "./local-streams.ts";
-
-export { InvocationFailedError };
 
 export type LocalCallOptions = FlowControl &
   QueueOptions & {
@@ -599,4 +604,65 @@ async function* eachInvocation(
       if (summary !== undefined) yield summary;
     }
   }
+}
+
+/** Thrown when an invocation failed, was cancelled or was killed. */
+export class InvocationFailedError extends Error {
+  override readonly name = "InvocationFailedError";
+  /** The code of the handler's `TerminalError`. Defaults to `status`. */
+  readonly code: string | number;
+  /** An HTTP status code. It is 500 unless the handler set another, and 409 for cancelled and killed invocations. */
+  readonly status: number;
+  readonly invocationId: string;
+  /** The name of the error that the handler threw, e.g. "TerminalError". */
+  readonly errorName: string;
+  /** The data of the handler's `TerminalError`. */
+  readonly data: unknown;
+  /** Why the invocation was cancelled, if it was. */
+  readonly cancelReason: CancelReason | undefined;
+  /** The steps that were still running when the invocation failed. */
+  readonly abandonedSteps: readonly string[];
+
+  constructor(invocationId: string, failure: Failure) {
+    super(failure.message);
+    const metadata = new Map(failure.metadata ?? []);
+    const data = metadata.get("holdfast.data");
+    this.code = metadata.get("holdfast.code") ?? failure.code;
+    this.status = failure.code;
+    this.cancelReason = toStopDetails(failure).cancelReason;
+    this.abandonedSteps = readAbandonedSteps(failure);
+    this.invocationId = invocationId;
+    this.errorName = metadata.get("holdfast.name") ?? "TerminalError";
+    this.data = data === undefined ? undefined : decodeValue(new TextEncoder().encode(data));
+  }
+}
+
+/**
+ * Creates the schedule API. `create` and `update` also pass the schedule's warnings to `warn`, because callers rarely
+ * inspect the return value. Requests are converted to the form that they would have over HTTP.
+ */
+function localSchedules(engine: EngineAccess, warn: (message: string) => void): Schedules {
+  const operations = new ScheduleOperations(engine);
+  const reported = (info: ScheduleInfo): ScheduleInfo => {
+    for (const warning of info.warnings ?? []) warn(withScheduleName(info.name, warning));
+    return cloneJson(info);
+  };
+  return {
+    create: async (name, { service, handler }, options) =>
+      reported(await operations.create(cloneJson({ ...scheduleJson(options), name, service, handler }))),
+    get: async (name) => cloneJson(await operations.get(name)),
+    list: async (filter) => cloneJson(await operations.list(filter)),
+    update: async (name, changes) =>
+      reported(await operations.update(name, cloneJson(scheduleJson(changes)))),
+    pause: async (name, reason) => cloneJson(await operations.pause(name, { reason })),
+    resume: async (name) => cloneJson(await operations.resume(name, {})),
+    run: (name, options) => operations.run(name, options),
+    backfill: async (name, request) => operations.backfill(name, cloneJson(request)),
+    delete: (name) => operations.delete(name),
+  };
+}
+
+/** Copies a value through JSON, so that dates become strings and the application shares no object with the engine's tables. */
+function cloneJson<Value extends object>(value: Value): Value {
+  return JSON.parse(stringifyRequest(value)) as Value;
 }

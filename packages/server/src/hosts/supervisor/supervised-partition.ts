@@ -8,8 +8,7 @@ import type { ClusterNode, PartitionLeader } from "../../cluster/index.ts";
 import type { Recovery } from "../../runtime/index.ts";
 import type { SiblingNotice } from "../standalone/partition-host.ts";
 import { PartitionStartError } from "./partition-start-error.ts";
-import { MISSED_PINGS_MAX, PingWatch } from "./ping-watch.ts";
-import { watchCpuActivity } from "./process-activity.ts";
+import { MISSED_PINGS_MAX, PingWatch, watchCpuActivity } from "./ping-watch.ts";
 import type {
   MessageFromProcess,
   Port,

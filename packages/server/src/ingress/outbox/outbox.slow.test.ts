@@ -16,8 +16,7 @@ import { defaultCallLimits } from "../ingress-settings.ts";
 import { outboxConnection, readOutboxAddress } from "./outbox-connection.ts";
 import { OutboxConsumer } from "./outbox-consumer.ts";
 import { OutboxTable } from "./outbox-table.ts";
-import { checkOutbox, Outbox, outboxProblems } from "./outbox.ts";
-import { OutboxRowCounter } from "./row-counter.ts";
+import { checkOutbox, Outbox, outboxProblems, OutboxRowCounter } from "./outbox.ts";
 
 it("a row that was started but not deleted does not start again a year later, but a new row with its id does", async (t) => {
   const path = join(temporaryDirectory(t), "shop.db");
