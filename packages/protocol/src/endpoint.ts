@@ -57,6 +57,8 @@ export interface LogEntry {
   readonly handler: string;
   readonly key: string;
   readonly attempt: number;
+  /** The string `code` of the error, for a failed execution of a step with `retry`, an unhandled rejection or a listener. */
+  readonly errorCode?: string;
 }
 
 export type LogSink = (entry: LogEntry) => void;

@@ -293,7 +293,7 @@ export function logFailedAttempt(logged: LogContext, { message, stacktrace }: Er
 }
 
 export function logError(logged: LogContext, what: string, error: unknown): void {
-  log(logged, `${what}: ${formatError(errorText(error), errorStack(error))}`);
+  log(logged, `${what}: ${formatError(errorText(error), errorStack(error))}`, "error", error);
 }
 
 /**
@@ -340,10 +340,17 @@ export function firstUserFrame(stack: string): string | undefined {
 
 const FOREIGN_FRAME = /[/\\]holdfast[/\\]dist[/\\]|\bnode:|<anonymous>/;
 
-function log({ start, environment }: LogContext, message: string, level: LogEntry["level"] = "error"): void {
+function log(
+  { start, environment }: LogContext,
+  message: string,
+  level: LogEntry["level"] = "error",
+  error?: unknown,
+): void {
   const { invocationId, service, handler, key, attempt } = start;
   try {
-    environment.log({ level, message, fields: undefined, invocationId, service, handler, key, attempt });
+    const entry = { level, message, fields: undefined, invocationId, service, handler, key, attempt };
+    const code = isError(error) && "code" in error ? error.code : undefined;
+    environment.log(typeof code === "string" ? { ...entry, errorCode: code } : entry);
   } catch {
     // The user's log sink threw. That must not affect the invocation.
   }

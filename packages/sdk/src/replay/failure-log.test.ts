@@ -64,6 +64,17 @@ test("each failed execution of a step is logged, and the successful one is not",
   );
 });
 
+test("the entry for a failed execution has the error's code, if it is a string", async () => {
+  const codes = ["busy", 5, undefined];
+  const ask = ({ attempt }) => Promise.reject(Object.assign(new Error("no"), { code: codes[attempt - 1] }));
+  const { engine, logged } = drive((ctx) => ctx.run("ask", ask, { retry: { attempts: 4 } }));
+  await engine.run();
+  assert.deepEqual(
+    logged.map(({ errorCode }) => errorCode),
+    ["busy", undefined, undefined],
+  );
+});
+
 test("a log sink that throws does not prevent the attempt from ending", async () => {
   const { engine } = drive(fail, { session: { log: fail } });
   assert.match(errorIn(await engine.attempt()).message, /no answer/);
