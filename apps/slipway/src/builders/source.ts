@@ -117,7 +117,7 @@ export async function readFolderSettings(
   onWarning: (warning: string) => void,
 ): Promise<Readonly<Record<string, unknown>>> {
   requireDirectory(directory);
-  const { readImageSettings } = await import("./dockerfile/image-build.ts");
+  const { readImageSettings } = await import("./image-settings.ts");
   const settings = readImageSettings(directory);
   for (const warning of duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE)))) onWarning(warning);
   return settings;

@@ -2,6 +2,7 @@ import type { InvocationSummary } from "@holdfast/server";
 
 import { isStoreOutage } from "../database/step-recorder.ts";
 import type { StepTable } from "../database/tables.ts";
+import { FIND_UPLOAD_STEP } from "../workflows/deployment.ts";
 
 /** An internal Slipway error that blocks a deployment's workflow. The workflow is either retrying or waiting for an operator. */
 export interface WorkflowProblem {
@@ -30,7 +31,9 @@ export function workflowProblem(
   if (!isPaused && nextRetryAt === undefined && ENDS_OF_SLIPWAY.includes(lastFailure.errorCode ?? ""))
     return undefined;
   const next = !isPaused && nextRetryAt !== undefined ? { nextTryAt: Date.parse(nextRetryAt) } : {};
-  const failedStep = lastFailure.relatedEntry?.name;
+  const entry = lastFailure.relatedEntry?.name;
+  // `Uploads.find` also runs outside the workflow, and records its executions as the step "upload".
+  const failedStep = entry === FIND_UPLOAD_STEP ? "upload" : entry;
   const last = steps.findLast((step) => step.name === failedStep && step.status !== "begun");
   const outage = last !== undefined && isStoreOutage(last) ? { storeOutage: last.note ?? "" } : {};
   return { message: lastFailure.message, isPaused, ...next, ...outage };

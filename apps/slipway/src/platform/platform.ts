@@ -6,7 +6,6 @@ import { Holdfast } from "@holdfast/server";
 import { findSource, requireBuildPlan } from "../builders/source.ts";
 import { TrafficHistory } from "../database/traffic-history.ts";
 import type { ImageService } from "../images/image-service.ts";
-import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { TokenScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "../operations/dependencies.ts";
 import type { StartedDeployment } from "../operations/deployments.ts";
@@ -140,9 +139,9 @@ export class Platform extends Operations {
       limits: { crashesMax: CRASHES_MAX },
       // Do not wait for running steps on shutdown. Steps are safe to repeat, and builds can take a long time.
       drainTimeout: 0,
-      log: ({ service, key, message }) => {
+      log: ({ service, key, message, errorCode }) => {
         // Do not warn about store outages. They are already shown as failed attempts of the affected step.
-        if (!message.includes(StoreUnavailableError.name)) events.onWarning(`${service}/${key}: ${message}`);
+        if (errorCode !== "store_unavailable") events.onWarning(`${service}/${key}: ${message}`);
       },
       onWarning: events.onWarning,
     });

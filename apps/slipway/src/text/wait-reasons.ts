@@ -13,9 +13,6 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
     const next =
       trouble.nextTryAt === undefined ? "" : ` Retrying ${formatRelative(trouble.nextTryAt, now)}.`;
     if (!trouble.isPaused && trouble.storeOutage !== undefined) return `${trouble.storeOutage}${next}`;
-    // The step that polls the store for an upload has no row, so its failures have no code.
-    if (!trouble.isPaused && status === "awaiting_upload")
-      return `Cannot check for the source upload: ${trouble.message.replace(/\.$/, "")}.${next}`;
     return `Internal Slipway error: ${trouble.message}.${trouble.isPaused ? " The deployment is paused until an operator resumes it." : next}`;
   }
   if (status === "building" && detail.steps.at(-1)?.name === "fetch")

@@ -46,6 +46,7 @@ export interface DeployResult {
   readonly previous?: string;
 }
 
+export const FIND_UPLOAD_STEP = "look for the upload";
 /** The intervals between polls for the upload, in case its completion notification was lost. */
 const UPLOAD_WAITS = ["30s", "90s", "8m", "20m", "30m"] as const;
 /**
@@ -135,7 +136,7 @@ async function awaitSource(ctx: Ctx, deps: Dependencies, deployment: string): Pr
       throw new TerminalError(uploaded.error.message, { code: "source_not_found", status: 422 });
     }
     const findUpload = withStoreRetry(STORE_RETRY.attempts, () => deps.uploads.find(deployment));
-    const found = await ctx.run("look for the upload", findUpload, { retry: STORE_RETRY });
+    const found = await ctx.run(FIND_UPLOAD_STEP, findUpload, { retry: STORE_RETRY });
     if (found !== null) return ctx.run("source", () => recordSource(deps, deployment, found));
   }
   throw new TerminalError("The source did not arrive within an hour.", {

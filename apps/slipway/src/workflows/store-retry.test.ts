@@ -66,6 +66,21 @@ it("a built deployment waits for the store without blocking a rollback", async (
   assert.equal((await world.views.deployment(fourth)).failure.code, "store_unavailable");
 });
 
+it("a failed check for the upload is a store outage only if the store failed", async () => {
+  for (const [error, reason] of [
+    [AWAY, /^The store is away\. Retrying/],
+    [new Error("No such table"), /^Internal Slipway error: .*No such table/],
+  ] as const) {
+    await using world = await TestSlipway.open();
+    const recorder = new DbStepRecorder(world.machine);
+    const id = await world.begin({ source: { kind: "upload", upload: "u1" }, tree: undefined });
+    world.machine.uploads.find = (deployment) =>
+      recorder.record({ deployment, name: "upload", key: "upload" }, () => Promise.reject(error));
+    await world.advance("5m");
+    assert.match(waitingReason(await world.views.deployment(id), 0), reason);
+  }
+});
+
 it("a version that cannot be unpacked eventually fails", async () => {
   await using world = await TestSlipway.open();
   world.machine.regions[0].prepare = () => Promise.reject(new Error("The stored tree is damaged."));

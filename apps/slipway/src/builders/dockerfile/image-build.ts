@@ -17,18 +17,16 @@ import { inspectImage } from "../../images/inspect-image.ts";
 import { digestHex, parseManifest, type ImageReader, type ImageManifest } from "../../images/manifests.ts";
 import type { RegistryLogins } from "../../images/registry-logins.ts";
 import { registryUnavailable } from "../../images/registry-session.ts";
-import { duplicateKeyWarnings, SETTINGS_FILE, parseRawSettings } from "../../model/app-settings.ts";
+import { duplicateKeyWarnings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import { formatImageName, isLocalRegistry, parseImageName } from "../../model/image-name.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
-import { invalidPatch, PATCH_FILE } from "../../model/patch/cluster-patch.ts";
-import { readPatch } from "../../model/patch/read-patch.ts";
 import { encodedLogin } from "../../model/registry-credentials.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
 import { readChunks } from "../../storage/folder-blobs.ts";
 import { BUILD_DIR_VARIABLE, cacheScope } from "../build-environment.ts";
 import type { BuildLog } from "../build-log.ts";
-import { parsePatchYaml } from "../patch-yaml.ts";
+import { readImageSettings } from "../image-settings.ts";
 import { type BuildState, runBuildStep } from "../run-step.ts";
 import { quotePosix } from "../shell-quoting.ts";
 import { unsetVariablesWarning } from "../unset-variables.ts";
@@ -44,7 +42,6 @@ import { hasUncacheableOnbuild, printWithCacheKeys } from "./layer-cache-keys.ts
 import { inspectOnbuild } from "./onbuild-triggers.ts";
 import { EMPTY_BUILD_CONTEXT, findUnknownUser } from "./stage-state.ts";
 
-const PATCH_KB_MAX = 1_024;
 /**
  * The arguments of the build command. They select the Docker image format, because only that format preserves SHELL,
  * HEALTHCHECK and ONBUILD. Image tags are mutable, so every build resolves the tags of its base images again.
@@ -478,31 +475,4 @@ export async function baseImageLogins(logins: RegistryLogins, bases: readonly Ba
     auths[registry] ??= auths[name];
   }
   return { content: JSON.stringify({ auths }), warnings: [...warnings] };
-}
-
-/**
- * Returns the settings in a directory's slipway.json. The documents of the patch file next to it become the "kubernetes"
- * setting.
- *
- * @throws TerminalError "settings_invalid".
- */
-export function readImageSettings(directory: string): Readonly<Record<string, unknown>> {
-  const settings = parseRawSettings(readText(join(directory, SETTINGS_FILE)));
-  const path = join(directory, PATCH_FILE);
-  if (fileSize(path) > PATCH_KB_MAX * 1_024)
-    throw invalidPatch([`the file is larger than ${PATCH_KB_MAX} KB. Shorten it.`]);
-  const yaml = readText(path);
-  if (yaml === undefined) return settings;
-  if (settings["kubernetes"] !== undefined)
-    throw invalidPatch([`${SETTINGS_FILE} also has the setting "kubernetes". Keep only one of them.`]);
-  return { ...settings, kubernetes: readPatch(parsePatchYaml(yaml)) };
-}
-
-/** Returns the file size, or 0 if `readText` would find no file, as with a circular link. */
-function fileSize(path: string): number {
-  try {
-    return statSync(path).size;
-  } catch {
-    return 0;
-  }
 }

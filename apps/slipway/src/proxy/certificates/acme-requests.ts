@@ -95,8 +95,8 @@ export class AcmeRequests {
         return await current.run(this, call);
       } catch (error) {
         if (!(error instanceof OrderError)) throw notAcmeError(errorReason(error));
-        const { kind, afterMs = 0 } = error.trouble;
-        const isPassing = kind !== "refused" && error.message !== SILENT && afterMs <= PAUSE_MS_MAX;
+        const { kind, afterMs = 0, isAborted = false } = error.trouble;
+        const isPassing = kind !== "refused" && !isAborted && afterMs <= PAUSE_MS_MAX;
         if (!isPassing || attempts === ATTEMPTS_MAX) throw error;
         await sleep(Math.max(afterMs, attempts * this.#timeouts.pauseMs), undefined, {
           signal: this.#signal,
@@ -147,8 +147,6 @@ interface AcmeResponse {
   readonly data: unknown;
 }
 
-const SILENT = "The certificate authority did not respond.";
-
 /** Creates the error for a problem document (RFC 8555, 6.7), or for whatever the authority sent instead. */
 export function acmeProblemError(problem: unknown, afterMs?: number): OrderError {
   const { type = "", detail = type || "no reason given" } = parseProblem(problem);
@@ -176,7 +174,10 @@ export function notAcmeError(detail: string): OrderError {
 function noResponseError(error: unknown): OrderError {
   // Ignore `cause`. In the HTTP client's errors, it only repeats the message.
   const { code = "", message: reported = "" } = error as Partial<NodeJS.ErrnoException>;
-  if (code === "ERR_CANCELED") return new OrderError(SILENT, { kind: "outage", hint: SERVER_HINT });
+  if (code === "ERR_CANCELED") {
+    const problem = { kind: "outage", hint: SERVER_HINT, isAborted: true } as const;
+    return new OrderError("The certificate authority did not respond.", problem);
+  }
   if (code === "ERR_BAD_RESPONSE") return notAcmeError("it is truncated or too long");
   const hint = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code) ? TRUST_HINT : SERVER_HINT;
   const message = `The certificate authority is unreachable: ${oneLine(reported) || code}`;

@@ -23,6 +23,8 @@ interface OrderProblem {
   readonly hint: string;
   /** The delay that the authority requested. */
   readonly afterMs?: number | undefined;
+  /** True if the request timed out or was aborted. */
+  readonly isAborted?: boolean;
 }
 
 export class OrderError extends Error {

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readImageSettings } from "../../builders/dockerfile/image-build.ts";
+import { readImageSettings } from "../../builders/image-settings.ts";
 import { parseSettings } from "../../model/app-settings.ts";
 import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import { patchReferences } from "../../model/patch/kubernetes-references.ts";

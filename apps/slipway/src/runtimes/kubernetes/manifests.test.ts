@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readImageSettings } from "../../builders/dockerfile/image-build.ts";
+import { readImageSettings } from "../../builders/image-settings.ts";
 import { parseSettings } from "../../model/app-settings.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
 import { patchDocumentSchema } from "../../model/patch/allowed-fields.ts";

@@ -137,10 +137,10 @@ export class PodLogs {
       isNew = true;
       if (time > copy.cursor) copy.cursor = time;
       const at = Date.parse(time) || undefined;
-      const args = line.subarray(time.length + 1);
+      const content = line.subarray(time.length + 1);
       this.#files
         .get(copy.path)
-        ?.write(args.at(-1) === 10 ? args : Buffer.concat([args, Buffer.from("\n")]), at);
+        ?.write(content.at(-1) === 10 ? content : Buffer.concat([content, Buffer.from("\n")]), at);
     }
   }
 }

@@ -95,7 +95,7 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
       <DeletionNoticeByName project={project} />
       <RollbackNotice deployment={deployment} class="notice retry" />
       <Failure deployment={deployment} />
-      <InternalError deployment={deployment} />
+      <WorkflowProblemNotice deployment={deployment} />
       {[deployment.notes ?? [], deployment.filesWarning ?? []].flat().map((note) => (
         <p key={note} class="notice">
           <UserText>{note}</UserText>
@@ -192,16 +192,17 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
   );
 }
 
-function InternalError({
+function WorkflowProblemNotice({
   deployment: { trouble },
 }: {
   readonly deployment: DeploymentDetail;
 }): JSX.Element | null {
   if (trouble === undefined) return null;
+  const title = trouble.storeOutage === undefined ? "Internal Slipway error" : "Store outage";
   return (
-    <section class="notice retry" aria-label="Internal error">
+    <section class="notice retry" aria-label={title}>
       <p>
-        <StatusIcon mark="retry" /> Internal Slipway error: <UserText>{trouble.message}</UserText>
+        <StatusIcon mark="retry" /> {title}: <UserText>{trouble.storeOutage ?? trouble.message}</UserText>
       </p>
       <p class="soft">
         {trouble.isPaused ? (
