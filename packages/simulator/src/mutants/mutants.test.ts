@@ -2,18 +2,33 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 
+import { parseSync } from "oxc-parser";
+
 import { mutate } from "./apply-mutant.ts";
 import { mutants } from "./mutants.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
 
+/** Semantic errors include references to undeclared private names. */
+function parseErrors(file: string, source: string): string[] {
+  return parseSync(file, source, { showSemanticErrors: true }).errors.map((error) => error.message);
+}
+
 describe("the seeded bugs", () => {
   for (const mutant of mutants) {
-    it(`${mutant.name} matches exactly one location in the product`, () => {
+    it(`${mutant.name} matches exactly one location in the product and produces valid syntax`, () => {
       const source = readFileSync(new URL(mutant.file, ROOT), "utf8");
-      assert.notEqual(mutate(source, mutant), source);
+      const mutated = mutate(source, mutant);
+      assert.notEqual(mutated, source);
+      assert.deepEqual(parseErrors(mutant.file, mutated), []);
     });
   }
+
+  it("are rejected if they contain a syntax error or an undeclared private name", () => {
+    assert.equal(parseErrors("a.ts", "class A { #a = 1; b() { return this.#a; } }").length, 0);
+    assert.equal(parseErrors("a.ts", "class A { b() { return this.#a; } }").length, 1);
+    assert.equal(parseErrors("a.ts", "class A {").length, 1);
+  });
 
   it("are rejected if they match no location or more than one", () => {
     const mutant = { name: "m", breaks: "", file: "f", find: "x", replace: "y" };
