@@ -35,7 +35,8 @@ export function commandDifference(recorded: Command, now: Command): CommandDiffe
   if (recorded.type === MessageType.Input) return undefined;
   // Treat an empty name as absent, because empty names are not stored.
   const difference = differentText("name", recorded.name || undefined, now.name || undefined);
-  return difference ?? differentFields(...([now.type, recorded, now] as SameType));
+  // The types are equal, as checked above, but the compiler cannot correlate the three arguments.
+  return difference ?? differentFields(now.type as never, recorded as never, now as never);
 }
 
 type SameType<Each = Command> = Each extends Command ? [type: Each["type"], a: Each, b: Each] : never;

@@ -10,7 +10,7 @@ import {
 
 import { UsageError } from "../errors.ts";
 import { checkSingletonOption } from "../replay/option-warnings.ts";
-import { inputLocation } from "../replay/session-codec.ts";
+import { scopeField } from "../replay/session-codec.ts";
 import type { Session } from "../replay/session.ts";
 import { withLegacyDurations } from "./legacy-durations.ts";
 import { optionalString, requireHandlerRef, toStoredString } from "./validate-arguments.ts";
@@ -44,7 +44,8 @@ export function splitCallArgs<Options extends FlowControl & QueueOptions>(
   }
   const keyOf = handler.keyOf as ((input: unknown) => string) | undefined;
   const hasKeyArgument = kind !== "plain" && keyOf === undefined;
-  const [input, options] = (hasKeyArgument ? args.slice(1) : args) as readonly [unknown, Options?];
+  const input = args[hasKeyArgument ? 1 : 0];
+  const options = args[hasKeyArgument ? 2 : 1] as Options | undefined;
   let key = keyOf === undefined ? "" : toStoredString(keyOf(input), `The key of ${service}`);
   if (hasKeyArgument) {
     if (typeof args[0] !== "string" || args[0] === "")
@@ -54,7 +55,7 @@ export function splitCallArgs<Options extends FlowControl & QueueOptions>(
     key = args[0].toWellFormed();
   }
   const flow = callFlowControl(session, handler, options);
-  const location = inputLocation({ service, handler: name, key }, flow);
+  const location = { kind: "input", service, handler: name, key, ...scopeField(flow) } as const;
   const parameter = session.values.encode(input, `input of ${service}/${name}`, location);
   return { service, handler: name, key, flow, parameter, options };
 }
