@@ -18,6 +18,14 @@ import { FakeEngine, type FakeEngineOptions } from "../testing/fake-engine.ts";
 import { INVOCATION_ID, signal } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
 
+test("reports each step to the deprecated onStep override", async () => {
+  const reported = [];
+  const step = () => 1;
+  const environment = { onStep: (name, fn) => reported.push([name, fn]) };
+  await drive((ctx) => ctx.run("charge", step), { environment }).engine.run();
+  assert.deepEqual(reported, [["charge", step]]);
+});
+
 describe("state", () => {
   const counter = object("counter", {
     add: async (ctx, amount: number) => {

@@ -236,6 +236,7 @@ export class HandlerContext implements Context {
       options === undefined
         ? undefined
         : parseRunOptions(this.#session, stepName, options as RunOptions<unknown>, () => this.#checks());
+    this.#session.environment.onStep?.(stepName, step);
     const run = this.#session.stepInterceptors?.wrap(stepName, step) ?? step;
     return this.#session.run(stepName, run, known, this.run) as Promise<Output>;
   }

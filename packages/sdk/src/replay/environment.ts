@@ -73,6 +73,10 @@ export interface Environment {
   readonly isWatched?: boolean | undefined;
   /** True in `holdfast dev` and in the test engine. */
   readonly isDevelopment?: boolean;
+  /** @deprecated Ignored. The SDK no longer derives labels from source code. */
+  readonly labels?: unknown;
+  /** @deprecated Use an interceptor. Receives the name and the user function of each step. */
+  readonly onStep?: (name: string, fn: unknown) => void;
   /** Reports a journal mismatch to a replay check. */
   readonly onMismatch?: (mismatch: JournalMismatch) => void;
   /**

@@ -117,6 +117,7 @@ export function transaction<Db extends Database, Output>(
     withLegacyDurations(session, options),
   );
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
+  session.environment.onStep?.(plan.name, work);
   // A stopped handler needs the rejected operation itself, which throttles a loop that ignores the error.
   if (readOnly === true || session.isStopped)
     return session.run(

@@ -381,6 +381,16 @@ export class Engine implements EngineAccess {
     return new ReplayChecker(this.#createTransport(code), this.#options.clock);
   }
 
+  /** @deprecated Use `postToDeployment`. */
+  askDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse> {
+    return this.postToDeployment(id, path, body);
+  }
+
+  /** @deprecated Use `openReplayChecker`. */
+  trialsOn(code: DeployedCode): ReplayChecker {
+    return this.openReplayChecker(code);
+  }
+
   #signDiscovery(url: string, headers: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
     const base = URL.parse(url);
     if (base === null || this.#signer === undefined) return {};
@@ -409,6 +419,11 @@ export class Engine implements EngineAccess {
 
   queryWaits(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>> {
     return this.#invoker.awaited(ids);
+  }
+
+  /** @deprecated Use `queryWaits`. */
+  askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>> {
+    return this.queryWaits(ids);
   }
 
   askToSuspend(id: string): void {
@@ -454,6 +469,11 @@ export class Engine implements EngineAccess {
   probeDeployments(): void {
     for (const [id, { transport }] of this.#transports)
       if (!transport.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) transport.rescan?.();
+  }
+
+  /** @deprecated Use `probeDeployments`. */
+  lookForHandlers(): void {
+    this.probeDeployments();
   }
 
   get clock(): Clock {

@@ -72,6 +72,16 @@ export class ReplayChecker {
     if (this.#busy.size >= (this.#isInProcess ? 1 : BUSY_MAX)) await oldest;
   }
 
+  /** @deprecated Use `check`. */
+  judge(start: StartMessage, journal: readonly JournalEntry[]): Promise<Verdict> {
+    return this.check(start, journal);
+  }
+
+  /** @deprecated Use `whenReady`. */
+  room(): Promise<void> {
+    return this.whenReady();
+  }
+
   get #isInProcess(): boolean {
     return this.#transport instanceof InProcessTransport;
   }
