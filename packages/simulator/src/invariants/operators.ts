@@ -7,7 +7,7 @@
  * - OPS-4: A bulk restart skips invocations that were cancelled or killed.
  */
 
-import type { JournalEntry } from "@holdfast/engine";
+import type { JournalEntry, RestartRecord } from "@holdfast/engine";
 import { isCommandType, MessageType, type BulkProgress, type Failure } from "@holdfast/protocol";
 
 import type { DurableState, AppliedRecord } from "./durable-state.ts";
@@ -32,7 +32,12 @@ export class OperatorMonitor implements Monitor {
    * commands and supplies no result is a restart from the failed step.
    */
   follow({ record: { body }, outcome }: AppliedRecord): void {
-    if (body.kind !== "restart" || !outcome.ok || body.fromCommand === 0 || body.result !== undefined) return;
+    if (body.kind !== "restart-slice" || !outcome.ok) return;
+    for (const { record, sliced } of body.restarts) if (sliced === undefined) this.#checkRestart(record);
+  }
+
+  #checkRestart(body: RestartRecord): void {
+    if (body.fromCommand === 0 || body.result !== undefined) return;
     const account = this.#durable.account(body.id);
     const ended = account?.outcome?.result;
     if (account === undefined || ended?.kind !== "failure") return;

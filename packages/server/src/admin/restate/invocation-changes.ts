@@ -7,6 +7,7 @@ import type { EngineAccess } from "../../runtime/index.ts";
 import { performAction } from "../operations/actions/invocation-actions.ts";
 import type { ActionRequest } from "../operations/invocations/action-request.ts";
 import { readJournal, withPauses } from "../operations/journal/cooperative-work.ts";
+import type { RestartOptions } from "../operations/restart/perform-restart.ts";
 import { messageWithHint, RestateRefusal } from "./restate-errors.ts";
 
 export const INVOCATION_CHANGES = [
@@ -31,6 +32,8 @@ export type ChangeResult = {
   /** True if the change has only been requested, and takes effect later. */
   readonly isPending: boolean;
   readonly newInvocationId?: string;
+  /** The reason that `whyExcluded` returned. */
+  readonly skipped?: string | undefined;
 };
 
 /** The spellings in Restate's OpenAPI documents up to 1.7, and in clients generated from them. */
@@ -64,16 +67,21 @@ export async function changeInvocation(
   row: Readonly<Invocation>,
   change: InvocationChange,
   options: ChangeOptions = {},
+  whyExcluded?: RestartOptions["whyExcluded"],
 ): Promise<ChangeResult> {
   try {
     const { from = 0 } = options;
     const isPrefix = change === "restart-as-new" && from > 0;
     const fromCommand = isPrefix ? await withPauses(engine, () => toCommandIndex(engine, row.id, from)) : 0;
-    const { outcome, newInvocationId } = await performAction(
+    const request = requestOf(change, options, fromCommand);
+    const { outcome, newInvocationId, reason } = await performAction(
       engine,
       row,
-      requestOf(change, options, fromCommand),
+      request,
+      undefined,
+      whyExcluded,
     );
+    if (change === "restart-as-new" && outcome === "unchanged") return { isPending: false, skipped: reason };
     return {
       isPending: outcome === "requested" || (change === "pause" && outcome === "done"),
       ...(newInvocationId === undefined ? {} : { newInvocationId }),

@@ -210,6 +210,20 @@ describe("changing many invocations", () => {
     assert.equal(alone.status, 200, alone.text);
   });
 
+  it("restarts an invocation once for two concurrent batches", async (t) => {
+    const { engine } = harness;
+    const submit = engine.submit.bind(engine);
+    const queued: Array<Parameters<typeof submit>> = [];
+    const backpressure = t.mock.method(engine, "submit", (...proposal) => void queued.push(proposal));
+    const batches = [1, 2].map(() => batch("restart-as-new", { invocation_ids: [idOf("completed")] }));
+    await until(() => queued.length === 2);
+    backpressure.mock.restore();
+    for (const proposal of queued) submit(...proposal);
+    const results = (await Promise.all(batches)).map(({ json }) => json);
+    assert.equal(results.flatMap(({ succeeded }) => succeeded).length, 1);
+    assert.match(results.flatMap(({ failed }) => failed)[0].error, /^Skipped .* already restarted as/);
+  });
+
   it("cancels a callee only once if it is cancelled together with its caller", async () => {
     const both = await calling();
     const { json } = await batch("cancel", { invocation_ids: both });

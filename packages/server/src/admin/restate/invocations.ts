@@ -15,7 +15,7 @@ import {
   SHORT_TIMEOUT,
 } from "../../runtime/index.ts";
 import type { Operator } from "../operations/access/operator-auth.ts";
-import { planBulk } from "../operations/bulk/bulk-plan.ts";
+import { currentExclusionReason, planBulk } from "../operations/bulk/bulk-plan.ts";
 import { loadCallGraph } from "../operations/bulk/call-graph.ts";
 import { param, queryCount, queryText } from "../routes/request-context.ts";
 import {
@@ -41,11 +41,16 @@ const SLICE = 50;
 const MODES: readonly InvocationChange[] = ["cancel", "kill", "purge"];
 
 const ALONE = "To restart it anyway, use PATCH /invocations/{id}/restart-as-new";
+const RESTART_RULES = { repeat: false, keepsSends: false };
 
 type Failed = { readonly invocation_id: string; readonly error: string };
 type Restarted = { readonly old_invocation_id: string; readonly new_invocation_id: string };
 
 type Changed = string | Restarted | Failed;
+
+function skippedResult(id: string, reason: string): Failed {
+  return { invocation_id: id, error: `Skipped to avoid duplicate work: ${reason}. ${ALONE}` };
+}
 
 function isFailed(result: Changed): result is Failed {
   return typeof result === "object" && "error" in result;
@@ -128,13 +133,7 @@ async function changeAll(
 ): Promise<ReadonlyMap<string, Changed>> {
   const results = new Map<string, Changed>();
   // Include cancelled invocations, because the request lists each id explicitly.
-  const rules = {
-    engine,
-    action: CHANGE_ACTIONS[change],
-    repeat: false,
-    includeCancelled: true,
-    keepsSends: false,
-  };
+  const rules = { ...RESTART_RULES, engine, action: CHANGE_ACTIONS[change], includeCancelled: true };
   const graph = await loadCallGraph(new Set(ids), rules, true);
   const createdAt = (id: string): number => graph.node(id)?.createdAt ?? 0;
   const changeAtOwner = async (own: readonly string[]): Promise<void> => {
@@ -156,10 +155,7 @@ async function changeAll(
     isRefused: () => Promise.resolve(false),
     pause: () => (++planned % SLICE === 0 ? nextTurn() : undefined),
   });
-  for (const { id, reason } of plan.leftOut) {
-    const error = `Skipped to avoid duplicate work: ${reason}. ${ALONE}`;
-    results.set(id, { invocation_id: id, error });
-  }
+  for (const { id, reason } of plan.leftOut) results.set(id, skippedResult(id, reason));
   // Restarts must be applied in the order of the plan, and each one can take several ticks.
   const size = change === "restart-as-new" ? 1 : SLICE;
   const changeEach = async (some: readonly string[]): Promise<void> => {
@@ -183,7 +179,11 @@ async function changeOne(
   options: ChangeOptions,
 ): Promise<Changed> {
   try {
-    const { newInvocationId } = await changeInvocation(engine, invocationById(engine, id), change, options);
+    const row = invocationById(engine, id);
+    const { newInvocationId, skipped } = await changeInvocation(engine, row, change, options, () =>
+      currentExclusionReason(engine, id, RESTART_RULES),
+    );
+    if (skipped !== undefined) return skippedResult(id, skipped);
     if (newInvocationId === undefined) return id;
     return { old_invocation_id: id, new_invocation_id: newInvocationId };
   } catch (error) {

@@ -23,7 +23,7 @@ import type { EngineAccess } from "../../../runtime/index.ts";
 import { resolveDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import { withPauses } from "../journal/cooperative-work.ts";
-import { performRestart, previewRestart } from "../restart/perform-restart.ts";
+import { performRestart, previewRestart, type RestartOptions } from "../restart/perform-restart.ts";
 import { prepareCompleteStep, prepareRecordOutcome } from "./complete-step.ts";
 import { unchangedMoveTarget, noopMoveResponse, prepareMove } from "./move-to-deployment.ts";
 
@@ -82,12 +82,13 @@ export async function performAction(
   row: Readonly<Invocation>,
   request: ActionRequest,
   documents?: readonly DocumentChange[],
+  whyExcluded?: RestartOptions["whyExcluded"],
 ): Promise<InvocationActionResponse> {
   const { action, dryRun = false } = request;
   if (action === "restart")
     return dryRun
       ? previewRestart(engine, row.id, request)
-      : performRestart(engine, row.id, request, { documents });
+      : performRestart(engine, row.id, request, { documents, whyExcluded });
   if (dryRun) return previewAction(engine, row, { ...request, action });
   const done = noopMoveResponse(engine, row, request);
   if (done !== undefined) return done;

@@ -260,10 +260,9 @@ function restartsIn({ body }: LogRecord): RestartRecord[] {
 /** Starts a bulk restart of a failed payment, and returns once its plan is stored but none of its steps has run. */
 async function plannedRestart(t: TestContext, order: Partial<Order>) {
   const engine = await shop();
-  const [, payment] = await ordered(engine);
-  fail(engine, payment);
-  const restart = () => performRestart(engine, payment, readAction("restart", {}), {});
-  if (order.repeat === true) await restart();
+  const [caller, payment] = await ordered(engine);
+  for (const id of [payment, caller]) fail(engine, id);
+  const restart = (id = payment) => performRestart(engine, id, readAction("restart", {}), {});
   const [planned, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const propose = engine.propose.bind(engine);
   t.mock.method(engine, "propose", async (body, documents) => {
@@ -276,24 +275,86 @@ async function plannedRestart(t: TestContext, order: Partial<Order>) {
   const job = finished(engine, { request: readAction("restart", {}), filter: { ids: [payment] }, ...order });
   await planned.promise;
   engine.time += 1;
-  return { engine, payment, restart, job, resume: resumed.resolve };
+  return { engine, caller, payment, restart, job, resume: resumed.resolve };
 }
 
-for (const repeat of [false, true])
-  test(`a bulk restart skips an invocation that was restarted after its plan (repeat: ${repeat})`, async (t) => {
-    const { engine, payment, restart, job, resume } = await plannedRestart(t, { repeat });
-    const { newInvocationId } = await restart();
-    const recovered = await engineAfter(engine.log);
-    resume();
-    const progress = await job;
-    const resumed = bulkActions(recovered).get(progress.id);
-    while (!resumed.finished) await nextTurn();
-    const leftOut = [{ id: payment, reason: `it was already restarted as ${newInvocationId}` }];
-    for (const each of [progress, resumed]) assert.deepEqual([each.done, each.leftOut], [0, leftOut]);
-    for (const { log } of [engine, recovered])
-      assert.equal(log.flatMap(restartsIn).at(-1)?.newId, newInvocationId);
-    assert.equal((await restart()).outcome, "done", "an operator can still restart it deliberately");
+test("a bulk restart skips a callee whose caller was restarted after its plan", async (t) => {
+  const { caller, payment, restart, job, resume } = await plannedRestart(t, {});
+  const { newInvocationId } = await restart(caller);
+  resume();
+  const { done, leftOut } = await job;
+  const reason = `its upstream caller ${caller} was already restarted as ${newInvocationId}`;
+  assert.deepEqual([done, leftOut], [0, [{ id: payment, reason }]]);
+});
+
+test("a bulk restart skips a callee whose caller a concurrent job restarts", async () => {
+  const engine = await shop();
+  const ids = await ordered(engine);
+  for (const id of ids.toReversed()) fail(engine, id);
+  const [request, actions] = [readAction("restart", {}), bulkActions(engine)];
+  const jobs = await Promise.all(
+    ids.map((id) => finished(engine, { request, filter: { ids: [id] } }, actions)),
+  );
+  assert.deepEqual(
+    jobs.map(({ done }) => done),
+    [1, 0],
+  );
+});
+
+test("with repeat, a bulk restart does not depend on the time of an earlier restart", async (t) => {
+  const { restart, job, resume } = await plannedRestart(t, { repeat: true });
+  await restart();
+  resume();
+  assert.equal((await job).done, 1);
+});
+
+test("with repeat, a dry run predicts the restart of a caller and its callee from the failed step", async (t) => {
+  const engine = await shop();
+  for (const id of (await ordered(engine)).toReversed()) fail(engine, id);
+  const submit = engine.submit.bind(engine);
+  t.mock.method(engine, "submit", (...proposal: Parameters<typeof submit>) => {
+    engine.time += 1;
+    submit(...proposal);
   });
+  const request = { ...readAction("restart", { fromCommand: "failed" }), repeat: true };
+  const order = { request, filter: { result: "failure" }, repeat: true } as const;
+  const predicted = await finished(engine, { ...order, dryRun: true });
+  assert.equal(predicted.done, 2);
+  assert.deepEqual(comesTo(await finished(engine, order)), comesTo(predicted));
+});
+
+test("a single restart from the failed step is not repeated if backpressure queues it after a job's step", async (t) => {
+  const request = readAction("restart", { fromCommand: "failed" });
+  const { engine, payment, job, resume } = await plannedRestart(t, { request });
+  const submit = engine.submit.bind(engine);
+  const queued: Array<Parameters<typeof submit>> = [];
+  const backpressure = t.mock.method(engine, "submit", (...proposal: Parameters<typeof submit>) => {
+    if (proposal[0].kind === "keep-documents") submit(...proposal);
+    else queued.push(proposal);
+  });
+  resume();
+  while (queued.length < 1) await nextTurn();
+  const single = performRestart(engine, payment, request, {});
+  while (queued.length < 2) await nextTurn();
+  backpressure.mock.restore();
+  for (const proposal of queued) submit(...proposal);
+  assert.deepEqual([(await job).done, (await single).outcome], [1, "unchanged"]);
+});
+
+test("a bulk restart skips an invocation that was restarted after its plan", async (t) => {
+  const { engine, payment, restart, job, resume } = await plannedRestart(t, {});
+  const { newInvocationId } = await restart();
+  const recovered = await engineAfter(engine.log);
+  resume();
+  const progress = await job;
+  const resumed = bulkActions(recovered).get(progress.id);
+  while (!resumed.finished) await nextTurn();
+  const leftOut = [{ id: payment, reason: `it was already restarted as ${newInvocationId}` }];
+  for (const each of [progress, resumed]) assert.deepEqual([each.done, each.leftOut], [0, leftOut]);
+  for (const { log } of [engine, recovered])
+    assert.equal(log.flatMap(restartsIn).at(-1)?.newId, newInvocationId);
+  assert.equal((await restart()).outcome, "done", "an operator can still restart it deliberately");
+});
 
 test("a bulk restart skips an invocation that was restarted while backpressure held its record", async (t) => {
   const { engine, payment, job, resume } = await plannedRestart(t, {});

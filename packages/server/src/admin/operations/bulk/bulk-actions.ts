@@ -67,6 +67,7 @@ export class BulkActions {
    * changed nor removed.
    */
   readonly #unreadable = new Map<string, HoldfastError>();
+  #lastRestart: Promise<void> = Promise.resolve();
 
   /** Resumes the jobs that an earlier process did not finish. */
   constructor(deps: BulkDeps) {
@@ -76,7 +77,7 @@ export class BulkActions {
     for (const [id, error] of unreadable) this.#setAside(id, error);
     for (const job of jobs) {
       this.#jobs.set(job.progress.id, job);
-      if (!job.progress.finished) void this.#run(job);
+      if (!job.progress.finished) this.#schedule(job);
     }
   }
 
@@ -127,7 +128,7 @@ export class BulkActions {
       this.#jobs.delete(progress.id);
       throw error;
     }
-    void this.#run(job);
+    this.#schedule(job);
     return progress;
   }
 
@@ -187,6 +188,12 @@ export class BulkActions {
     await this.#store([bulkJobDocument(job), auditDocument(entry)]);
     this.#deps.onAction(changeLogEntry(entry));
     return job.progress;
+  }
+
+  /** Restart jobs run one at a time, because a job does not know what another job is about to restart. */
+  #schedule(job: BulkJob): void {
+    if (job.order.dryRun || job.order.request.action !== "restart") void this.#run(job);
+    else this.#lastRestart = this.#lastRestart.then(() => this.#run(job));
   }
 
   async #run(job: BulkJob): Promise<void> {

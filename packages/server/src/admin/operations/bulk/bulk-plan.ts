@@ -9,9 +9,10 @@
 
 import { ROW_READ_COST, type PausableWork } from "@holdfast/engine";
 
+import type { EngineAccess } from "../../../runtime/index.ts";
 import { withPauses } from "../journal/cooperative-work.ts";
 import { lostEditReason } from "../restart/outdated-restart.ts";
-import type { CallGraph, CallNode, CallGraphOptions } from "./call-graph.ts";
+import { type CallGraph, type CallNode, type CallGraphOptions, loadCallGraph } from "./call-graph.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
@@ -61,8 +62,33 @@ export async function planBulk(
 
 // -- restarting ------------------------------------------------------------------------------------------------------
 
+type ExclusionOptions = Pick<BulkPlanOptions, "repeat" | "includeCancelled" | "keepsSends">;
+
+/** Applies the plan's exclusion rule to one of its steps again, because other restarts may have been applied since. */
+export async function currentExclusionReason(
+  engine: EngineAccess,
+  id: string,
+  { repeat, keepsSends }: Omit<ExclusionOptions, "includeCancelled">,
+): Promise<string | undefined> {
+  const ids = new Set([id]);
+  const check = async (readsSends: boolean): Promise<string | undefined> => {
+    const options = {
+      engine,
+      action: "restart",
+      repeat,
+      includeCancelled: true,
+      keepsSends: readsSends,
+    } as const;
+    const graph = await loadCallGraph(ids, options);
+    return withPauses(engine, () => exclusionReason(options, graph, ids, id));
+  };
+  // A send can only remove a reason, so the callers' journals are read only if there is one.
+  const reason = await check(false);
+  return reason !== undefined && keepsSends ? check(true) : reason;
+}
+
 function* exclusionReason(
-  options: BulkPlanOptions,
+  options: ExclusionOptions,
   graph: CallGraph,
   ids: ReadonlySet<string>,
   id: string,

@@ -23,7 +23,6 @@ import { addMoveVerdicts } from "../actions/move-verdicts.ts";
 import { auditLink, readAuditLink } from "../audit/audit-links.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
 import { eachMatch, type InvocationMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
-import type { RestartJob } from "../restart/bulk-exclusions.ts";
 import {
   previewRestart,
   performRestart,
@@ -31,6 +30,7 @@ import {
   type RestartOptions,
 } from "../restart/perform-restart.ts";
 import { SHUTDOWN_CODES } from "../restart/sliced-restart.ts";
+import { currentExclusionReason } from "./bulk-plan.ts";
 
 /** Returns true if a partition has stopped or does not respond. Partition 0 then repeats the slice. */
 export function isPartitionOutage({ code }: HoldfastError): boolean {
@@ -86,7 +86,7 @@ export type BulkSlice = {
   readonly request: ActionRequest;
   readonly entry?: AuditEntry;
   /** Absent in previews, and in slices from older servers. */
-  readonly job?: RestartJob;
+  readonly repeat?: boolean;
 };
 
 /** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
@@ -116,18 +116,20 @@ export type BulkSliceOptions = {
 /** Returns the results in the order of the slice. No step is still running when it returns or throws. */
 export async function runBulkSteps(
   engine: EngineAccess,
-  { ids, request: input, entry, job }: BulkSlice,
+  { ids, request: input, entry, repeat = true }: BulkSlice,
   { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: BulkSliceOptions = {},
 ): Promise<ReadonlyMap<string, BulkStepResult>> {
   if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
   const request = input.action === "move" ? { ...input, verdicts } : input;
+  const rules = { repeat, keepsSends: typeof request.fromCommand === "string" };
+  const whyExcluded = (id: string): Promise<string | undefined> => currentExclusionReason(engine, id, rules);
   const errors: unknown[] = [];
   const run = async (id: string, onProposed?: () => void): Promise<[string, BulkStepResult]> => {
     const before = entry === undefined ? { hasGoneOn: isResumeObsolete(engine, request, id) } : {};
     try {
       const result = await (entry === undefined
         ? previewStep(engine, id, request)
-        : perform(engine, id, request, entry, { job, onProposed }));
+        : perform(engine, id, request, entry, { whyExcluded, onProposed }));
       return [id, { ...before, ...result }];
     } catch (error) {
       // A restart also needs the partitions of its callees.
@@ -193,13 +195,13 @@ async function perform(
     return { skipped };
   }
   const own = await withOwnChoices(engine, id, request);
-  const { outcome, newInvocationId, skippedCallees } = await performRestart(engine, id, own, {
+  const { outcome, newInvocationId, reason, skippedCallees } = await performRestart(engine, id, own, {
     ...options,
     documents,
   });
   return outcome === "done"
     ? { ...restartResult(engine, newInvocationId), skippedCallees }
-    : { skipped: `it was already restarted as ${newInvocationId}` };
+    : { skipped: newInvocationId === undefined ? reason : `it was already restarted as ${newInvocationId}` };
 }
 
 function restartResult({ tables }: EngineAccess, newInvocationId: string | undefined): BulkStepResult {

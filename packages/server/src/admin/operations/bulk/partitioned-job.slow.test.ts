@@ -222,3 +222,19 @@ it("skips an invocation of another partition that was restarted while the job wa
   );
   assert.equal((await get("/invocations/count")).total, 2);
 });
+
+it("restarts an invocation once for concurrent jobs if its partition does not check exclusions", async (t) => {
+  const { send, counted, bulk, keyIn, servers } = await serve(t);
+  await send(`/box/${keyIn(2)}/fail`);
+  await counted("result=failure", 1);
+  const { engine } = servers[2];
+  engine.partitions.serve(RUN_BULK_STEPS, async ({ ids, request, entry }) => {
+    // The delay lets a concurrent job make its plan.
+    if (entry !== undefined) await engine.delay(200);
+    return await RUN_BULK_STEPS.run(engine, { ids, request, entry });
+  });
+  const jobs = await Promise.all(
+    [1, 2].map(() => bulk({ action: "restart", filter: { result: "failure" } })),
+  );
+  assert.equal(jobs[0].done + jobs[1].done, 1);
+});

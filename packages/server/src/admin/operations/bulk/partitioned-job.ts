@@ -83,14 +83,14 @@ export class PartitionedBulkJob {
   async perform(
     ids: readonly string[],
   ): Promise<{ readonly results: ReadonlyMap<string, BulkStepResult>; readonly errors: readonly unknown[] }> {
-    const { order, orderedAt, audit: entry, progress } = this.#job;
+    const { order, audit: entry, progress } = this.#job;
     const { request, repeat } = order;
-    const slice = { request, entry, job: { orderedAt, repeat } };
     const results = new Map<string, BulkStepResult>();
     const errors: unknown[] = [];
     const run = async (own: readonly string[]): Promise<void> => {
       try {
-        for (const [id, result] of await this.#runAtOwner(own, slice)) results.set(id, result);
+        for (const [id, result] of await this.#runAtOwner(own, { request, entry, repeat }))
+          results.set(id, result);
       } catch (error) {
         errors.push(error);
       }

@@ -8,30 +8,7 @@ import {
 } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import {
-  failureOf,
-  newestSuccessor,
-  originalInvocation,
-  readCommandHistory,
-} from "../journal/command-history.ts";
-import { outdatedRestartOf } from "./outdated-restart.ts";
-
-/** `orderedAt` is the time of the request. It is stored with the job, so a crash does not change what the job skips. */
-export type RestartJob = { readonly orderedAt: number; readonly repeat: boolean };
-
-/**
- * Returns the ID of the restart that prevents a job from restarting an invocation: any restart since the job was requested,
- * and without `repeat`, also an earlier one unless it was outdated.
- */
-export function conflictingRestart(tables: Tables, id: string, job: RestartJob): string | undefined {
-  const found = tables.invocations.get(id);
-  if (found === undefined) return undefined;
-  const row = originalInvocation(tables, found);
-  const latest = row.events.findLast(({ kind }) => kind === "restarted");
-  if (latest === undefined || latest.code === id) return undefined;
-  const allowsEarlier = job.repeat || outdatedRestartOf(row) !== undefined;
-  return allowsEarlier && latest.at <= job.orderedAt ? undefined : latest.code;
-}
+import { failureOf, newestSuccessor, readCommandHistory } from "../journal/command-history.ts";
 
 /** The failure messages that the engine sets when it ends an invocation without involving the handler. */
 const STOPPED: ReadonlySet<string> = new Set(["cancelled", "killed"]);

@@ -1,10 +1,10 @@
-/** Performs an operator's restart: in one tick if it is small, and otherwise in slices. */
+/** Performs an operator's restart: in one slice if it is small, and otherwise in several. */
 import {
   type RestartRecord,
   type PausableWork,
   isStopPropagating,
   type DocumentChange,
-  type ApplyOutcome,
+  latestRestartId,
   type Tables,
 } from "@holdfast/engine";
 import {
@@ -23,17 +23,16 @@ import { rejectionError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { withoutAudit } from "../audit/audited-engine.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import { type CommandHistory, newestSuccessor } from "../journal/command-history.ts";
+import { type CommandHistory, newestSuccessor, originalInvocation } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, filterWithPauses } from "../journal/cooperative-work.ts";
 import { choiceNameOf } from "../journal/journal-step.ts";
 import { JournalView } from "../journal/journal-view.ts";
-import { conflictingRestart, type RestartJob } from "./bulk-exclusions.ts";
 import { OperatorChoices, choicesForCallees } from "./operator-choices.ts";
 import { keptDecisionWarning } from "./plan-warnings.ts";
 import { prepareRestart } from "./prepare-restart.ts";
 import { RESTART_CALLEE, restartCallees, withRemoteCallees, type CalleeRestart } from "./remote-callees.ts";
 import type { Restart } from "./restart-records.ts";
-import { type RestartTree, withPreconditions } from "./restart-tree.ts";
+import { withPreconditions } from "./restart-tree.ts";
 import { completeRestart } from "./sliced-restart.ts";
 
 /** The number of times that a restart is planned before concurrent changes make the request fail. */
@@ -45,10 +44,10 @@ const POLL_MS = 20;
 export type RestartOptions = {
   /** The documents to store with the record that creates the new invocation. */
   readonly documents?: readonly DocumentChange[] | undefined;
-  /** Called when the only slice of a job's small restart has been proposed. */
+  /** Called when the only slice of a small restart has been proposed. */
   readonly onProposed?: (() => void) | undefined;
-  /** Set for a step of a bulk job. The outcome is "unchanged" if there is a `conflictingRestart`. */
-  readonly job?: RestartJob | undefined;
+  /** Called before each plan. If it returns a reason, the outcome is "unchanged" with that reason and no new ID. */
+  readonly whyExcluded?: ((id: string) => Promise<string | undefined>) | undefined;
   /** Set if another partition requests the restart, for one of its callers. */
   readonly callers?: readonly string[];
 };
@@ -92,17 +91,12 @@ async function startRestart(
   request: ActionRequest,
   options: RestartOptions,
 ): Promise<Started | InvocationActionResponse> {
-  const { job, documents, onProposed } = options;
-  const findConflict = (): InvocationActionResponse | undefined => {
-    const newInvocationId = job && conflictingRestart(engine.tables, id, job);
-    return newInvocationId === undefined
-      ? undefined
-      : { id, action: "restart", outcome: "unchanged", newInvocationId };
-  };
+  const { whyExcluded, documents, onProposed } = options;
   let hasRestartedCallees = false;
   for (let plans = 0; plans < PLANS_MAX; plans++) {
-    const conflict = findConflict();
-    if (conflict !== undefined) return conflict;
+    const checked = latestRestartOf(engine.tables, id);
+    const reason = whyExcluded && (await whyExcluded(id));
+    if (reason !== undefined) return { id, action: "restart", outcome: "unchanged", reason };
     const preparing = withRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
     const tree = preparing instanceof Promise ? await preparing : preparing;
     if ("outcome" in tree) return tree;
@@ -120,14 +114,8 @@ async function startRestart(
     }
     const restarts = withPreconditions(engine.tables, tree, choices);
     // The preconditions name the latest restart as of this check, so the state machine rejects the slice if another one follows.
-    if (restarts === undefined || findConflict() !== undefined) continue;
+    if (restarts === undefined || latestRestartOf(engine.tables, id) !== checked) continue;
     const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root) };
-    // A plan that was paused can be stale in any part, so it needs a record that is applied entirely or not at all.
-    if (!tree.isLarge && tree === preparing && job === undefined) {
-      const outcome = await proposeAll(engine, tree, documents);
-      if (!outcome.ok) throw rejectionError(outcome, { invocationId: id });
-      return { ...started, mayHaveSlices: false };
-    }
     const proposal = engine.propose({ kind: "restart-slice", restarts }, documents);
     if (!tree.isLarge) onProposed?.();
     const first = await proposal;
@@ -197,15 +185,9 @@ function hasPendingStop(tables: Tables, id: string): boolean {
   );
 }
 
-/** Proposes the callees first and in the same tick, so that the caller's kept calls can attach to them. */
-async function proposeAll(
-  engine: EngineAccess,
-  { root, callees }: RestartTree,
-  documents: RestartOptions["documents"],
-): Promise<ApplyOutcome> {
-  const before = callees.map(({ record }) => withoutAudit(engine).propose(record));
-  const [outcome] = await Promise.all([engine.propose(root.record, documents), ...before]);
-  return outcome;
+function latestRestartOf(tables: Tables, id: string): string | undefined {
+  const row = tables.invocations.get(id);
+  return row && latestRestartId(originalInvocation(tables, row));
 }
 
 /** Returns the expected result without changing anything, with the plan if it is a dry run. Throws if it is a rejection. */
