@@ -206,6 +206,18 @@ test("an undone transaction does not keep a restart from generating new UUIDs", 
   assert.deepEqual(await cancelAndRestart(place), { first: 1, second: 0, code: undefined });
 });
 
+test("a recorded note does not keep a restart from generating new UUIDs", async () => {
+  const place = async (ctx, provider) => {
+    const key = ctx.uuid();
+    await ctx.run("pay", () => provider.pay("first", key), {
+      atMostOnce: true,
+      undo: () => provider.refund("first"),
+    });
+    await ctx.run("ship", () => provider.isBroken && Promise.reject(new TerminalError("out of stock")));
+  };
+  assert.deepEqual(await cancelAndRestart(place), { first: 1, second: 0, code: undefined });
+});
+
 test("a transaction runs again in a restart if its undo succeeded with a second ticket", async () => {
   using database = new DatabaseSync(":memory:");
   let undos = 0;

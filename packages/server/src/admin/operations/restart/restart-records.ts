@@ -22,6 +22,7 @@ import {
   HoldfastError,
   MessageType,
   type Result,
+  SCHEMA_SIGNAL,
   type SignalNotification,
 } from "@holdfast/protocol";
 
@@ -297,7 +298,8 @@ function hasLeftNothing({ history: { row, work, signals }, cause, fates }: Resta
   // The input was rejected, or the handler threw before issuing any command.
   if (first === undefined) return cause.kind === "threw";
   if (first.role === undefined || !hasEffect(first) || cause.kind === "stopped") return false;
-  if (row.settledSignals.size + signals.length > 0) return false;
+  // The handler's own notes are recorded as signals, but no other party has sent them.
+  if (row.settledSignals.size + signals.length > Number(row.settledSignals.has(SCHEMA_SIGNAL))) return false;
   const isVoid = ([step, decision]: [Step, string]): boolean =>
     step.role !== undefined &&
     (decision === "repeat" || step.role === "ticket" || step.failure?.isTicketUsed === true);
