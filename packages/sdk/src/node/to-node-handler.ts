@@ -30,8 +30,9 @@ export function toNodeHandler(handle: (request: Request) => Promise<Response>): 
       response.end();
       return;
     }
-    // If the client closes the connection, the pipeline rejects and cancels the body.
-    await pipeline(Readable.fromWeb(body as NodeReadableStream), response).catch(() => {});
+    const source = Readable.fromWeb(body as NodeReadableStream);
+    // A closed connection must cancel the body. The pipeline does not do so if the connection closed before it started.
+    await pipeline(source, response).catch(() => source.destroy());
   };
 }
 
