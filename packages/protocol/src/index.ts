@@ -95,6 +95,7 @@ export {
   sinceSubject,
   type SleepCommand,
   type StartMessage,
+  STEP_START_NOTE_PREFIX,
   stepStartNoteKey,
   type SuspensionFlags,
   type SuspensionMessage,

@@ -237,9 +237,11 @@ export type ProposeSchemaNoteMessage = {
   readonly result: Result;
 };
 
+export const STEP_START_NOTE_PREFIX = "start of step ";
+
 /** Returns the subject of the note that records the start of a step that waits until its command is durable. */
 export function stepStartNoteKey(completionId: number): string {
-  return `start of step ${completionId}`;
+  return `${STEP_START_NOTE_PREFIX}${completionId}`;
 }
 
 /** Returns the subject of the note for an awakeable's schema. Its result is a `ServerSideSchema` as JSON, or void if none. */

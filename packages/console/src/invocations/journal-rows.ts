@@ -86,8 +86,9 @@ export function journalRows(
     }
   };
   for (const entry of entries) {
-    // Skip completions and callee ids, which are shown in the row of their command.
-    if (completions.has(entry.index) || entry.type === "CallInvocationIdCompletion") continue;
+    // Skip completions, callee ids and the starts of steps, which belong to the row of their command.
+    if (completions.has(entry.index) || entry.type === "CallInvocationIdCompletion" || entry.isStepStart)
+      continue;
     addEventsUntil(Date.parse(entry.at));
     const outcome = entry.completedBy === undefined ? undefined : byIndex.get(entry.completedBy);
     const isNewAttempt = entry.attempt > attempt;

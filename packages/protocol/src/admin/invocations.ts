@@ -165,6 +165,8 @@ export type JournalEntryInfo = {
   /** E.g. "Run", "Call", "SleepCompletion", "Signal". */
   readonly type: string;
   readonly name?: string;
+  /** True for the signal that records the start of a step. */
+  readonly isStepStart?: true;
   /** Description, e.g. "call Router/eu/promote". */
   readonly detail?: string;
   readonly at: string;

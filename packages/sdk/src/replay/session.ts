@@ -398,7 +398,6 @@ export class Session implements SdkSessionPort {
    * ensures that the duration of an asynchronous schema cannot change the winner of a race.
    */
   async inTurn<Value>(work: Promise<Value>): Promise<Value> {
-    this.#detectOutsideWait();
     this.#holds += 1;
     const turn = Promise.allSettled([this.#lastHold, work]).then(() => this.whenQuiet());
     this.#lastHold = turn;
@@ -428,8 +427,6 @@ export class Session implements SdkSessionPort {
   /** True if this attempt has sent a command or a step result. */
   #hasAddedEntries = false;
   #stopGrace: (() => void) | undefined = undefined;
-  /** True from a wait outside `ctx` until the next recorded command or step with an undo. See `#needsDurableStart`. */
-  #hasWaitedOutside = false;
 
   /** True while the handler is replaying the work of earlier attempts. */
   get isReplaying(): boolean {
@@ -487,7 +484,6 @@ export class Session implements SdkSessionPort {
       this.#send(command);
       return command;
     }
-    this.#takeOutsideWait();
     const mismatch = this.#commands.match(recorded, command, entry);
     if (mismatch !== undefined) this.#fail(mismatch);
     if (this.#cancellations?.isHeld === true) this.#continueDeliveries();
@@ -544,10 +540,7 @@ export class Session implements SdkSessionPort {
   register(operation: Operation): void {
     operation.isCleanup = this.isInCleanup;
     this.#operations.add(operation);
-    if (operation.awaits.kind !== "completion") {
-      this.#detectOutsideWait();
-      this.#continueDeliveries();
-    }
+    if (operation.awaits.kind !== "completion") this.#continueDeliveries();
     this.#reconsiderEnd();
   }
 
@@ -603,8 +596,9 @@ export class Session implements SdkSessionPort {
     const issued = this.issue(command, entry);
     if (issued === undefined) return operation.promise;
     step.kept = this.#commands.kept?.step(completionId);
-    if (this.#needsDurableStart(options) && issued === command && !step.kept)
-      this.notes.holdStep(completionId);
+    // A cancelled replay is certain to reach only recorded commands, so a crash must not lose that of a step with an undo.
+    const needsDurableStart = role === "at-most-once" || (options?.undo !== undefined && this.#canHoldStep);
+    if (needsDurableStart && issued === command && !step.kept) this.notes.holdStep(completionId);
     if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;
     this.#operations.add(operation);
@@ -617,30 +611,12 @@ export class Session implements SdkSessionPort {
   }
 
   /**
-   * Returns true if the step must not run before its command is durable. A crash can lose the command of a step that has run. If
-   * the step directly follows a notification, a replay issues it again before it delivers a later cancellation, so the undo is
-   * known. After a wait outside `ctx`, only a recorded command makes the cancellation wait until the handler reaches the step.
+   * Without acknowledgements, a held step starts in the next attempt, and could not run concurrently with an active step. An older
+   * engine would treat a held step as interrupted.
    */
-  #needsDurableStart(options: StepOptions | undefined): boolean {
-    return (options?.undo !== undefined && this.#takeOutsideWait()) || options?.role === "at-most-once";
-  }
-
-  /** Call for a command that is durable, or that steps will wait for. Returns true if it is the first after a wait outside `ctx`. */
-  #takeOutsideWait(): boolean {
-    this.#detectOutsideWait();
-    const hasWaitedOutside = this.#hasWaitedOutside;
-    this.#hasWaitedOutside = false;
-    return hasWaitedOutside;
-  }
-
-  /**
-   * Call before a wait that has no command, and therefore cannot delay a cancellation in a replay.
-   * If no delivery has resumed the handler, something outside `ctx` has. A round is opened, so that this wait counts only once.
-   */
-  #detectOutsideWait(): void {
-    if (!this.#hasHandlerStarted || this.#hasPendingTasks) return;
-    this.#hasWaitedOutside = true;
-    this.#round = this.environment.turns.touch();
+  get #canHoldStep(): boolean {
+    const keepsConcurrency = this.environment.acknowledges || this.#steps.active.length === 0;
+    return keepsConcurrency && this.start.lostEntries !== undefined;
   }
 
   #stepChanged(step: RunStep): void {

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
 import { hashJson } from "@holdfast/engine";
+import { MessageType } from "@holdfast/protocol";
 import { handler, object, service } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
@@ -48,14 +49,15 @@ test("a handler's large calls are hashed in a thread, and keep their order and t
 });
 
 /** Opens an engine whose handler sends a large call and then runs a step. The digest of the call never completes. */
-async function withSlowDigest(t, dir: string, effects: string[]) {
+async function withSlowDigest(t, dir: string, effects: string[], hasUndo = false) {
   const sink = service("sink", { take: async (_ctx, text: string) => text.length });
   const shop = service("shop", {
     buy: async (ctx) => {
       // A cancellation then reaches the handler before it starts the step again.
       if (ctx.attempt > 1) await setImmediate();
       ctx.send(sink.take, "x".repeat(200_000)).catch(() => {});
-      await ctx.run("reserve", () => void effects.push("run"), { undo: () => void effects.push("undo") });
+      const options = hasUndo ? { undo: () => void effects.push("undo") } : {};
+      await ctx.run("reserve", () => void effects.push("run"), options);
       await ctx.sleep("1d");
     },
   });
@@ -64,17 +66,31 @@ async function withSlowDigest(t, dir: string, effects: string[]) {
   return { holdfast, buy: shop.buy };
 }
 
-test("a pause records a step that started after a large call, so that a cancellation undoes it", async (t) => {
+test("a pause records a step that started after a large call", async (t) => {
   const effects: string[] = [];
   const { holdfast, buy } = await withSlowDigest(t, temporaryDirectory(t), effects);
   await using _ = holdfast;
   const handle = await holdfast.send(buy);
   await until(() => effects.length > 0);
   await handle.act("pause");
+  const { tables } = holdfast.engine;
+  const journal = tables.journal(tables.invocations.get(handle.invocationId));
+  assert.ok(journal.some(({ type }) => type === MessageType.Run));
+});
+
+test("a step with an undo does not start until the large call before it is recorded", async (t) => {
+  const effects: string[] = [];
+  const { holdfast, buy } = await withSlowDigest(t, temporaryDirectory(t), effects, true);
+  await using _ = holdfast;
+  const handle = await holdfast.send(buy);
+  await until(() => holdfast.engine.bodies.run.mock.callCount() > 0);
+  await holdfast.engine.checkpoint();
+  assert.deepEqual(effects, []);
+  await handle.act("pause");
   t.mock.restoreAll();
   await handle.cancel();
   await assert.rejects(handle.attach());
-  assert.deepEqual(effects, ["run", "undo"]);
+  assert.deepEqual(effects, ["undo"]);
 });
 
 test("a graceful shutdown records a step that ran after a large call", async (t) => {

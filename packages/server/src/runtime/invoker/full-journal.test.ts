@@ -19,7 +19,7 @@ function seats() {
   const book = (seat: string) => async () => {
     booked.push(seat);
     await waitTicks(seat.startsWith("0") ? 5 : 20);
-    return seat.padEnd(300);
+    return seat.padEnd(240);
   };
   const undo = (seat: string) => ({ undo: () => void released.push(seat) });
   const hall = object("hall", {
@@ -70,7 +70,12 @@ for (const [transport, reach] of Object.entries(WIRES)) {
       it("lets the undo finish if the limit is reached while undoing after a failure", async () => {
         const { hall, released } = seats();
         await using world = await SessionWorld.open(await reach([hall]), { settings });
-        await assert.rejects(world.client.call(hall.giveUp, "opera"), { message: "sold out" });
+        const handle = await world.client.send(hall.giveUp, "opera");
+        await assert.rejects(handle.attach(), { message: "sold out" });
+        const { journalLength, journalBytes } = world.engine.tables.invocations.get(handle.invocationId);
+        assert.ok(
+          journalLength > LIMITS.entries.journalEntriesMax && journalBytes > LIMITS.bytes.journalBytesMax,
+        );
         assert.equal(released.join(""), "fedcba");
       });
     });

@@ -1,6 +1,7 @@
 /** The part of the session contract that covers what is known about a step after an interruption. */
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { describe } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
@@ -93,8 +94,8 @@ function checkInterruptions(check: CheckSession): void {
 
 function checkOutsideWaits(check: CheckSession): void {
   for (const cancellation of ["strict", "once"] as const) {
-    for (const usesAwakeable of [false, true]) {
-      const wait = usesAwakeable ? "a wait outside ctx and an awakeable" : "a wait outside ctx";
+    for (const wait of ["a timer", "a timer and an awakeable", "a wait in the replay only"]) {
+      const usesAwakeable = wait === "a timer and an awakeable";
       check(
         `a crash loses no undo of a step after ${wait}, with ${cancellation} cancellation`,
         async (open) => {
@@ -102,9 +103,9 @@ function checkOutsideWaits(check: CheckSession): void {
           let hasCrashed = false;
           const go = async (ctx: Context): Promise<void> => {
             // After the crash, only the cancellation ends this wait.
-            await until(() => !hasCrashed || ctx.cancelSignal.aborted, "the cancellation");
+            if (hasCrashed && !ctx.cancelSignal.aborted) await once(ctx.cancelSignal, "abort");
             ctx.cancelSignal.throwIfAborted();
-            await delay(1);
+            if (wait !== "a wait in the replay only") await delay(1);
             if (usesAwakeable) await ctx.awakeable().promise;
             world.log.isHeld = !hasCrashed;
             await ctx.run("reserve", () => void reserved.add("seat"), {
@@ -129,13 +130,25 @@ function checkOutsideWaits(check: CheckSession): void {
     }
   }
 
-  check("only the first step with an undo after a wait outside ctx waits for its start", async (open) => {
+  check("a step with an undo runs concurrently with an earlier step", async (open) => {
+    const created = Promise.withResolvers<string>();
+    const flow = service("flow", {
+      go: (ctx) =>
+        Promise.all([
+          ctx.run("wait", () => created.promise),
+          ctx.run("create", () => created.resolve("ready"), { undo() {} }),
+        ]),
+    });
+    assert.equal((await (await open([flow])).client.call(flow.go))[0], "ready");
+  });
+
+  check("only steps with an undo record their start", async (open) => {
     const undone: string[] = [];
     const go = async (ctx: Context): Promise<void> => {
       const run = (name: string) => ctx.run(name, () => name, { undo: () => undone.push(name) });
       await run("first");
       await delay(1);
-      await Promise.all([run("held"), run("concurrent")]);
+      await run("after a timer");
       await run("next");
       await delay(1);
       await ctx.run("no undo", () => 1);
@@ -146,10 +159,10 @@ function checkOutsideWaits(check: CheckSession): void {
     const world = await open([flow]);
     const { invocationId } = await world.client.send(flow.go);
     await assert.rejects(world.client.handle(invocationId).attach(), /declined/);
-    assert.deepEqual(undone, ["last", "next", "concurrent", "held", "first"]);
+    assert.deepEqual(undone, ["last", "next", "after a timer", "first"]);
     assert.deepEqual(
       world.journal(invocationId).flatMap((entry) => ("note" in entry ? [entry.note?.subject] : [])),
-      [stepStartNoteKey(2)],
+      [1, 2, 3, 5].map(stepStartNoteKey),
     );
   });
 }

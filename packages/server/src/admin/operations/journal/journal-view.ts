@@ -23,6 +23,7 @@ import {
   type NotificationResult,
   parseSinceName,
   type SchemaNote,
+  STEP_START_NOTE_PREFIX,
   tryDecodeEntry,
 } from "@holdfast/protocol";
 
@@ -34,7 +35,10 @@ import { calleeText } from "./journal-step.ts";
 
 export type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type Entry = Mutable<JournalEntryInfo>;
-type EntryFields = Pick<Entry, "name" | "detail" | "value" | "failure" | "invocationId" | "completionId">;
+type EntryFields = Pick<
+  Entry,
+  "name" | "detail" | "value" | "failure" | "invocationId" | "completionId" | "isStepStart"
+>;
 
 type Completion = Extract<Notification, { readonly completionId: number }>;
 
@@ -203,6 +207,7 @@ function formatSignal(
 }
 
 function formatNote(note: SchemaNote): EntryFields {
+  if (note.subject.startsWith(STEP_START_NOTE_PREFIX)) return { name: "step started", isStepStart: true };
   const name = parseSinceName(note);
   if (name === undefined) return { name: "schema", detail: note.subject };
   const state = note.schema === "known" ? "in the code, not reached yet" : note.schema;
